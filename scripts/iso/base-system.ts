@@ -19,7 +19,7 @@ const networkFiles = ['/etc/hosts', '/etc/resolv.conf', '/etc/ssl/certs/ca-certi
 export interface BaseSystem {
   /** Debian 13 with the dependencies of Ryokan. */
   readonly root: string;
-  /** Contains the initramfs of the node. */
+  /** Contains the initramfs of the node, the packages that only the live initramfs uses, and `medium`. */
   readonly bootFiles: string;
   /** Files for the ISO: pool, kernel, initramfs and boot loaders. */
   readonly medium: string;

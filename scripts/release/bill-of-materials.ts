@@ -43,17 +43,16 @@ const fields = ['Package', 'Version', 'Architecture', 'source:Package', 'source:
 );
 const showFormat = `--showformat=${fields.join(' ')}\n`;
 
-/** Covers the installed system, and the pool from which the installer adds packages. */
-async function debianComponents({ root, medium }: BaseSystem, unpacked: string) {
+/** Covers the installed system, the live initramfs and the pool from which the installer adds packages. */
+async function debianComponents({ root, bootFiles }: BaseSystem, unpacked: string) {
   let { stdout: rows } = await run('dpkg-query', [`--admindir=${root}/var/lib/dpkg`, showFormat, '--show']);
   // The documentation folder of a package in the pool can be a link to that of an installed package.
   mkdirSync(unpacked);
   await run('cp', ['--archive', '--parents', 'usr/share/doc', unpacked], { cwd: root });
-  const pool = join(medium, 'pool');
-  for (const file of readdirSync(pool, { recursive: true, encoding: 'utf8' }).sort()) {
+  for (const file of readdirSync(bootFiles, { recursive: true, encoding: 'utf8' }).sort()) {
     if (!file.endsWith('.deb')) continue;
-    rows += (await run('dpkg-deb', [showFormat, '--show', join(pool, file)])).stdout;
-    await run('dpkg-deb', ['--extract', join(pool, file), unpacked]);
+    rows += (await run('dpkg-deb', [showFormat, '--show', join(bootFiles, file)])).stdout;
+    await run('dpkg-deb', ['--extract', join(bootFiles, file), unpacked]);
   }
   return rows
     .trim()
@@ -71,6 +70,14 @@ function debianComponent(row: string, root: string) {
   const purl = `pkg:deb/debian/${encodeURIComponent(name)}@${encodeURIComponent(version)}?${qualifiers}`;
   return {
     ...component(name, version, purl, licenses.length > 0 ? licenses : [`See ${path}`]),
+    // Debian's mirrors drop the source of a version once it is superseded.
+    externalReferences: [
+      {
+        type: 'distribution',
+        comment: 'Source code',
+        url: `https://snapshot.debian.org/package/${encodeURIComponent(source)}/${encodeURIComponent(sourceVersion)}/`,
+      },
+    ],
     properties: [
       { name: 'aquasecurity:trivy:SrcName', value: source },
       { name: 'aquasecurity:trivy:SrcVersion', value: sourceVersion },

@@ -26,7 +26,7 @@ The node gets its updates from this site.`,
     debian: 'Install on Debian 13',
     versions: 'All versions',
     licenses: `The software bill of materials (\`${billName}\`, CycloneDX) lists each component with its license, or with the file that states it.
-Debian provides the source code of its packages.`,
+For each Debian package, it links to the source code of that version in Debian's archive.`,
   },
   ja: {
     title: 'Ryokan のダウンロード',
@@ -36,7 +36,7 @@ Debian provides the source code of its packages.`,
     key: '最後の行が `OK` (日本語環境では「完了」) で終わり、`gpgv` (同名のパッケージに含まれます) が次のフィンガープリントを表示することを確認してください:',
     debian: 'Debian 13 にインストール',
     versions: 'すべてのバージョン',
-    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。Debian のパッケージのソースコードは Debian が提供しています。`,
+    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。Debian のパッケージには、Debian のアーカイブにある該当バージョンのソースコードへのリンクがあります。`,
   },
 };
 

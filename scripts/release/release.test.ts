@@ -72,7 +72,10 @@ test('lists the operating system, source packages and licenses, but no compiler 
     printf 'Format: 1.0\n\nLicense: GPL-3+\n' >root/usr/share/doc/grub-common/copyright
     printf 'Package: grub-pc\nSource: grub2 (1:2-3)\nVersion: 1:2-3+b1\nArchitecture: amd64\n' >deb/DEBIAN/control
     ln -s grub-common deb/usr/share/doc/grub-pc
-    dpkg-deb --build deb medium/pool`;
+    dpkg-deb --build deb medium/pool
+    mkdir live-packages
+    sed -i s/grub-pc/live-boot/ deb/DEBIAN/control
+    dpkg-deb --build deb live-packages`;
   await run('sh', ['-ec', setup], { cwd: folder });
   const base = { root: join(folder, 'root'), medium: join(folder, 'medium'), bootFiles: folder };
   const { components }: { components: { name: string }[] } = JSON.parse(
@@ -85,7 +88,9 @@ test('lists the operating system, source packages and licenses, but no compiler 
       purl: 'pkg:deb/debian/grub-pc@1%3A2-3%2Bb1?arch=amd64&distro=debian-13&upstream=grub2%401%3A2-3',
       licenses: [{ license: { name: 'GPL-3+' } }],
       properties: [{ value: 'grub2' }, { value: '1:2-3' }],
+      externalReferences: [{ url: 'https://snapshot.debian.org/package/grub2/1%3A2-3/' }],
     },
+    'live-boot': { version: '1:2-3+b1' },
   });
   expect(components.filter(({ name }) => name.includes('typescript'))).toEqual([]);
 }, 60_000);

@@ -20,7 +20,11 @@ for set in $(sed -n 's/^\([a-z]*\):.*/\1/p' /media/pool-packages.txt); do
 done
 
 echo update_initramfs=no >/etc/initramfs-tools/update-initramfs.conf
-apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io live-boot mtools
+# The bill of materials lists these packages, because the live initramfs contains their files.
+mkdir -p /mnt/boot-files/live-packages/partial
+apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io \
+  -o Dir::Cache::archives=/mnt/boot-files/live-packages live-boot
+apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io mtools
 
 # The live system must not assemble or activate anything on the disks.
 cd /usr/share/initramfs-tools

@@ -50,8 +50,8 @@ test('lists the licenses of npm packages, installed packages and the pool', asyn
   const { components } = JSON.parse(await readFile(inSite(version, 'sbom.cdx.json'), 'utf8'));
   const licensesOf = (wanted: string) =>
     JSON.stringify(components.find(({ name }: { name: string }) => name === wanted)?.licenses);
-  expect(['react', 'bash', 'zfs-dkms', 'qemu-system-x86'].map(licensesOf)).toEqual(
-    ['MIT', 'GPL', 'CDDL', '/copyright'].map((name) => expect.stringContaining(name)),
+  expect(['react', 'bash', 'live-boot', 'zfs-dkms', 'qemu-system-x86'].map(licensesOf)).toEqual(
+    ['MIT', 'GPL', 'GPL', 'CDDL', '/copyright'].map((name) => expect.stringContaining(name)),
   );
 });
 
