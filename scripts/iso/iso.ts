@@ -20,7 +20,7 @@ import { createScratchFolder, removeScratchFolder } from '../package/scratch-fol
 import { type BaseSystem, baseSystem } from './base-system.ts';
 import { inOverlay, isoFile, runIsolated } from './overlay.ts';
 
-const buildTools = ['debian-archive-keyring', 'mmdebstrap', 'squashfs-tools', 'xorriso'];
+export const isoTools = ['debian-archive-keyring', 'mmdebstrap', 'squashfs-tools', 'xorriso'];
 const squashfsOptions = ['-comp', 'zstd', '-Xcompression-level', '3', '-noappend', '-no-progress'];
 
 export const defaultIsoCache = '/var/cache/ryokan-iso';
@@ -62,7 +62,7 @@ export async function buildIso({
 }: IsoOptions): Promise<{ image: string; base: BaseSystem }> {
   const names = ['ryokan', 'ryokan-commands', ...(aptSource ? ['ryokan-archive-keyring'] : [])];
   const debs = names.map((name) => requirePackage(packages, name));
-  await ensurePackages(buildTools);
+  await ensurePackages(isoTools);
   process.umask(0o022);
   mkdirSync(output, { recursive: true });
   // The base system has setuid programs that get no updates, so other users must not reach it.

@@ -12,7 +12,15 @@ import { createScratchFolder, removeScratchFolder } from './scratch-folder.ts';
 import { SigningKey } from './signing-key.ts';
 import { compilerPackages, writeSourceTree } from './source-tree.ts';
 
-const buildTools = [...compilerPackages, 'apt-utils', 'debhelper', 'dpkg-dev', 'gpg', 'gpg-agent', 'make'];
+export const packagingTools = [
+  ...compilerPackages,
+  'apt-utils',
+  'debhelper',
+  'dpkg-dev',
+  'gpg',
+  'gpg-agent',
+  'make',
+];
 
 export async function packageCommand(args: string[]): Promise<number> {
   const { values } = parseOptions(args, { key: { type: 'string' }, output: { type: 'string' } });
@@ -38,7 +46,7 @@ export async function packageCommand(args: string[]): Promise<number> {
 
 /** Installs the build tools and brings dist/ up to date. */
 export async function preparePackaging(): Promise<void> {
-  const packages = ensurePackages(buildTools);
+  const packages = ensurePackages(packagingTools);
   await Promise.all([packages, build({ packages })]);
 }
 

@@ -30,7 +30,7 @@ import { launchOnHost } from './run-vitest.ts';
 import { selectJobs } from './select-tests.ts';
 import { SourceTree } from './source-tree.ts';
 import { isSettled, printStatus } from './status.ts';
-import { integrationPackages, nodePackages } from './system-packages.ts';
+import { integrationPackages, nodePackages, releasePackages } from './system-packages.ts';
 import { type FinalResult, failIfSkipped, printTestSummary } from './test-results.ts';
 import { safetyFiles } from './tiers.ts';
 
@@ -46,8 +46,10 @@ export async function runTests(args: string[]): Promise<number> {
   const tree = new SourceTree();
   const system = debian13 ? 'debian13' : request.isOnHost ? 'host' : undefined;
   const jobs = allJobs(tree).map((job) => (system ? onSystem(job, system) : job));
-  const store = await openResultStore(tree);
   const [command, ...rest] = request.words;
+  // A later installation could add or upgrade a hashed package, which would invalidate all earlier results.
+  if (command === 'release' && !request.isPlanOnly && isRoot()) await ensurePackages(releasePackages());
+  const store = await openResultStore(tree);
   if (command === 'durations') return writeDurations(jobs, store.history());
   if (command === 'status') {
     const selected = selectJobs(rest, jobs, 'release');

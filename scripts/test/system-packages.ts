@@ -6,6 +6,8 @@ import { debian13Layers } from '../../test/support/debian13/layers.ts';
 import { assetFolder } from '../../test/support/images/asset-cache.ts';
 import { readPackageList } from '../build/debian.ts';
 import { inProject } from '../checkout.ts';
+import { isoTools } from '../iso/iso.ts';
+import { packagingTools } from '../package/package.ts';
 import type { System } from './jobs.ts';
 import { hashOf, reachable } from './source-tree.ts';
 
@@ -13,6 +15,11 @@ export const nodePackages = () => readPackageList(inProject('packaging', 'debian
 
 export function integrationPackages(): string[] {
   return [...new Set([...nodePackages(), ...readPackageList(inProject('test', 'packages.txt'))])];
+}
+
+/** Includes the packages that some tests and `./ryokan release` install on demand. */
+export function releasePackages(): string[] {
+  return [...new Set([...integrationPackages(), ...packagingTools, ...isoTools, 'lintian'])];
 }
 
 /** Returns `NAME=VERSION` for the given packages and their dependencies. `status` is dpkg's database. */

@@ -1,0 +1,31 @@
+import { afterEach, expect, test, vi } from 'vitest';
+import * as debian from '../build/debian.ts';
+import * as resultStore from '../test/result-store.ts';
+import { runTests } from '../test/run-tests.ts';
+import { SourceTree } from '../test/source-tree.ts';
+
+afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
+
+/** Returns the packages that the runner installs as root before it reads the earlier results. */
+async function installedBeforePlanning(...args: string[]): Promise<string[]> {
+  vi.spyOn(process as Required<typeof process>, 'getuid').mockReturnValue(0);
+  const ensurePackages = vi.spyOn(debian, 'ensurePackages').mockResolvedValue([]);
+  vi.spyOn(resultStore, 'openResultStore').mockRejectedValue(new Error('planning has started'));
+  await expect(runTests(args)).rejects.toThrow('planning has started');
+  return ensurePackages.mock.calls.flat(2);
+}
+
+test('starts a release run by installing the packages that its tests would install later', async () => {
+  const tree = new SourceTree();
+  const installedByTests = tree.files
+    .filter((file) => /^test\/.*\.ts$/.test(file))
+    .flatMap((file) => tree.read(file).match(/(?<=ensurePackages\(\[)[^\]]+/g) ?? [])
+    .flatMap((list) => list.match(/[\w.+-]+/g) ?? []);
+  expect(await installedBeforePlanning('release', '--resume')).toEqual(
+    expect.arrayContaining([...installedByTests, 'debhelper', 'mmdebstrap', 'qemu-utils']),
+  );
+});
+
+test('installs nothing for the plan of a release run', async () => {
+  expect(await installedBeforePlanning('release', '--plan')).toEqual([]);
+});
