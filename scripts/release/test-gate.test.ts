@@ -1,7 +1,10 @@
-import { afterEach, expect, test, vi } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import * as debian from '../build/debian.ts';
 import * as resultStore from '../test/result-store.ts';
-import { runTests } from '../test/run-tests.ts';
+import { printReleaseStatus, runTests } from '../test/run-tests.ts';
 import { SourceTree } from '../test/source-tree.ts';
 
 afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
@@ -28,4 +31,17 @@ test('starts a release run by installing the packages that its tests would insta
 
 test('installs nothing for the plan of a release run', async () => {
   expect(await installedBeforePlanning('release', '--plan')).toEqual([]);
+});
+
+test('requires the same seeds for a release if the environment selects one', async () => {
+  const cache = mkdtempSync(join(tmpdir(), 'ryokan-results-'));
+  onTestFinished(() => rmSync(cache, { recursive: true }));
+  vi.stubEnv('RYOKAN_TEST_CACHE', cache);
+  const stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const summaryWith = async (seed: string | undefined) => {
+    vi.stubEnv('RYOKAN_CLUSTER_SEED', seed);
+    await printReleaseStatus(false);
+    return stdout.mock.lastCall?.[0];
+  };
+  expect(await summaryWith('1')).toBe(await summaryWith(undefined));
 });

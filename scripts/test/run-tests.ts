@@ -70,10 +70,10 @@ export async function runTests(args: string[]): Promise<number> {
   return printTestSummary(command === 'ci' ? failIfSkipped(results, safetyFiles) : results, earlier);
 }
 
-/** Like `./ryokan test status` for all suites. */
+/** Like `./ryokan test status` for all suites, but ignores variables that select a seed. */
 export async function printReleaseStatus(acceptsSkips: boolean): Promise<number> {
   const tree = new SourceTree();
-  return printStatus(selectJobs(['release'], allJobs(tree)), await openResultStore(tree), acceptsSkips);
+  return printStatus(selectJobs(['release'], allJobs(tree, {})), await openResultStore(tree), acceptsSkips);
 }
 
 async function planRun(
