@@ -127,3 +127,17 @@ test('keeps a failure if the next run skips the failed test', () => {
   open().add(job, { ...pass, skipped: [{ name: 'y', reason: 'the server did not start' }] });
   expect(printStatus([job], open(), true)).toBe(1);
 });
+
+test('keeps a failure if the next run skips the second of two failed tests', () => {
+  open().add(job, { ...failure, passed: [], failed: ['x', 'y'] });
+  open().add(job, { ...pass, skipped: [{ name: 'y', reason: 'the server did not start' }] });
+  expect(printStatus([job], open(), true)).toBe(1);
+});
+
+test('keeps a failure if two later runs skip the failed test and the first of them fails another', () => {
+  const skipped = [{ name: 'y', reason: 'the server did not start' }];
+  open().add(job, failure);
+  open().add(job, { ...failure, passed: [], failed: ['x'], skipped });
+  open().add(job, { ...pass, skipped });
+  expect(printStatus([job], open(), true)).toBe(1);
+});

@@ -20,6 +20,8 @@ export interface ResultRecord extends Pick<Job, 'file' | 'form' | 'seed'> {
   /** `skipped`: the whole file ran, but skipped tests. `partial`: the run was restricted or did not end cleanly. */
   readonly outcome: 'passed' | 'skipped' | 'partial' | 'failed';
   readonly reason?: string | undefined;
+  /** Tests that failed in this run, or that had failed before and were skipped in this run. */
+  readonly failedTests?: readonly string[];
   readonly passed: number;
   readonly skipped: number;
   readonly seconds: number;
@@ -59,11 +61,12 @@ export class ResultStore {
   add(job: Job, result: FileResult, restriction?: string): void {
     const { file, form, seed, system } = job;
     const before = this.stateOf(job);
-    const skipsFailure =
-      before.name === 'failed' && result.skipped.some(({ name }) => name === before.record?.reason);
+    const failedBefore = (before.name === 'failed' && before.record?.failedTests) || [];
+    const skippedFailures = failedBefore.filter((test) => result.skipped.some(({ name }) => name === test));
     const record: ResultRecord = {
       ...{ file, form, seed, sources: this.tree.keyOf(file), packages: this.packages[system] },
-      ...judge(result, skipsFailure ? 'the test that had failed was skipped' : restriction),
+      ...judge(result, skippedFailures.length > 0 ? 'the test that had failed was skipped' : restriction),
+      failedTests: [...result.failed, ...skippedFailures],
       passed: result.passed.length,
       skipped: result.skipped.length,
       seconds: Number((result.seconds ?? 0).toFixed(2)),
