@@ -80,10 +80,10 @@ test('clears another failure only with a full pass', () => {
 
 test('accepts skipped tests only on request, and never if all tests were skipped', () => {
   const skipped = [{ name: 'y', reason: 'no KVM' }];
-  open().add(job, { ...pass, skipped });
-  expect([false, true].map((accepts) => printStatus([job], open(), accepts))).toEqual([3, 0]);
   open().add(job, { ...pass, passed: [], skipped });
   expect(printStatus([job], open(), true)).toBe(3);
+  open().add(job, { ...pass, skipped });
+  expect([false, true].map((accepts) => printStatus([job], open(), accepts))).toEqual([3, 0]);
 });
 
 test('reads the records that follow a truncated line', () => {
@@ -140,4 +140,10 @@ test('keeps a failure if two later runs skip the failed test and the first of th
   open().add(job, { ...failure, passed: [], failed: ['x'], skipped });
   open().add(job, { ...pass, skipped });
   expect(printStatus([job], open(), true)).toBe(1);
+});
+
+test('keeps a pass if a later run skips the whole file', () => {
+  open().add(job, pass);
+  open().add(job, { ...pass, passed: [], skipped: [{ name: 'x', reason: 'OpenTofu was not found' }] });
+  expect(printStatus([job], open(), false)).toBe(0);
 });

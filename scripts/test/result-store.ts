@@ -89,7 +89,12 @@ export class ResultStore {
     // A violated invariant is a fault of the build, whichever form, seed or system has found it.
     const failure = (job.isSafety ? ofFile : own).findLast(({ outcome }) => outcome === 'failed');
     if (failure && job.isSafety) return { name: 'failed', record: failure };
-    const record = own.findLast(({ outcome }) => outcome !== 'partial') ?? own.at(-1);
+    const complete = own.filter(({ outcome }) => outcome !== 'partial');
+    // A run that skipped every test does not replace an earlier result.
+    const record =
+      complete.findLast(({ outcome, passed }) => outcome === 'failed' || passed > 0) ??
+      complete.at(-1) ??
+      own.at(-1);
     if (failure && record?.outcome === 'passed') return { name: 'flaky', record: failure };
     return { name: record?.outcome ?? 'not run', record };
   }
