@@ -167,7 +167,7 @@ test.skipIf(missing)(
       fetch(`${endpoint}/v3/maintenance/${action}`, { method: 'POST', body: JSON.stringify(body) });
     const members = await Promise.all(
       server.members.map(async (member) => {
-        const { header, leader } = await (await call(member.endpoint, 'status')).json();
+        const { header, leader } = JSON.parse(await (await call(member.endpoint, 'status')).text());
         return { member, id: header.member_id, isLeader: header.member_id === leader };
       }),
     );
