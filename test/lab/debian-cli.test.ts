@@ -15,6 +15,9 @@ beforeAll(async () => {
   node = await startNode({ name: 'cli1', natBridge: true });
 }, 600_000);
 
+// The first use builds the image, which takes longer than the timeout of a test.
+beforeAll(() => buildDebianImage(testCacheDir()).then(() => {}), 1_800_000);
+
 afterAll(async () => {
   await node?.stop();
 });
