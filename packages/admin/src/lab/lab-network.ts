@@ -111,11 +111,16 @@ export async function provideIfupdown2(folder: string, networks: readonly NodeNe
     symlinkSync(join(root, 'usr/share/ifupdown2/__main__.py'), join(folder, 'bin', name));
 }
 
-async function unpackIfupdown2(): Promise<string> {
-  if (!hasProgram('python3')) throw new Problem('ifupdown2 needs the package python3');
+/** Returns the folder in which labs cache the files of the package. */
+export function ifupdown2Folder(): string {
   // A version that is older than the host's Python may not run.
   const release = /^VERSION_CODENAME="?(\w+)/m.exec(readTextIfPresent('/etc/os-release') ?? '')?.[1];
-  const root = join(packageCache, `ifupdown2-${release ?? 'unknown'}`);
+  return join(packageCache, `ifupdown2-${release ?? 'unknown'}`);
+}
+
+async function unpackIfupdown2(): Promise<string> {
+  if (!hasProgram('python3')) throw new Problem('ifupdown2 needs the package python3');
+  const root = ifupdown2Folder();
   if (existsSync(root)) return root;
   mkdirSync(packageCache, { recursive: true });
   const work = mkdtempSync(join(packageCache, 'download-'));
