@@ -130,6 +130,7 @@ async function createVm(): Promise<void> {
   const iso = await buildInstallerIso(testCacheDir());
   await followChecklist('Start with a VM');
   await page.getByRole('textbox', { name: 'Name', exact: true }).fill('web');
+  await expect.poll(() => page.getByRole('spinbutton', { name: /VMID/ }).inputValue(), slow).toBe('100');
   await button('Next').click();
   await button('Upload').click();
   await uploadInDialog(page, iso.path);
