@@ -31,8 +31,6 @@ function limitFor(args: readonly string[]): RunOptions {
     : { timeout: commandTimeoutMs * cpuSlowdown() };
 }
 
-const isTimeout = (error: unknown): boolean => error instanceof ExecTimeoutError;
-
 /** A Ceph key starts with its type, as a 16-bit little-endian number. Type 1 is `aes`, which all clients support. */
 const aesKeyType = 1;
 
@@ -132,11 +130,11 @@ export class CephClient {
     return JSON.parse(stdout) as Row[];
   }
 
-  /** Returns false if `rbd` times out. Any other failure counts as a response. */
+  /** Returns false if `rbd` times out or is killed. Any exit code counts as a response. */
   respondsTo(args: readonly string[]): Promise<boolean> {
     return runTool('rbd', [...this.access, ...args], { timeout: probeTimeoutMs }).then(
       () => true,
-      (error: unknown) => !isTimeout(error),
+      (error: unknown) => !(error instanceof ExecError && error.code === -1),
     );
   }
 
@@ -157,7 +155,7 @@ export class CephClient {
   }
 
   private translateError(error: ExecError): unknown {
-    if (isTimeout(error)) {
+    if (error instanceof ExecTimeoutError) {
       return new RyokanError(
         'state',
         msg('storage.cephSilent')`storage '${this.storage}' is offline: the Ceph cluster does not respond`,
