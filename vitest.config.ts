@@ -24,7 +24,7 @@ export default defineConfig({
             }
           : // Isolation would reload the same modules for each file and double the run time. Without isolation, unit tests must not leave state behind.
             // The default timeout of 5 s is too short for tests that compute for a second on a busy machine.
-            { isolate: false, testTimeout: 30_000 }),
+            { isolate: false, testTimeout: 30_000, hookTimeout: 30_000 }),
       },
     })),
   },
