@@ -6,7 +6,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
@@ -70,6 +70,31 @@ it('stores the data of a linked clone in the data pool and measures a single ima
   await expect(driver.info(base)).rejects.toMatchObject({ code: 'not-found' });
   // A missing pool does not prove that the image is gone.
   await expect(createDriver({ pool: 'typo' }).info(base)).rejects.toThrow(/pool 'typo'/);
+});
+
+it('lists a new image once if a half-removed image has the same name', async () => {
+  const driver = createDriver();
+  await driver.activate();
+  const allocate = () => driver.allocate({ vmid: 120, format: 'raw', size: 4 * mib });
+  const name = await allocate();
+  const { id } = JSON.parse(await cluster.rbd('info', '--format', 'json', `disks/${name}`));
+  const rados = (...args: string[]) =>
+    run('rados', ['--conf', String(driver.blockSource(name).conf), '--pool', 'disks', ...args]);
+  // Recreates what `rbd rm` leaves if it is killed before its last step: a trash entry without a header.
+  await cluster.rbd('trash', 'mv', `disks/${name}`);
+  const entry = join(folder, 'trash-entry');
+  await rados('getomapval', 'rbd_trash', `id_${id}`, entry);
+  const [sourceOffset, sourceRemoving] = [6, 3];
+  await writeFile(entry, (await readFile(entry)).fill(sourceRemoving, sourceOffset, sourceOffset + 1));
+  await rados('setomapval', 'rbd_trash', `id_${id}`, '--input-file', entry);
+  await rados('rm', `rbd_header.${id}`);
+
+  expect(await allocate()).toBe(name);
+  const copiesIn = (names: string[]) => names.filter((listed) => listed === name).length;
+  expect(copiesIn(JSON.parse(await cluster.rbd('ls', '--format', 'json', 'disks')))).toBe(2);
+  expect(copiesIn((await driver.list()).map((volume) => volume.name))).toBe(1);
+  await driver.remove(name);
+  await rados('rmomapkey', 'rbd_trash', `id_${id}`);
 });
 
 it('names the cluster in the path of a kernel device', async () => {

@@ -158,9 +158,12 @@ class CephPool implements FlatBackend {
 
   /** Reports no used space, because `rbd du` of a pool reads the object map of every image and snapshot. */
   async list(): Promise<FlatVolume[]> {
-    return (await this.client.listImages<ImageRow>(['ls', '--long', '--format', 'json', this.poolName]))
-      .filter(({ snapshot }) => snapshot === undefined)
-      .map((row) => volumeOf(row.image, row, 0));
+    const rows = await this.client.listImages<ImageRow>(['ls', '--long', '--format', 'json', this.poolName]);
+    // rbd also lists the names of half-removed images, so a new image with such a name appears twice.
+    const images = new Map(
+      rows.filter(({ snapshot }) => snapshot === undefined).map((row) => [row.image, row]),
+    );
+    return [...images.values()].map((row) => volumeOf(row.image, row, 0));
   }
 
   /** Lists the images of interrupted removals. `rbd rm` moves an image to the trash before it deletes its data. */
