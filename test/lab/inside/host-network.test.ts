@@ -115,7 +115,10 @@ const apply = (seconds = confirmTimeoutSeconds) =>
  */
 async function expectRevertAfterOutage(duringOutage: () => void = () => {}): Promise<void> {
   await apply();
-  await waitFor(async () => !(await pings(node)), { timeout: 120, what: 'the node to be cut off' });
+  await waitFor(async () => !(await pings(node)), {
+    timeout: 120,
+    what: () => `the node to be cut off: ${JSON.stringify(trial())}`,
+  });
   const begin = performance.now();
   duringOutage();
   await Promise.all([waitForPing(node), waitForPing(guest)]);
