@@ -166,3 +166,18 @@ test('cancels a file at the time limit and reports it as omitted', { timeout }, 
   );
   expect(outcome).toMatchObject({ results: [], omitted: [{ file: 'endless.test.ts' }], states: ['not run'] });
 });
+
+test('runs the cleanup hooks of a file when the runner gets SIGTERM', { timeout }, async () => {
+  const terminated = `import { afterAll } from 'vitest';
+    afterAll(() => appendFileSync(counter, 'x'));
+    test('waits', () => new Promise(() => process.kill(${process.pid}, 'SIGTERM')));`;
+  const { states } = await runFixtures('integration', { terminated });
+  expect(states).toEqual(['not run']);
+  expect(tries('terminated')).toBe(2);
+});
+
+test('names the skipped suite if no reason is given', { timeout }, async () => {
+  const conditional = `import { describe } from 'vitest'; describe.skipIf(true)('under KVM', () => { ${passing} });`;
+  const { results } = await runFixtures('unit', { conditional });
+  expect(results[0]?.skipped).toMatchObject([{ reason: "'under KVM' did not run" }]);
+});

@@ -1,5 +1,5 @@
 /** Runs jobs in one vitest process and records their results. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { linesOf } from '@ryokan/server/util/lines.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import type { Job, System } from './jobs.ts';
 import type { ResultStore } from './result-store.ts';
-import { deadlineVariable, type FileResult, resultDescriptor } from './test-results.ts';
+import { cancelDescriptor, type FileResult, resultDescriptor } from './test-results.ts';
 
 /** Jobs that share a process. They have the same suite, system and variables. */
 export type Batch = readonly [Job, ...Job[]];
@@ -51,7 +51,7 @@ export async function runVitest(
   cancelAtMs?: number,
 ): Promise<FileResult[]> {
   const { store } = context;
-  const launch = launchOf(batch, context, cancelAtMs);
+  const launch = launchOf(batch, context);
   const withLogs = (result: FileResult) =>
     result.failed.length > 0 ? { ...result, logFolder: launch.logFolder } : result;
   const isStopped = () => interruption.aborted || Date.now() >= (cancelAtMs ?? Number.POSITIVE_INFINITY);
@@ -94,7 +94,7 @@ export async function runVitest(
   return results.map(withLogs);
 }
 
-function launchOf(batch: Batch, { root, store, options }: VitestContext, cancelAtMs?: number): Launch {
+function launchOf(batch: Batch, { root, store, options }: VitestContext): Launch {
   const [{ suite, file, env }] = batch;
   const logFolder = store.createLogFolder(batch.length === 1 ? file : suite.name);
   return {
@@ -109,7 +109,6 @@ function launchOf(batch: Batch, { root, store, options }: VitestContext, cancelA
       ...env,
       RYOKAN_TEST_LOGS: logFolder,
       RYOKAN_LAB_LOGS: logFolder,
-      [deadlineVariable]: String(cancelAtMs ?? ''),
     },
     logFolder,
   };
@@ -151,16 +150,17 @@ async function execute(
   if (interruption.aborted) return 1;
   const child = spawn(program, args, {
     cwd: projectRoot,
-    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe'],
     // Tests connect only to their own servers. Parsing a CA bundle would add 0.1 s to every Node.js process.
     env: { ...process.env, ...env, NODE_EXTRA_CA_CERTS: undefined },
-    ...(cancelAtMs && {
-      timeout: Math.max(1, Math.ceil(cancelAtMs + cleanupMs - Date.now())),
-      killSignal: 'SIGKILL',
-    }),
   });
-  const terminate = () => child.kill();
-  interruption.addEventListener('abort', terminate);
+  const timers: NodeJS.Timeout[] = [];
+  const cancel = () => {
+    child.stdio[cancelDescriptor]?.destroy();
+    timers.push(setTimeout(() => child.pid && killTree(child.pid), cleanupMs));
+  };
+  if (cancelAtMs) timers.push(setTimeout(cancel, Math.max(0, cancelAtMs - Date.now()) + 100));
+  interruption.addEventListener('abort', cancel);
   for (const stream of [child.stdout, child.stderr])
     stream?.setEncoding('utf8').on('data', (text: string) => {
       process.stdout.write(text);
@@ -176,8 +176,20 @@ async function execute(
     once(child, 'exit').then(() => sleep(5000, undefined, { ref: false })),
   ]);
   for (const stream of child.stdio) stream?.destroy();
-  interruption.removeEventListener('abort', terminate);
+  for (const timer of timers) clearTimeout(timer);
+  interruption.removeEventListener('abort', cancel);
   return child.exitCode ?? 1;
+}
+
+/** Vitest's workers, and the browsers and emulators that they have started, would outlive vitest. */
+function killTree(pid: number): void {
+  const { stdout } = spawnSync('ps', ['-o', 'pid=', '--ppid', String(pid)], { encoding: 'utf8' });
+  try {
+    process.kill(pid, 'SIGKILL');
+  } catch {
+    // The process has already exited.
+  }
+  for (const child of stdout.match(/\d+/g) ?? []) killTree(Number(child));
 }
 
 /** The last line is incomplete if vitest was killed while it wrote. */

@@ -3,9 +3,10 @@
  * reporter writes only at the end of the run, and omits the reasons for skipped tests.
  */
 import { writeFileSync } from 'node:fs';
+import { Socket } from 'node:net';
 import { basename } from 'node:path';
-import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
-import { deadlineVariable, type FileResult, resultDescriptor, type SkippedTest } from './test-results.ts';
+import type { Reporter, TestCase, TestModule, TestSuite, Vitest } from 'vitest/node';
+import { cancelDescriptor, type FileResult, resultDescriptor, type SkippedTest } from './test-results.ts';
 
 const maxErrorLength = 500;
 
@@ -13,6 +14,7 @@ const send = (result: FileResult) => writeFileSync(resultDescriptor, `${JSON.str
 
 export default class ResultReporter implements Reporter {
   #cancel = () => {};
+  #cancellation: Socket | undefined;
 
   onInit(vitest: Vitest): void {
     // Unlike a signal, a cancellation runs the hooks that stop the test's nodes.
@@ -21,8 +23,7 @@ export default class ResultReporter implements Reporter {
 
   /** Vitest forgets a cancellation that comes before the first file starts. */
   onTestModuleStart(): void {
-    const deadlineMs = Number(process.env[deadlineVariable]);
-    if (deadlineMs) setTimeout(this.#cancel, Math.max(0, deadlineMs - Date.now()) + 100).unref();
+    this.#cancellation ??= new Socket({ fd: cancelDescriptor }).on('end', this.#cancel).resume().unref();
   }
 
   /** Reports a failure at once, because the run may be killed before the file ends. */
@@ -52,7 +53,11 @@ function fileResult(module: TestModule): FileResult {
     const result = test.result();
     if (result.state === 'passed') passed.push(name);
     else if (result.state === 'failed') failed.push(name);
-    else skipped.push({ name, reason: (result.state === 'skipped' && result.note) || 'no reason given' });
+    else
+      skipped.push({
+        name,
+        reason: (result.state === 'skipped' && result.note) || `'${outermostSkipped(test).name}' did not run`,
+      });
   }
   if (!module.ok() && failed.length === 0)
     failed.push(`${file}: ${firstLine(errorsOutsideTests(module)[0]?.message ?? 'failed')}`);
@@ -64,6 +69,12 @@ function fileResult(module: TestModule): FileResult {
     });
   const { collectDuration, duration } = module.diagnostic();
   return { file, passed, failed, errors, skipped, seconds: (collectDuration + duration) / 1000 };
+}
+
+/** Returns the test or suite to which `skipIf` was applied. */
+function outermostSkipped(item: TestCase | TestSuite): TestCase | TestSuite {
+  const { parent } = item;
+  return parent.type === 'suite' && parent.options.mode === 'skip' ? outermostSkipped(parent) : item;
 }
 
 /** Vitest attributes a failed hook or import to the file or suite instead of to a test. */

@@ -3,8 +3,8 @@ import { printLine } from '@ryokan/admin/terminal.ts';
 
 /** File descriptor on which test-reporter.ts sends a `FileResult` per line. A later line replaces an earlier one. */
 export const resultDescriptor = 3;
-/** Environment variable with the time, in ms since the epoch, at which test-reporter.ts cancels the run. */
-export const deadlineVariable = 'RYOKAN_TEST_DEADLINE';
+/** File descriptor whose other end the runner closes to make test-reporter.ts cancel the run. */
+export const cancelDescriptor = 4;
 
 export interface SkippedTest {
   readonly name: string;
