@@ -15,6 +15,8 @@ export default defineConfig({
         // Unit tests assert exact timeouts, which would otherwise follow the load of the machine.
         env: needsRoot ? {} : { RYOKAN_STORAGE_PATIENCE: '1' },
         tags: [{ name: safetyTag }],
+        // A forgotten `only` would skip the other tests of its file. Use -t instead.
+        allowOnly: false,
         pool: 'forks',
         ...(needsRoot
           ? {

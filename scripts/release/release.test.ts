@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import * as checks from '../check/check.ts';
 import * as packaging from '../package/package.ts';
 import * as changed from '../test/changed.ts';
 import * as runTests from '../test/run-tests.ts';
@@ -31,6 +32,7 @@ describe('the release command', () => {
     vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     vi.spyOn(changed, 'uncommittedChanges').mockResolvedValue([]);
     vi.spyOn(runTests, 'printReleaseStatus').mockResolvedValue(0);
+    vi.spyOn(checks, 'check').mockResolvedValue(0);
     vi.spyOn(packaging, 'preparePackaging').mockImplementation(() => writeFile('/dev/full', 'x'));
     return () => vi.restoreAllMocks().unstubAllEnvs();
   });
@@ -45,6 +47,11 @@ describe('the release command', () => {
   test.each([1, 3])('refuses a build whose test status is %i', async (code) => {
     vi.mocked(runTests.printReleaseStatus).mockResolvedValue(code);
     await expect(release()).rejects.toThrow('has not passed all tests');
+  });
+
+  test('refuses a build that fails the static checks', async () => {
+    vi.mocked(checks.check).mockResolvedValue(1);
+    await expect(release()).rejects.toThrow('./ryokan check');
   });
 
   test('reports a full disk in one line', () =>

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { note, Problem, parseOptions, printLine } from '@ryokan/admin/terminal.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
+import { check } from '../check/check.ts';
 import { buildIso, defaultIsoCache } from '../iso/iso.ts';
 import { buildPackages, preparePackaging } from '../package/package.ts';
 import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
@@ -44,6 +45,7 @@ export async function releaseCommand(args: string[]): Promise<number> {
         'If only skipped tests remain, read their reasons and add --accept-skips. ' +
         'A file that skips all its tests is never accepted',
     );
+  if ((await check()) !== 0) throw new Problem("this build fails './ryokan check'; fix the problems above");
   const output = resolve(values.output);
   await buildRelease({ baseUrl, output, cache: defaultIsoCache, keyFile: values.key }).catch(
     (error: unknown) => {
