@@ -61,6 +61,11 @@ export const developmentCommands: CommandTable = [
           description: 'Lists the tests that have not passed on this build',
         },
         {
+          usage: 'test save',
+          description:
+            'Writes the results of this build to .ci/results.jsonl, so that another machine can resume',
+        },
+        {
           usage: 'test durations',
           description: 'Writes the recorded durations to scripts/test/durations.json',
         },

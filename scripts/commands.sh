@@ -70,6 +70,7 @@ test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
 test changed|ci [--since COMMIT]
 test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
 test status [AREA|SUITE|PATH...] [--accept-skips]
+test save
 test durations
 check
 generate
@@ -241,6 +242,7 @@ USAGE:
                              not use Debian 13
   ./ryokan test status [AREA|SUITE|PATH...] [--accept-skips]
                              Lists the tests that have not passed on this build
+  ./ryokan test save         Writes the results of this build to .ci/results.jsonl, so that another machine can resume
   ./ryokan test durations    Writes the recorded durations to scripts/test/durations.json
 END
     check) cat <<'END' ;;
@@ -406,6 +408,7 @@ Ryokan, a virtualization platform for Debian.
                              not use Debian 13
   ./ryokan test status [AREA|SUITE|PATH...] [--accept-skips]
                              Lists the tests that have not passed on this build
+  ./ryokan test save         Writes the results of this build to .ci/results.jsonl, so that another machine can resume
   ./ryokan test durations    Writes the recorded durations to scripts/test/durations.json
   ./ryokan check             Checks types, lint, format, import rules and generated files
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh

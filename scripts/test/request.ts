@@ -32,9 +32,9 @@ const neutralVariable = /^RYOKAN_(DATA|IN_DEBIAN13|LOG_LEVEL|FUZZ_REPORT|TEST_(C
 export function parseRequest(args: readonly string[], env = process.env): Request {
   const { words, own, vitestOptions } = splitArguments(args);
   const [command = '', extra] = words;
-  if (['changed', 'ci', 'durations'].includes(command) && extra !== undefined)
+  if (['changed', 'ci', 'durations', 'save'].includes(command) && extra !== undefined)
     throw new Problem(`'test ${command}' takes no path, but got '${extra}'`, 2);
-  if (['status', 'durations'].includes(command) && vitestOptions.length > 0)
+  if (['status', 'durations', 'save'].includes(command) && vitestOptions.length > 0)
     throw new Problem(`'test ${command}' has no option '${vitestOptions[0]}'`, 2);
   const variables = Object.keys(env).filter(
     (name) => name.startsWith('RYOKAN_') && !neutralVariable.test(name),

@@ -1,4 +1,13 @@
-import { appendFileSync, cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -87,7 +96,7 @@ test('accepts skipped tests only on request, and never if all tests were skipped
 });
 
 test('reads the records that follow a truncated line', () => {
-  append(`results/${open().tree.sharedHash.slice(0, 16)}/results.jsonl`, '{"file":"te');
+  append(`results/${open().tree.sharedHash}/results.jsonl`, '{"file":"te');
   open().add(job, pass);
   expect(open().stateOf(job).name).toBe('passed');
 });
@@ -146,4 +155,54 @@ test('keeps a pass if a later run skips the whole file', () => {
   open().add(job, pass);
   open().add(job, { ...pass, passed: [], skipped: [{ name: 'x', reason: 'OpenTofu was not found' }] });
   expect(printStatus([job], open(), false)).toBe(0);
+});
+
+test.each([
+  ['only another test', 'test/other.test.ts', 'passed'],
+  ['the test', job.file, 'not run'],
+  ['a program that no test imports', 'test/preload.ts', 'not run'],
+])('after a change to a helper that %s uses (%s), a file is %s', (_user, importer, state) => {
+  for (const file of ['test/other.test.ts', importer]) append(`checkout/${file}`, "\nimport './helper.ts';");
+  open().add(job, pass);
+  append('checkout/test/helper.ts');
+  expect(open().stateOf(job).name).toBe(state);
+});
+
+test('forgets only the passes of lab tests after a change to a program of the lab guests', () => {
+  const lab = { ...job, file: 'test/lab.test.ts' };
+  append(`checkout/${lab.file}`, "import './support/lab/kernel-lab.ts';");
+  for (const each of [job, lab]) open().add(each, pass);
+  append('checkout/test/lab/inside/program.ts');
+  expect([job, lab].map((each) => open().stateOf(each).name)).toEqual(['passed', 'not run']);
+});
+
+test.each([
+  ['a file becomes executable', (path: string) => chmodSync(path, 0o755)],
+  ['a link is added', (path: string) => symlinkSync('tool', `${path}-alias`)],
+])('forgets a pass if %s', (_change, change) => {
+  append('checkout/bin/tool');
+  open().add(job, pass);
+  change(join(folder, 'checkout/bin/tool'));
+  expect(open().stateOf(job).name).toBe('not run');
+});
+
+test('carries passes and failures to a machine with an empty cache, until the build changes', () => {
+  const safety = { ...job, file: 'test/b.test.ts', isSafety: true };
+  append('checkout/.ci/run');
+  open().add(job, pass);
+  open().add(safety, { ...failure, logFolder: '/logs' });
+  expect([open().save(), open().save()]).toEqual([2, 2]);
+  rmSync(join(folder, 'results'), { recursive: true });
+  open().add(safety, pass);
+  expect([job, safety].map((each) => open().stateOf(each).name)).toEqual(['passed', 'failed']);
+  expect(open('checkout', 'updated').stateOf(job).name).toBe('not run');
+  append('checkout/packages/a.ts');
+  expect(open().stateOf(job).name).toBe('not run');
+  expect(open().save()).toBe(0);
+});
+
+test('reports the earlier failure of a file that then passes with skipped tests', () => {
+  open().add(job, failure);
+  open().add(job, { ...pass, skipped: [{ name: 'z', reason: 'no KVM' }] });
+  expect(open().stateOf(job).record?.reason).toBe('no KVM; flaky: y');
 });

@@ -2,7 +2,15 @@
  * Keeps test results and the logs of failures in the test cache, where every clone on this machine finds them.
  * Each build has an append-only file with one JSON record per line, so concurrent runs need no lock.
  */
-import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
@@ -35,6 +43,9 @@ export interface JobState {
   readonly record?: ResultRecord | undefined;
 }
 
+/** Results in the checkout, which count in addition to those in the cache. */
+export const savedResultsFile = '.ci/results.jsonl';
+
 const retentionMs = 30 * 86_400_000;
 
 export async function openResultStore(tree: SourceTree): Promise<ResultStore> {
@@ -52,9 +63,23 @@ export class ResultStore {
     readonly tree: SourceTree,
     private readonly packages: Readonly<Record<System, string>>,
   ) {
-    this.#folder = join(root, tree.sharedHash.slice(0, 16));
+    this.#folder = join(root, tree.sharedHash);
     mkdirSync(this.#folder, { recursive: true });
-    this.#records = readRecords(this.#folder);
+    const cached = readRecords(recordsFile(this.#folder));
+    const known = new Set(cached.map(portableLine));
+    const saved = readRecords(join(tree.root, savedResultsFile)).filter(
+      (record) => !known.has(portableLine(record)),
+    );
+    this.#records = [...saved, ...cached].sort((a, b) => a.timeMs - b.timeMs);
+  }
+
+  /** Writes the results of the current sources to the checkout, including failures. Returns their number. */
+  save(): number {
+    const current = this.#records.filter(
+      ({ file, sources, outcome }) => outcome !== 'partial' && sources === this.tree.keyOf(file),
+    );
+    writeFileSync(join(this.tree.root, savedResultsFile), current.map(portableLine).join(''));
+    return current.length;
   }
 
   /** `restriction` says why the run cannot be a full pass. */
@@ -96,6 +121,8 @@ export class ResultStore {
       complete.at(-1) ??
       own.at(-1);
     if (failure && record?.outcome === 'passed') return { name: 'flaky', record: failure };
+    if (failure && record?.outcome === 'skipped')
+      return { name: 'skipped', record: { ...record, reason: `${record.reason}; flaky: ${failure.reason}` } };
     return { name: record?.outcome ?? 'not run', record };
   }
 
@@ -110,7 +137,7 @@ export class ResultStore {
   /** Returns the records of all builds, oldest first. */
   history(): ResultRecord[] {
     return this.#builds()
-      .flatMap(readRecords)
+      .flatMap((folder) => readRecords(recordsFile(folder)))
       .sort((a, b) => a.timeMs - b.timeMs);
   }
 
@@ -146,8 +173,11 @@ function judge(
 
 const recordsFile = (folder: string) => join(folder, 'results.jsonl');
 
-function readRecords(folder: string): ResultRecord[] {
-  return (readTextIfPresent(recordsFile(folder)) ?? '').split('\n').flatMap((line) => {
+/** Omits the log folder, which exists only on the machine that ran the test. */
+const portableLine = (record: ResultRecord) => `${JSON.stringify({ ...record, logFolder: undefined })}\n`;
+
+function readRecords(path: string): ResultRecord[] {
+  return (readTextIfPresent(path) ?? '').split('\n').flatMap((line) => {
     try {
       return JSON.parse(line) as ResultRecord;
     } catch {

@@ -24,7 +24,7 @@ import {
   withinBudget,
 } from './plan.ts';
 import { parseRequest, type Request } from './request.ts';
-import { openResultStore, type ResultStore } from './result-store.ts';
+import { openResultStore, type ResultStore, savedResultsFile } from './result-store.ts';
 import { type Limits, runJobs } from './run-jobs.ts';
 import { launchOnHost } from './run-vitest.ts';
 import { selectJobs } from './select-tests.ts';
@@ -51,6 +51,10 @@ export async function runTests(args: string[]): Promise<number> {
   if (command === 'release' && !request.isPlanOnly && isRoot()) await ensurePackages(releasePackages());
   const store = await openResultStore(tree);
   if (command === 'durations') return writeDurations(jobs, store.history());
+  if (command === 'save') {
+    printLine(`${savedResultsFile} has ${store.save()} results of this build`);
+    return 0;
+  }
   if (command === 'status') {
     const selected = selectJobs(rest, jobs, 'release');
     const mine = request.shard ? shardOf(selected, request.shard) : selected;

@@ -1,12 +1,12 @@
 /** Lists and hashes the files that decide the outcome of a test. Commits and build products play no part. */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { fingerprint } from '../build/build.ts';
 import { importsOf, isTestCode, resolveImport } from '../check/imports.ts';
 import { projectRoot } from '../checkout.ts';
-import { isInPaths, labGuestFolder, scannerPaths } from './suites.ts';
+import { isInPaths, labGuestBundlers, labGuestFolder, scannerPaths } from './suites.ts';
 
 export const sourceRoots = [
   ...['bench', 'bin', 'packages', 'packaging', 'scripts', 'test'],
@@ -31,7 +31,7 @@ function listFiles(root: string, path: string): string[] {
   return readdirSync(join(root, path), { withFileTypes: true }).flatMap((entry) => {
     if (generatedName.test(entry.name)) return [];
     if (entry.isDirectory()) return listFiles(root, join(path, entry.name));
-    return entry.isFile() ? join(path, entry.name) : [];
+    return entry.isFile() || entry.isSymbolicLink() ? join(path, entry.name) : [];
   });
 }
 
@@ -51,29 +51,50 @@ function directImports(root: string, file: string): string[] {
 export const importedTestCode = (files: readonly string[]): string[] =>
   reachable(files, (file) => directImports(projectRoot, file).filter(isTestCode));
 
+/** Covers what Git records of a file: its name, its content or link target, and whether it is executable. */
+function hashOfFile(root: string, file: string): string {
+  const path = join(root, file);
+  const stats = lstatSync(path, { throwIfNoEntry: false });
+  if (stats?.isSymbolicLink()) return hashOf(file, readlinkSync(path));
+  return hashOf(fingerprint([file], root), String((stats?.mode ?? 0) & 0o100));
+}
+
+function cached<T>(compute: (file: string) => T): (file: string) => T {
+  const values = new Map<string, T>();
+  return (file) => {
+    const value = values.get(file) ?? compute(file);
+    values.set(file, value);
+    return value;
+  };
+}
+
 export class SourceTree {
   readonly files: readonly string[];
-  /** Covers the build inputs and the code and fixtures that tests share. */
+  /** Covers the build inputs and all files whose use no import reveals, such as fixtures. */
   readonly sharedHash: string;
   readonly #shared: readonly string[];
-  readonly #keys = new Map<string, string>();
+  readonly #hashOfFile = cached((file) => hashOfFile(this.root, file));
+  readonly #testCodeUsedBy = cached((file) => this.#findTestCodeUsedBy(file));
   readonly #readAtMs = Date.now();
   #manualHash: string | undefined;
   #scannedHash: string | undefined;
 
-  constructor(private readonly root = projectRoot) {
+  constructor(readonly root = projectRoot) {
     this.files = sourceRoots
       .flatMap((path) => listFiles(root, path))
       .filter(isSource)
       .sort();
-    const inGuests = this.#withImportedTests(this.files.filter((file) => file.startsWith(labGuestFolder)));
-    this.#shared = this.files.filter((file) => !isTestFile(file) || inGuests.includes(file));
-    this.sharedHash = fingerprint(this.#shared, root);
+    const testCode = new Set(this.#withTestCode(this.files.filter(isTestFile)));
+    const others = this.files.filter((file) => !testCode.has(file));
+    // Tests start some programs by their path, so the test code that those programs import can affect any test.
+    const programs = others.filter((file) => isTestCode(file) || file.startsWith('scripts/'));
+    this.#shared = [...new Set([...others, ...this.#withTestCode(programs)])];
+    this.sharedHash = this.#hashOfFiles(this.#shared);
   }
 
   /** Covers all sources and tests. */
   get hash(): string {
-    return hashOf(this.sharedHash, fingerprint(this.files.filter(isTestFile), this.root));
+    return this.#hashOfFiles(this.files);
   }
 
   read(file: string): string {
@@ -81,19 +102,15 @@ export class SourceTree {
   }
 
   /** Returns a hash of the sources on which the result of a test file depends. */
-  keyOf(file: string): string {
-    const key =
-      this.#keys.get(file) ??
-      hashOf(this.sharedHash, fingerprint(this.#withImportedTests([file]), this.root), this.#textKeyOf(file));
-    this.#keys.set(file, key);
-    return key;
-  }
+  readonly keyOf = cached((file) =>
+    hashOf(this.sharedHash, this.#hashOfFiles(this.#withTestCode([file])), this.#textKeyOf(file)),
+  );
 
   /** Returns true if a source of these test files was edited after it was hashed. */
   wasEdited(testFiles: readonly string[]): boolean {
-    return [...this.#shared, ...testFiles].some((file) => {
-      const stats = statSync(join(this.root, file), { throwIfNoEntry: false });
-      return !stats || Math.floor(stats.mtimeMs) > this.#readAtMs;
+    return [...this.#shared, ...this.#withTestCode(testFiles)].some((file) => {
+      const stats = lstatSync(join(this.root, file), { throwIfNoEntry: false });
+      return stats ? Math.floor(stats.mtimeMs) > this.#readAtMs : this.files.includes(file);
     });
   }
 
@@ -121,7 +138,19 @@ export class SourceTree {
     return this.#scannedHash;
   }
 
-  #withImportedTests(files: readonly string[]): string[] {
-    return reachable(files, (file) => directImports(this.root, file).filter(isTestFile));
+  #hashOfFiles(files: readonly string[]): string {
+    return hashOf(...files.toSorted().map(this.#hashOfFile));
+  }
+
+  #withTestCode(files: readonly string[]): string[] {
+    return reachable(files, this.#testCodeUsedBy);
+  }
+
+  #findTestCodeUsedBy(file: string): string[] {
+    const imported = directImports(this.root, file).filter(
+      (path) => isTestCode(path) || isTestFile(path) || path.startsWith('bench/'),
+    );
+    if (!labGuestBundlers.includes(file)) return imported;
+    return [...imported, ...this.files.filter((path) => path.startsWith(labGuestFolder))];
   }
 }

@@ -24,7 +24,7 @@ export function printStatus(jobs: readonly Job[], store: ResultStore, acceptsSki
   printList('Failed', inState('failed').map(describe));
   const names = ['passed', 'failed', 'flaky', 'skipped', 'partial', 'not run'] as const;
   const counts = names.map((name) => `${inState(name).length} ${name}`);
-  printLine(`\nBuild ${store.tree.sharedHash.slice(0, 16)}: ${counts.join(', ')}`);
+  printLine(`\nBuild ${store.tree.sharedHash}: ${counts.join(', ')}`);
   if (inState('failed').length > 0) return 1;
   return [...states.values()].every((state) => isSettled(state, acceptsSkips)) ? 0 : 3;
 }
