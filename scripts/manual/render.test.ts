@@ -79,3 +79,10 @@ it('forwards the former anchors of a moved section, in the language of the page'
     'href="/manual/snapshots.ja.html" data-moved="スナップショット"',
   );
 });
+
+test('serves the security policy, and does not link to example addresses', () => {
+  const manual = renderManual();
+  expect(manual.get('security-policy.html')).toContain('Supported versions');
+  expect(manual.get('trouble.ja.html')).toContain('href="/manual/security-policy.html"');
+  expect(manual.get('options.html')).not.toMatch(/href="[^"]*example\.com/);
+});

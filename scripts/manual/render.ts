@@ -22,9 +22,11 @@ import {
 } from './pages.ts';
 import { searchIndex } from './search-index.ts';
 
+const securityPolicy = 'SECURITY.md';
 /** Pages outside the guide that are served with it. Only the changelog is translated. */
 const referencePages = [
   ...changelogPaths,
+  securityPolicy,
   'docs/adding-a-storage-driver.md',
   'docs/api-extensions.md',
   'docs/generated/api-coverage.md',
@@ -111,7 +113,9 @@ export function renderManual(
 }
 
 const isAttachment = (path: string) => path.startsWith(`${guideFolder}/`) && !path.endsWith('.md');
-const servedName = (path: string) => posix.basename(path).replace(/\.md$/, '.html');
+/** SECURITY.html would replace the guide's security.html on a file system that ignores case. */
+const servedName = (path: string) =>
+  path === securityPolicy ? 'security-policy.html' : posix.basename(path).replace(/\.md$/, '.html');
 type UrlOf = (path: string, anchor?: string) => string;
 const urlsOf =
   ({ manual }: Site): UrlOf =>
@@ -187,10 +191,10 @@ function navigationHtml(index: Page, current: Page, urlOf: UrlOf): string {
 
 function contentHtml(page: Page, pages: readonly Page[], urlOf: UrlOf): string {
   const english = pages.find(({ path }) => path === englishPath(page.path));
-  /** Returns undefined for a file of the repository that nodes do not serve. */
+  /** Returns undefined for an example address, and for a file of the repository that nodes do not serve. */
   const servedUrl = (href: string): string | undefined => {
     const target = resolveLink(page.path, href);
-    if (!target) return href;
+    if (!target) return /^https?:\/\/([\w-]+\.)*example\.com\b/.test(href) ? undefined : href;
     const isServed = isAttachment(target.path) || pages.some(({ path }) => path === target.path);
     return isServed ? urlOf(target.path, target.anchor) : undefined;
   };

@@ -13,7 +13,7 @@ export const sourceRoots = [
   ...['package.json', 'package-lock.json', 'ryokan', 'tsconfig.json', 'vitest.config.ts'],
 ];
 export const durationsFile = 'scripts/test/durations.json';
-const documentation = ['docs', 'README.md', 'README.ja.md', 'CHANGELOG.md', 'CHANGELOG.ja.md'];
+const documentation = ['docs', 'README.md', 'README.ja.md', 'CHANGELOG.md', 'CHANGELOG.ja.md', 'SECURITY.md'];
 const documentationPath = /['`](docs(\/|', ')|(README|CHANGELOG)\.)/;
 const generatedName = /^(node_modules|dist|test-output|\.cache|__pycache__|.*\.tsbuildinfo)$/;
 
