@@ -80,7 +80,7 @@ it('forwards the former anchors of a moved section, in the language of the page'
   );
 });
 
-test('serves the security policy, and does not link to example addresses', () => {
+it('serves the security policy, and does not link to example addresses', () => {
   const manual = renderManual();
   expect(manual.get('security-policy.html')).toContain('Supported versions');
   expect(manual.get('trouble.ja.html')).toContain('href="/manual/security-policy.html"');
