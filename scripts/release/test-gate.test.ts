@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import * as layers from '../../test/support/debian13/layers.ts';
 import * as debian from '../build/debian.ts';
 import * as resultStore from '../test/result-store.ts';
 import { printReleaseStatus, runTests } from '../test/run-tests.ts';
@@ -13,6 +14,8 @@ afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
 async function installedBeforePlanning(...args: string[]): Promise<string[]> {
   vi.spyOn(process as Required<typeof process>, 'getuid').mockReturnValue(0);
   const ensurePackages = vi.spyOn(debian, 'ensurePackages').mockResolvedValue([]);
+  vi.spyOn(layers, 'debian13Layers').mockResolvedValue([]);
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   vi.spyOn(resultStore, 'openResultStore').mockRejectedValue(new Error('planning has started'));
   await expect(runTests(args)).rejects.toThrow('planning has started');
   return ensurePackages.mock.calls.flat(2);
@@ -27,6 +30,16 @@ test('starts a release run by installing the packages that its tests would insta
   expect(await installedBeforePlanning('release', '--resume')).toEqual(
     expect.arrayContaining([...installedByTests, 'debhelper', 'mmdebstrap', 'qemu-utils']),
   );
+});
+
+test('builds Debian 13 before it looks for the results of that system', async () => {
+  await installedBeforePlanning('debian13', 'release', '--resume');
+  expect(layers.debian13Layers).toHaveBeenCalledWith('tests');
+});
+
+test('does not build Debian 13 if no selected file runs on it', async () => {
+  await installedBeforePlanning('release', 'scripts/', '--resume');
+  expect(layers.debian13Layers).not.toHaveBeenCalled();
 });
 
 test('installs nothing for the plan of a release run', async () => {

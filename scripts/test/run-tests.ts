@@ -9,7 +9,13 @@ import { ensurePackages, missingPackages } from '../build/debian.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { runInForeground } from '../foreground.ts';
 import { changedSince, isAffectedBy, recentlyChanged } from './changed.ts';
-import { type Additions, debian13Launcher, parseDebian13Request, runCommandOnDebian13 } from './debian13.ts';
+import {
+  type Additions,
+  buildDebian13,
+  debian13Launcher,
+  parseDebian13Request,
+  runCommandOnDebian13,
+} from './debian13.ts';
 import { recordedSeconds, writeDurations } from './durations.ts';
 import { allJobs, type Job, labelOf, obstacleTo, onSystem } from './jobs.ts';
 import {
@@ -47,8 +53,8 @@ export async function runTests(args: string[]): Promise<number> {
   const system = debian13 ? 'debian13' : request.isOnHost ? 'host' : undefined;
   const jobs = allJobs(tree).map((job) => (system ? onSystem(job, system) : job));
   const [command, ...rest] = request.words;
-  // A later installation could add or upgrade a hashed package, which would invalidate all earlier results.
-  if (command === 'release' && !request.isPlanOnly && isRoot()) await ensurePackages(releasePackages());
+  if (command === 'release' && !request.isPlanOnly && isRoot())
+    await prepareRelease(selectJobs(request.words, jobs));
   const store = await openResultStore(tree);
   if (command === 'durations') return writeDurations(jobs, store.history());
   if (command === 'save') {
@@ -78,6 +84,15 @@ export async function runTests(args: string[]): Promise<number> {
 export async function printReleaseStatus(acceptsSkips: boolean): Promise<number> {
   const tree = new SourceTree();
   return printStatus(selectJobs(['release'], allJobs(tree, {})), await openResultStore(tree), acceptsSkips);
+}
+
+/**
+ * Installs everything whose versions are part of a result's key. A later installation could invalidate the earlier
+ * results, and those from another machine match only after their system is complete.
+ */
+async function prepareRelease(jobs: readonly Job[]): Promise<void> {
+  await ensurePackages(releasePackages());
+  if (jobs.some(({ system }) => system === 'debian13')) await buildDebian13();
 }
 
 async function planRun(
