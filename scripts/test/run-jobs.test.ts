@@ -176,6 +176,20 @@ test('runs the cleanup hooks of a file when the runner gets SIGTERM', { timeout 
   expect(tries('terminated')).toBe(2);
 });
 
+test('keeps the signals of the terminal away from vitest', { timeout }, async () => {
+  const grouped = `const groupOf = (pid) => readFileSync('/proc/' + pid + '/stat', 'utf8').split(') ').at(-1).split(' ')[2];
+    test('has another process group', () => expect(groupOf('self')).not.toBe(groupOf(${process.pid})));`;
+  expect((await runFixtures('unit', { grouped })).states).toEqual(['passed']);
+});
+
+test('terminates the programs that an interrupted file leaves behind', { timeout }, async () => {
+  const script = `trap 'printf x >>"$0"' TERM; sleep 60 & kill -TERM ${process.pid}; wait`;
+  const abandoned = `import { spawn } from 'node:child_process';
+    test('waits', () => new Promise(() => spawn('sh', ['-c', ${JSON.stringify(script)}, counter.pathname], { stdio: 'ignore' })));`;
+  await runFixtures('integration', { abandoned });
+  await expect.poll(() => tries('abandoned'), { timeout: 10_000 }).toBe(2);
+});
+
 test('names the skipped suite if no reason is given', { timeout }, async () => {
   const conditional = `import { describe } from 'vitest'; describe.skipIf(true)('under KVM', () => { ${passing} });`;
   const { results } = await runFixtures('unit', { conditional });

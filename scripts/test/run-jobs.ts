@@ -43,9 +43,11 @@ export async function runJobs(
   const interruption = new AbortController();
   // Without a handler, the process would exit before it has removed its Debian 13 systems.
   const interrupt = () => interruption.abort();
-  process.on('SIGINT', interrupt).on('SIGTERM', interrupt);
+  process.on('SIGINT', interrupt).on('SIGTERM', interrupt).on('SIGHUP', interrupt);
   const scheduler = new Scheduler(jobs, context, interruption.signal);
-  await scheduler.run().finally(() => process.off('SIGINT', interrupt).off('SIGTERM', interrupt));
+  await scheduler
+    .run()
+    .finally(() => process.off('SIGINT', interrupt).off('SIGTERM', interrupt).off('SIGHUP', interrupt));
   const { results, omitted } = scheduler;
   if (interruption.signal.aborted)
     results.push({ passed: [], failed: ['the run was interrupted; --resume continues it'], skipped: [] });

@@ -150,6 +150,8 @@ async function execute(
   if (interruption.aborted) return 1;
   const child = spawn(program, args, {
     cwd: projectRoot,
+    // Ctrl-C and `timeout` signal the whole process group, and vitest would exit without running the cleanup hooks.
+    detached: true,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe'],
     // Tests connect only to their own servers. Parsing a CA bundle would add 0.1 s to every Node.js process.
     env: { ...process.env, ...env, NODE_EXTRA_CA_CERTS: undefined },
@@ -176,6 +178,7 @@ async function execute(
     once(child, 'exit').then(() => sleep(5000, undefined, { ref: false })),
   ]);
   for (const stream of child.stdio) stream?.destroy();
+  if (interruption.aborted && child.pid) signalIfRunning(-child.pid, 'SIGTERM');
   for (const timer of timers) clearTimeout(timer);
   interruption.removeEventListener('abort', cancel);
   return child.exitCode ?? 1;
@@ -184,12 +187,16 @@ async function execute(
 /** Vitest's workers, and the browsers and emulators that they have started, would outlive vitest. */
 function killTree(pid: number): void {
   const { stdout } = spawnSync('ps', ['-o', 'pid=', '--ppid', String(pid)], { encoding: 'utf8' });
+  signalIfRunning(pid, 'SIGKILL');
+  for (const child of stdout.match(/\d+/g) ?? []) killTree(Number(child));
+}
+
+function signalIfRunning(pid: number, signal: NodeJS.Signals): void {
   try {
-    process.kill(pid, 'SIGKILL');
+    process.kill(pid, signal);
   } catch {
     // The process has already exited.
   }
-  for (const child of stdout.match(/\d+/g) ?? []) killTree(Number(child));
 }
 
 /** The last line is incomplete if vitest was killed while it wrote. */
