@@ -206,3 +206,12 @@ test('reports the earlier failure of a file that then passes with skipped tests'
   open().add(job, { ...pass, skipped: [{ name: 'z', reason: 'no KVM' }] });
   expect(open().stateOf(job).record?.reason).toBe('no KVM; flaky: y');
 });
+
+test('saves a result once if the files of two shards both contain it', () => {
+  append('checkout/.ci/run');
+  open().add(job, pass);
+  open().save();
+  rmSync(join(folder, 'results'), { recursive: true });
+  append('checkout/.ci/results.jsonl', open().tree.read('.ci/results.jsonl'));
+  expect(open().save()).toBe(1);
+});

@@ -66,11 +66,9 @@ export class ResultStore {
     this.#folder = join(root, tree.sharedHash);
     mkdirSync(this.#folder, { recursive: true });
     const cached = readRecords(recordsFile(this.#folder));
-    const known = new Set(cached.map(portableLine));
-    const saved = readRecords(join(tree.root, savedResultsFile)).filter(
-      (record) => !known.has(portableLine(record)),
-    );
-    this.#records = [...saved, ...cached].sort((a, b) => a.timeMs - b.timeMs);
+    const saved = readRecords(join(tree.root, savedResultsFile));
+    const unique = new Map([...saved, ...cached].map((record) => [portableLine(record), record]));
+    this.#records = [...unique.values()].sort((a, b) => a.timeMs - b.timeMs);
   }
 
   /** Writes the results of the current sources to the checkout, including failures. Returns their number. */
