@@ -215,3 +215,13 @@ test('saves a result once if the files of two shards both contain it', () => {
   append('checkout/.ci/results.jsonl', open().tree.read('.ci/results.jsonl'));
   expect(open().save()).toBe(1);
 });
+
+test('explains that a result of other system packages does not count', () => {
+  const explanation = expect.stringContaining('another kernel, Node.js or Debian packages');
+  printStatus([job], open(), false);
+  open().add(job, pass);
+  printStatus([job], open(), false);
+  expect(process.stdout.write).not.toHaveBeenCalledWith(explanation);
+  printStatus([job], open('checkout', 'updated'), false);
+  expect(process.stdout.write).toHaveBeenCalledWith(explanation);
+});

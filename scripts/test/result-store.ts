@@ -124,6 +124,15 @@ export class ResultStore {
     return { name: record?.outcome ?? 'not run', record };
   }
 
+  /** Returns true if the job has run on this build, but only with other system packages. */
+  ranOnlyOnOtherSystem(job: Job): boolean {
+    const runs = this.#records.filter(
+      ({ file, form, seed, sources }) =>
+        file === job.file && form === job.form && seed === job.seed && sources === this.tree.keyOf(file),
+    );
+    return runs.length > 0 && runs.every(({ packages }) => packages !== this.packages[job.system]);
+  }
+
   /** Counts the tests in the latest run of each job, if that run ended after `sinceMs`. */
   countsSince(sinceMs: number, jobs: readonly Job[]): { passed: number; skipped: number } {
     const recent = this.#records.filter(({ timeMs }) => timeMs >= sinceMs);

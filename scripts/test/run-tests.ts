@@ -35,7 +35,7 @@ import { type Limits, runJobs } from './run-jobs.ts';
 import { launchOnHost } from './run-vitest.ts';
 import { selectJobs } from './select-tests.ts';
 import { SourceTree } from './source-tree.ts';
-import { isSettled, printStatus } from './status.ts';
+import { isSettled, printStatus, printSystemMismatch } from './status.ts';
 import { integrationPackages, nodePackages, releasePackages } from './system-packages.ts';
 import { type FinalResult, failIfSkipped, printTestSummary } from './test-results.ts';
 import { safetyFiles } from './tiers.ts';
@@ -105,7 +105,10 @@ async function planRun(
   const selected = [...selection.required, ...selection.optional];
   const mine = request.shard ? shardOf(selected, request.shard) : selected;
   const open = mine.filter((job) => !request.resumes || !isSettled(store.stateOf(job), request.acceptsSkips));
-  if (request.resumes) note(`${mine.length - open.length} of ${mine.length} runs have passed on this build`);
+  if (request.resumes) {
+    note(`${mine.length - open.length} of ${mine.length} runs have passed on this build`);
+    printSystemMismatch(open, store);
+  }
   if (request.budgetSeconds === undefined) {
     const keep = (part: readonly Job[]) => part.filter((job) => open.includes(job));
     // Optional files keep their order, so that the changed areas run if time is short.
