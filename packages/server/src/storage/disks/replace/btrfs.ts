@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
+import { reprobeDevice } from '../../tools/udev.ts';
 import { type DiskArray, fractionDone, isLost, type Member, sysfsValue } from './array.ts';
 
 const sysfs = '/sys/fs/btrfs';
@@ -55,7 +56,7 @@ function arrayOf(uuid: string, mountPoint: string, listing: string): DiskArray {
     async finishRebuild(device, _old, task) {
       // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
       // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
-      await run('udevadm', ['trigger', '--settle', device]);
+      await reprobeDevice(device);
       const status = (await readStatus()).trim();
       if (/ [1-9]\d* (?:write|uncorr\. read) errs/.test(status))
         task.warn(
