@@ -91,38 +91,43 @@ function findProblem(answer: TestResponse, method: Method): string | undefined {
 const formatCall = (call: FuzzCall): string =>
   `${call.method.id}: ${call.method.verb} ${call.target} ${call.body ?? ''}`.slice(0, 1500);
 
-test(`handles ${count} generated requests without a crash, hang or undocumented error (seed ${seed})`, async () => {
-  const random = new Random(seed);
-  const methods = fuzzedMethods(allMethods());
-  const ordinary = methods.filter((method) => !isLogin(method));
-  const logins = methods.filter(isLogin);
-  const daemon = await node.daemonPid();
-  const problems: string[] = [];
-  const pendingLogins: Promise<void>[] = [];
-  const check = async (call: FuzzCall) => {
-    let { answer, time } = await timed(call);
-    // Retry a slow request once. A busy machine may delay one response, but is unlikely to delay the same
-    // request twice.
-    if (time > limitOf(answer)) ({ answer, time } = await timed(call));
-    if (time > limitOf(answer)) problems.push(`${Math.round(time)} ms: ${formatCall(call)}`);
-    const problem = typeof answer === 'string' ? answer : findProblem(answer, call.method);
-    if (problem) problems.push(`${problem} for ${formatCall(call)}`);
-  };
-  for (let i = 0; i < count; i++) {
-    const isLoginTurn = i % loginEvery === loginEvery - 1 && logins.length > 0;
-    const method = isLoginTurn
-      ? random.pick(logins)
-      : (ordinary[i % ordinary.length] as (typeof ordinary)[0]);
-    const call = fuzzCall(random, method, context);
-    if (isLoginTurn) pendingLogins.push(check(call));
-    else await check(call);
-    if (problems.length > 40) break;
-  }
-  await Promise.all(pendingLogins);
-  if (process.env.RYOKAN_FUZZ_REPORT) await writeFile(process.env.RYOKAN_FUZZ_REPORT, problems.join('\n\n'));
-  expect(problems).toEqual([]);
-  expect(await node.daemonPid()).toBe(daemon);
-}, 1_500_000);
+test(
+  `handles ${count} generated requests without a crash, hang or undocumented error (seed ${seed})`,
+  async () => {
+    const random = new Random(seed);
+    const methods = fuzzedMethods(allMethods());
+    const ordinary = methods.filter((method) => !isLogin(method));
+    const logins = methods.filter(isLogin);
+    const daemon = await node.daemonPid();
+    const problems: string[] = [];
+    const pendingLogins: Promise<void>[] = [];
+    const check = async (call: FuzzCall) => {
+      let { answer, time } = await timed(call);
+      // Retry a slow request once. A busy machine may delay one response, but is unlikely to delay the same
+      // request twice.
+      if (time > limitOf(answer)) ({ answer, time } = await timed(call));
+      if (time > limitOf(answer)) problems.push(`${Math.round(time)} ms: ${formatCall(call)}`);
+      const problem = typeof answer === 'string' ? answer : findProblem(answer, call.method);
+      if (problem) problems.push(`${problem} for ${formatCall(call)}`);
+    };
+    for (let i = 0; i < count; i++) {
+      const isLoginTurn = i % loginEvery === loginEvery - 1 && logins.length > 0;
+      const method = isLoginTurn
+        ? random.pick(logins)
+        : (ordinary[i % ordinary.length] as (typeof ordinary)[0]);
+      const call = fuzzCall(random, method, context);
+      if (isLoginTurn) pendingLogins.push(check(call));
+      else await check(call);
+      if (problems.length > 40) break;
+    }
+    await Promise.all(pendingLogins);
+    if (process.env.RYOKAN_FUZZ_REPORT)
+      await writeFile(process.env.RYOKAN_FUZZ_REPORT, problems.join('\n\n'));
+    expect(problems).toEqual([]);
+    expect(await node.daemonPid()).toBe(daemon);
+  },
+  1_200_000 + count * 150,
+);
 
 test('the daemon logs no internal errors', async () => {
   const faults = (await node.daemonLog())
