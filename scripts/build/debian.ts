@@ -64,7 +64,7 @@ export const unusedServices: Readonly<Record<string, readonly string[]>> = {
  * Returns the release number, such as `12`. It is empty for Debian testing and other distributions, which get
  * the packages of the newest release.
  */
-function debianRelease(): string {
+export function debianRelease(): string {
   const text = readTextIfPresent('/etc/os-release') ?? '';
   return /^VERSION_ID="?(\d+)"?$/m.exec(text)?.[1] ?? '';
 }

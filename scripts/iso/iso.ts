@@ -20,7 +20,7 @@ import { createScratchFolder, removeScratchFolder } from '../package/scratch-fol
 import { type BaseSystem, baseSystem } from './base-system.ts';
 import { inOverlay, isoFile, runIsolated } from './overlay.ts';
 
-export const isoTools = ['debian-archive-keyring', 'mmdebstrap', 'squashfs-tools', 'xorriso'];
+const isoTools = ['debian-archive-keyring', 'mmdebstrap', 'squashfs-tools', 'xorriso'];
 const squashfsOptions = ['-comp', 'zstd', '-Xcompression-level', '3', '-noappend', '-no-progress'];
 
 export const defaultIsoCache = '/var/cache/ryokan-iso';

@@ -12,7 +12,7 @@ import { createScratchFolder, removeScratchFolder } from './scratch-folder.ts';
 import { SigningKey } from './signing-key.ts';
 import { compilerPackages, writeSourceTree } from './source-tree.ts';
 
-export const packagingTools = [
+const packagingTools = [
   ...compilerPackages,
   'apt-utils',
   'debhelper',

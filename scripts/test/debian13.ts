@@ -5,7 +5,6 @@ import { join, resolve } from 'node:path';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { debian13Layers } from '../../test/support/debian13/layers.ts';
 import { type Debian13, withDebian13 } from '../../test/support/debian13/system.ts';
 import { testCacheDir } from '../../test/support/images/asset-cache.ts';
 import { bundle } from '../build/build.ts';
@@ -44,11 +43,6 @@ export function parseDebian13Request(args: readonly string[]): Debian13Request {
 export type Additions = Pick<Debian13Request, 'mounts' | 'packages'>;
 
 const announce = () => note('preparing Debian 13; the first use builds it, which takes about five minutes');
-
-export async function buildDebian13(): Promise<void> {
-  announce();
-  await debian13Layers('tests');
-}
 
 async function withTestSystem<T>(
   { mounts, packages }: Additions,

@@ -16,7 +16,6 @@ import type { Job } from './jobs.ts';
 import { ResultStore } from './result-store.ts';
 import { SourceTree } from './source-tree.ts';
 import { printStatus } from './status.ts';
-import { installedVersions } from './system-packages.ts';
 
 const suite = { name: 'integration', include: [], needsRoot: true, defaultSeconds: 1 };
 const job: Job = { suite, file: 'test/a.test.ts', env: {}, system: 'host', isSafety: false, seconds: 1 };
@@ -57,11 +56,11 @@ test.each([
   expect(open().stateOf(job).name).toBe(state);
 });
 
-test('finds a pass from another clone, but not with other system packages', () => {
+test('finds a pass from another clone, but not from another release of Debian', () => {
   open().add(job, pass);
   cpSync(join(folder, 'checkout'), join(folder, 'clone'), { recursive: true });
   expect(printStatus([job], open('clone'), false)).toBe(0);
-  expect(printStatus([job], open('clone', 'updated'), false)).toBe(3);
+  expect(printStatus([job], open('clone', '14'), false)).toBe(3);
 });
 
 test('does not count a pass for another form, seed or system', () => {
@@ -106,18 +105,6 @@ test('notices a file that was edited after it was hashed', () => {
   expect(tree.wasEdited([job.file])).toBe(false);
   utimesSync(join(folder, 'checkout', job.file), 0, new Date(Date.now() + 1000));
   expect(tree.wasEdited([job.file])).toBe(true);
-});
-
-test('lists the versions of the needed packages and their dependencies only', () => {
-  const entry = (name: string, depends = '') =>
-    `Package: ${name}\nStatus: install ok installed\nVersion: 1\nDepends: ${depends}`;
-  const status = [
-    entry('qemu', 'libc6 (>= 2.36), librbd1:any'),
-    entry('libc6'),
-    entry('librbd1'),
-    entry('vim'),
-  ];
-  expect(installedVersions(status.join('\n\n'), ['qemu'])).toEqual(['libc6=1', 'librbd1=1', 'qemu=1']);
 });
 
 test.each([
@@ -195,10 +182,10 @@ test('carries passes and failures to a machine with an empty cache, until the bu
   rmSync(join(folder, 'results'), { recursive: true });
   open().add(safety, pass);
   expect([job, safety].map((each) => open().stateOf(each).name)).toEqual(['passed', 'failed']);
-  expect(open('checkout', 'updated').stateOf(job).name).toBe('not run');
+  expect(open('checkout', '14').stateOf(job).name).toBe('not run');
   append('checkout/packages/a.ts');
   expect(open().stateOf(job).name).toBe('not run');
-  expect(open().save()).toBe(0);
+  expect(() => open().save()).toThrow('no results');
 });
 
 test('reports the earlier failure of a file that then passes with skipped tests', () => {
@@ -214,14 +201,4 @@ test('saves a result once if the files of two shards both contain it', () => {
   rmSync(join(folder, 'results'), { recursive: true });
   append('checkout/.ci/results.jsonl', open().tree.read('.ci/results.jsonl'));
   expect(open().save()).toBe(1);
-});
-
-test('explains that a result of other system packages does not count', () => {
-  const explanation = expect.stringContaining('another kernel, Node.js or Debian packages');
-  printStatus([job], open(), false);
-  open().add(job, pass);
-  printStatus([job], open(), false);
-  expect(process.stdout.write).not.toHaveBeenCalledWith(explanation);
-  printStatus([job], open('checkout', 'updated'), false);
-  expect(process.stdout.write).toHaveBeenCalledWith(explanation);
 });

@@ -13,18 +13,19 @@ import {
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
+import { Problem } from '@ryokan/admin/terminal.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { testCacheDir } from '../../test/support/images/asset-cache.ts';
+import { debianRelease } from '../build/debian.ts';
 import type { Job, System } from './jobs.ts';
 import type { SourceTree } from './source-tree.ts';
-import { systemHashes } from './system-packages.ts';
 import type { FileResult } from './test-results.ts';
 
 export interface ResultRecord extends Pick<Job, 'file' | 'form' | 'seed'> {
   /** Hash of the build inputs and the test code. */
   readonly sources: string;
-  /** Hash of the system packages. */
-  readonly packages: string;
+  /** The major versions of Debian and Node.js. Nodes get updates within these independently of our releases. */
+  readonly platform: string;
   /** `skipped`: the whole file ran, but skipped tests. `partial`: the run was restricted or did not end cleanly. */
   readonly outcome: 'passed' | 'skipped' | 'partial' | 'failed';
   readonly reason?: string | undefined;
@@ -48,10 +49,11 @@ export const savedResultsFile = '.ci/results.jsonl';
 
 const retentionMs = 30 * 86_400_000;
 
-export async function openResultStore(tree: SourceTree): Promise<ResultStore> {
+export function openResultStore(tree: SourceTree): ResultStore {
   const mayUseCache = process.getuid?.() === 0 || process.env.RYOKAN_TEST_CACHE !== undefined;
   const cache = mayUseCache ? testCacheDir() : join(homedir(), '.cache/ryokan-test');
-  return new ResultStore(join(cache, 'results'), tree, await systemHashes());
+  const host = `Debian ${debianRelease()}, Node.js ${Number.parseInt(process.versions.node, 10)}`;
+  return new ResultStore(join(cache, 'results'), tree, { host, debian13: 'Debian 13, Node.js 20' });
 }
 
 export class ResultStore {
@@ -61,7 +63,7 @@ export class ResultStore {
   constructor(
     private readonly root: string,
     readonly tree: SourceTree,
-    private readonly packages: Readonly<Record<System, string>>,
+    private readonly platforms: Readonly<Record<System, string>>,
   ) {
     this.#folder = join(root, tree.sharedHash);
     mkdirSync(this.#folder, { recursive: true });
@@ -76,6 +78,10 @@ export class ResultStore {
     const current = this.#records.filter(
       ({ file, sources, outcome }) => outcome !== 'partial' && sources === this.tree.keyOf(file),
     );
+    if (current.length === 0)
+      throw new Problem(
+        "this build has no results to save; 'git status' shows whether the sources have changed",
+      );
     writeFileSync(join(this.tree.root, savedResultsFile), current.map(portableLine).join(''));
     return current.length;
   }
@@ -87,7 +93,7 @@ export class ResultStore {
     const failedBefore = (before.name === 'failed' && before.record?.failedTests) || [];
     const skippedFailures = failedBefore.filter((test) => result.skipped.some(({ name }) => name === test));
     const record: ResultRecord = {
-      ...{ file, form, seed, sources: this.tree.keyOf(file), packages: this.packages[system] },
+      ...{ file, form, seed, sources: this.tree.keyOf(file), platform: this.platforms[system] },
       ...judge(result, skippedFailures.length > 0 ? 'the test that had failed was skipped' : restriction),
       failedTests: [...result.failed, ...skippedFailures],
       passed: result.passed.length,
@@ -106,8 +112,8 @@ export class ResultStore {
       ({ file, sources }) => file === job.file && sources === this.tree.keyOf(file),
     );
     const own = ofFile.filter(
-      ({ form, seed, packages }) =>
-        form === job.form && seed === job.seed && packages === this.packages[job.system],
+      ({ form, seed, platform }) =>
+        form === job.form && seed === job.seed && platform === this.platforms[job.system],
     );
     // A violated invariant is a fault of the build, whichever form, seed or system has found it.
     const failure = (job.isSafety ? ofFile : own).findLast(({ outcome }) => outcome === 'failed');
@@ -122,15 +128,6 @@ export class ResultStore {
     if (failure && record?.outcome === 'skipped')
       return { name: 'skipped', record: { ...record, reason: `${record.reason}; flaky: ${failure.reason}` } };
     return { name: record?.outcome ?? 'not run', record };
-  }
-
-  /** Returns true if the job has run on this build, but only with other system packages. */
-  ranOnlyOnOtherSystem(job: Job): boolean {
-    const runs = this.#records.filter(
-      ({ file, form, seed, sources }) =>
-        file === job.file && form === job.form && seed === job.seed && sources === this.tree.keyOf(file),
-    );
-    return runs.length > 0 && runs.every(({ packages }) => packages !== this.packages[job.system]);
   }
 
   /** Counts the tests in the latest run of each job, if that run ended after `sinceMs`. */

@@ -9,13 +9,7 @@ import { ensurePackages, missingPackages } from '../build/debian.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { runInForeground } from '../foreground.ts';
 import { changedSince, isAffectedBy, recentlyChanged } from './changed.ts';
-import {
-  type Additions,
-  buildDebian13,
-  debian13Launcher,
-  parseDebian13Request,
-  runCommandOnDebian13,
-} from './debian13.ts';
+import { type Additions, debian13Launcher, parseDebian13Request, runCommandOnDebian13 } from './debian13.ts';
 import { recordedSeconds, writeDurations } from './durations.ts';
 import { allJobs, type Job, labelOf, obstacleTo, onSystem } from './jobs.ts';
 import {
@@ -35,8 +29,8 @@ import { type Limits, runJobs } from './run-jobs.ts';
 import { launchOnHost } from './run-vitest.ts';
 import { selectJobs } from './select-tests.ts';
 import { SourceTree } from './source-tree.ts';
-import { isSettled, printStatus, printSystemMismatch } from './status.ts';
-import { integrationPackages, nodePackages, releasePackages } from './system-packages.ts';
+import { isSettled, printStatus } from './status.ts';
+import { integrationPackages, nodePackages } from './system-packages.ts';
 import { type FinalResult, failIfSkipped, printTestSummary } from './test-results.ts';
 import { safetyFiles } from './tiers.ts';
 
@@ -53,9 +47,7 @@ export async function runTests(args: string[]): Promise<number> {
   const system = debian13 ? 'debian13' : request.isOnHost ? 'host' : undefined;
   const jobs = allJobs(tree).map((job) => (system ? onSystem(job, system) : job));
   const [command, ...rest] = request.words;
-  if (command === 'release' && !request.isPlanOnly && isRoot())
-    await prepareRelease(selectJobs(request.words, jobs));
-  const store = await openResultStore(tree);
+  const store = openResultStore(tree);
   if (command === 'durations') return writeDurations(jobs, store.history());
   if (command === 'save') {
     printLine(`${savedResultsFile} has ${store.save()} results of this build`);
@@ -76,23 +68,14 @@ export async function runTests(args: string[]): Promise<number> {
   }
   // .ci/run has run the quick tier before this command, and its closing line covers both.
   const earlier = store.countsSince(request.startedAtMs, command === 'ci' ? selectJobs(['quick'], jobs) : []);
-  const results = await runPlan(plan, request, tree, debian13);
+  const results = await runPlan(plan, request, store, debian13);
   return printTestSummary(command === 'ci' ? failIfSkipped(results, safetyFiles) : results, earlier);
 }
 
 /** Like `./ryokan test status` for all suites, but ignores variables that select a seed. */
 export async function printReleaseStatus(acceptsSkips: boolean): Promise<number> {
   const tree = new SourceTree();
-  return printStatus(selectJobs(['release'], allJobs(tree, {})), await openResultStore(tree), acceptsSkips);
-}
-
-/**
- * Installs everything whose versions are part of a result's key. A later installation could invalidate the earlier
- * results, and those from another machine match only after their system is complete.
- */
-async function prepareRelease(jobs: readonly Job[]): Promise<void> {
-  await ensurePackages(releasePackages());
-  if (jobs.some(({ system }) => system === 'debian13')) await buildDebian13();
+  return printStatus(selectJobs(['release'], allJobs(tree, {})), openResultStore(tree), acceptsSkips);
 }
 
 async function planRun(
@@ -105,10 +88,7 @@ async function planRun(
   const selected = [...selection.required, ...selection.optional];
   const mine = request.shard ? shardOf(selected, request.shard) : selected;
   const open = mine.filter((job) => !request.resumes || !isSettled(store.stateOf(job), request.acceptsSkips));
-  if (request.resumes) {
-    note(`${mine.length - open.length} of ${mine.length} runs have passed on this build`);
-    printSystemMismatch(open, store);
-  }
+  if (request.resumes) note(`${mine.length - open.length} of ${mine.length} runs have passed on this build`);
   if (request.budgetSeconds === undefined) {
     const keep = (part: readonly Job[]) => part.filter((job) => open.includes(job));
     // Optional files keep their order, so that the changed areas run if time is short.
@@ -152,7 +132,7 @@ function limitsOf({ words, budgetSeconds, startedAtMs }: Request): Limits {
 async function runPlan(
   plan: Plan,
   request: Request,
-  tree: SourceTree,
+  store: ResultStore,
   additions: Additions = { mounts: [], packages: [] },
 ): Promise<FinalResult[]> {
   const planned = [...plan.required, ...plan.optional];
@@ -171,8 +151,7 @@ async function runPlan(
   const { results, omitted } = await runJobs(jobs, {
     root: projectRoot,
     launchers: { host: launchOnHost, debian13 },
-    // The store is opened again, because the preparation may have installed packages.
-    store: await openResultStore(tree),
+    store,
     options: request.vitestOptions,
     restriction: request.restriction,
     limitsOf: (job) => (plan.optional.includes(job) ? limitsOf(request) : {}),

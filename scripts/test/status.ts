@@ -22,18 +22,9 @@ export function printStatus(jobs: readonly Job[], store: ResultStore, acceptsSki
   printList('Skipped some tests', inState('skipped').map(describe));
   printList('Flaky (passed after a failure)', inState('flaky').map(describe));
   printList('Failed', inState('failed').map(describe));
-  printSystemMismatch(jobs, store);
   const names = ['passed', 'failed', 'flaky', 'skipped', 'partial', 'not run'] as const;
   const counts = names.map((name) => `${inState(name).length} ${name}`);
   printLine(`\nBuild ${store.tree.sharedHash}: ${counts.join(', ')}`);
   if (inState('failed').length > 0) return 1;
   return [...states.values()].every((state) => isSettled(state, acceptsSkips)) ? 0 : 3;
-}
-
-export function printSystemMismatch(jobs: readonly Job[], store: ResultStore): void {
-  const count = jobs.filter((job) => store.ranOnlyOnOtherSystem(job)).length;
-  if (count > 0)
-    printLine(
-      `\n${count} earlier runs do not count, because they used another kernel, Node.js or Debian packages; see docs/testing.md#results`,
-    );
 }

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensurePackages, readPackageList } from '../../../scripts/build/debian.ts';
 import { inProject } from '../../../scripts/checkout.ts';
-import { type AssetRecipe, cachedAsset, testCacheDir } from '../images/asset-cache.ts';
+import { cachedAsset, testCacheDir } from '../images/asset-cache.ts';
 import { debianMirror } from '../images/debian-packages.ts';
 import { Namespaces } from './namespaces.ts';
 
@@ -17,34 +17,24 @@ export type Debian13Root = 'minimal' | 'node' | 'tests';
 
 const buildTimeoutMs = 1_800_000;
 
-type Provider = (cacheDir: string, recipe: AssetRecipe) => string | Promise<string>;
-
-/**
- * Returns the folders that make up a root, topmost first. Building a missing layer takes minutes. With `assetFolder`
- * as the provider, nothing is built.
- */
-export async function debian13Layers(root: Debian13Root, provide: Provider = cachedAsset): Promise<string[]> {
-  if (root === 'minimal') return [await minimalLayer(provide)];
+/** Returns the folders that make up a root, topmost first. Building a missing layer takes minutes. */
+export async function debian13Layers(root: Debian13Root): Promise<string[]> {
+  if (root === 'minimal') return [await minimalLayer()];
   const listed = (path: string) => readPackageList(inProject(path), '13');
   if (root === 'node')
-    return addLayer(provide, root, await debian13Layers('minimal', provide), [
+    return addLayer(root, await debian13Layers('minimal'), [
       'nodejs',
       'udev',
       ...listed('packaging/debian-packages.txt'),
     ]);
-  const tests = await addLayer(
-    provide,
-    root,
-    await debian13Layers('node', provide),
-    listed('test/packages.txt'),
-  );
+  const tests = await addLayer(root, await debian13Layers('node'), listed('test/packages.txt'));
   // test/packages.txt cannot list npm, which comes with Node.js on other machines.
-  return addLayer(provide, 'npm', tests, ['npm']);
+  return addLayer('npm', tests, ['npm']);
 }
 
-async function minimalLayer(provide: Provider): Promise<string> {
+async function minimalLayer(): Promise<string> {
   const include = ['systemd-sysv', 'dbus', 'ca-certificates', 'ifupdown', 'procps'];
-  const directory = await provide(testCacheDir(), {
+  const directory = await cachedAsset(testCacheDir(), {
     name: 'debian13-minimal',
     inputs: { revision: 1, include },
     build: async (target) => {
@@ -77,13 +67,12 @@ rm /usr/sbin/policy-rc.d
 `;
 
 async function addLayer(
-  provide: Provider,
   name: string,
   layers: readonly string[],
   names: readonly string[],
 ): Promise<string[]> {
   const packages = [...new Set(names)].sort();
-  const directory = await provide(testCacheDir(), {
+  const directory = await cachedAsset(testCacheDir(), {
     name: `debian13-${name}`,
     inputs: { revision: 1, below: layers.map((layer) => basename(join(layer, '..'))), packages },
     build: async (target) => {

@@ -27,7 +27,7 @@ export interface AssetRecipe {
 }
 
 /** Returns the directory that an asset has once it is built. */
-export function assetFolder(cacheDir: string, { name, inputs }: Omit<AssetRecipe, 'build'>): string {
+function assetFolder(cacheDir: string, { name, inputs }: Omit<AssetRecipe, 'build'>): string {
   return join(
     cacheDir,
     `${name}-${createHash('sha256').update(JSON.stringify(inputs)).digest('hex').slice(0, 16)}`,
