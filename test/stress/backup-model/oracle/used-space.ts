@@ -6,6 +6,9 @@ import type { DatastoreReader } from './datastore.ts';
 /** Covers markers, logs and a few empty directories. */
 const slackBytes = 512 * 1024;
 
+/** A verification sets corrupt chunks aside, and they are never deleted. */
+const isQuarantined = (path: string) => path.endsWith('.0.bad');
+
 /** Throws if an unreferenced chunk is left, or if other leftovers exceed the slack. Returns the needed bytes. */
 export function assertOnlyNeededSpace(root: string, reader: DatastoreReader): number {
   const backups = reader.list();
@@ -13,7 +16,7 @@ export function assertOnlyNeededSpace(root: string, reader: DatastoreReader): nu
   for (const source of backups.flatMap((name) => [...reader.read(name).sources.keys()]))
     for (let path = source; path !== '.'; path = dirname(path)) needed.add(path);
   const surplus = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(
-    (path) => !needed.has(path) && !backups.includes(dirname(path)),
+    (path) => !needed.has(path) && !backups.includes(dirname(path)) && !isQuarantined(path),
   );
   const bytesOf = (paths: readonly string[]) =>
     paths.reduce((sum, path) => sum + lstatSync(join(root, path)).blocks * 512, 0);
