@@ -10,7 +10,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { cachedAsset, testCacheDir } from '../support/images/asset-cache.ts';
 import { hostDebian } from '../support/images/debian-packages.ts';
-import { bundleInside, commandInSystem, KernelLab, systemScript } from '../support/lab/kernel-lab.ts';
+import {
+  bundleInside,
+  commandInSystem,
+  KernelLab,
+  labImage,
+  systemScript,
+} from '../support/lab/kernel-lab.ts';
 import { runInUserMode } from '../support/lab/user-mode-lab.ts';
 import { packageFiles } from '../support/network/network-machine.ts';
 import { managerPackages } from '../support/network/network-managers.ts';
@@ -50,7 +56,8 @@ beforeAll(async () => {
   packages = join(await openVSwitch(), 'files.tar');
   // Download the packages in advance, because the lab guests cannot reach a mirror.
   for (const names of [['ifupdown2'], managerPackages]) await packageFiles(names);
-}, 1_200_000);
+  await labImage(testCacheDir());
+}, 3_600_000);
 
 /**
  * Runs a test file under User-Mode Linux, in the system that `systemScript` sets up. `disk` is the size of a
@@ -60,13 +67,13 @@ const inUserMode = async (file: string, only: string, disk: number | string = 4,
   const program = await bundleInside(`${file}.test`);
   await bundleInside('guest-port');
   const script = `set -e${systemScript('/dev/ubdb', extraFiles)}\n${commandInSystem(program, only)}`;
-  await runInUserMode(testCacheDir(), script, { disks: [disk], timeout: 900, onLine: console.log });
+  await runInUserMode(testCacheDir(), script, { disks: [disk], timeout: 1500, onLine: console.log });
 };
 
 test(
   'the node and its guests become reachable again after any broken network change',
   () => inUserMode('host-network', '^trial:', 4, packages),
-  1_000_000,
+  1_600_000,
 );
 
 test('a power loss during a trial change restores the old configuration', async () => {
@@ -80,12 +87,12 @@ test('a power loss during a trial change restores the old configuration', async 
   } finally {
     await rm(folder, { recursive: true });
   }
-}, 1_000_000);
+}, 1_600_000);
 
 test(
   'hosts using NetworkManager, netplan or systemd-networkd switch to ifupdown2 and back',
   () => inUserMode('network-managers', ''),
-  1_000_000,
+  1_600_000,
 );
 
 describe('emulated machine', () => {

@@ -70,13 +70,9 @@ const guestPortProgram = `${process.env.RYOKAN_TEST_CHECKOUT}/test-output/guest-
 const path = '/nodes/machine/network';
 const code = 'a-code-of-the-browser';
 const [node, guest] = ['198.51.100.10', '203.0.113.20'];
-/** Time allowed for confirming a change, including the time that ifupdown2 needs to apply it. */
-const confirmTimeoutSeconds = 25;
-/**
- * Time within which the node and its guests must be reachable again. Ryokan guarantees 60 seconds, of which
- * 45 are the confirmation timeout. The tests use a shorter confirmation timeout, because this emulated
- * machine is ten times slower than a real machine.
- */
+/** The default. It includes the time that ifupdown2 needs to apply the change, which can exceed 20 s here. */
+const confirmTimeoutSeconds = 45;
+/** Time within which Ryokan guarantees that the node and its guests are reachable again. */
 const maxOutageSeconds = 60;
 
 let machine: NetworkMachine;
@@ -160,7 +156,7 @@ describe('trial:', () => {
 
   test('refuses to confirm a change with an unreachable gateway', async () => {
     await set('vmbr0.10', 'vlan', { gateway: '198.51.100.99' });
-    await apply(45);
+    await apply();
     await waitForPhase('waiting');
     await expect(confirmNetworkChange(admin)).rejects.toThrow(/198\.51\.100\.99/);
     await admin.call('DELETE', `${path}/pending-change`);
@@ -231,7 +227,7 @@ describe('trial:', () => {
         ),
       });
     }
-    await apply(45);
+    await apply();
     await waitForPhase('waiting');
     await Promise.all([waitForPing(node), waitForPing('203.0.113.10'), waitForPing(guest)]);
     await confirmNetworkChange(admin);
@@ -260,7 +256,7 @@ describe('trial:', () => {
         autostart: 1,
       });
     }
-    await apply(45);
+    await apply();
     await waitForPhase('waiting');
     for (const { iface, mode, port } of bonds) {
       const sys = `/sys/class/net/${iface}`;
@@ -288,7 +284,7 @@ describe('trial:', () => {
       cidr: '192.0.2.10/24',
       autostart: 1,
     });
-    await apply(45);
+    await apply();
     await waitForPhase('waiting');
     await waitForPing('192.0.2.10');
     await confirmNetworkChange(admin);
@@ -345,7 +341,7 @@ describe('before the reset:', () => {
     writeFileSync(folderFile, machine.folder);
     await run('sync', []);
     await set('vmbr0.10', 'vlan', { cidr: '203.0.113.10/24', gateway: '203.0.113.1' });
-    await apply(45);
+    await apply();
     await waitForPhase('waiting');
   });
 });
