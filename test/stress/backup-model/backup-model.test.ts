@@ -56,7 +56,7 @@ test.skipIf(!weed)(
     ];
     try {
       while (performance.now() < end + (uncovered().length > 0 ? extraSeconds * 1000 : 0)) {
-        await chooseStep(simulation)(simulation);
+        await chooseStep(simulation, performance.now() < end ? [] : uncovered())(simulation);
         // A restart takes several seconds, so the short run has only those below.
         if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.1)) await restart(simulation);
         if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.02))

@@ -7,49 +7,48 @@ import { changeKey, collect, protect, prune, removeBackup, renameArchive, verify
 import { bootTest, restore } from './restore.ts';
 import { snapshotJob } from './snapshot-jobs.ts';
 import { deleteSnapshot, rollBack, snapshot } from './snapshots.ts';
+import { runOutOfSpace } from './space.ts';
 import type { Step } from './step.ts';
 import { write } from './write.ts';
 
-const weights: readonly (readonly [Step, number])[] = [
-  [create, 6],
-  [write, 11],
-  [start, 7],
-  [snapshot, 4],
-  [snapshotJob, 5],
-  [rollBack, 4],
-  [deleteSnapshot, 1],
-  [resize, 2],
-  [move, 3],
-  [destroy, 3],
-  [backUp, 14],
-  [copy, 4],
-  [repairChunk, 1],
-  [verify, 5],
-  [protect, 1],
-  [renameArchive, 2],
-  [prune, 4],
-  [removeBackup, 1],
-  [collect, 2],
-  [changeKey, 3],
-  [restore, 7],
-  [bootTest, 2],
+const steps: readonly (readonly [step: Step, weight: number, ...actionKinds: string[]])[] = [
+  [create, 6, 'create', 'reuse VMID'],
+  [write, 11, 'write'],
+  [start, 7, 'start', 'stop'],
+  [snapshot, 4, 'snapshot'],
+  [snapshotJob, 5, 'snapshot job'],
+  [rollBack, 4, 'roll back'],
+  [deleteSnapshot, 1, 'delete snapshot'],
+  [resize, 2, 'resize'],
+  [move, 3, 'move'],
+  [destroy, 3, 'destroy'],
+  [backUp, 14, ...backupStorages.map((storage) => `back up (${storage})`)],
+  [copy, 4, 'copy'],
+  [repairChunk, 1, 'repair chunk'],
+  [verify, 5, 'verify'],
+  [protect, 1, 'protect'],
+  [renameArchive, 2, 'rename archive'],
+  [prune, 4, 'prune'],
+  [removeBackup, 1, 'remove backup'],
+  [collect, 2, 'collect'],
+  [changeKey, 3, 'change key', 'refuse key'],
+  [restore, 7, 'restore', 'restore over guest'],
+  [bootTest, 2, 'boot test'],
+  [runOutOfSpace, 0, 'back up after full'],
 ];
 
-const weighted = weights.flatMap(([step, weight]) => Array.from({ length: weight }, () => step));
+const weighted = steps.flatMap(([step, weight]) => Array.from({ length: weight }, () => step));
 
 /** The kinds of action that a long run must have completed at least once. */
-export const actionKinds = [
-  ...['create', 'reuse VMID', 'write', 'start', 'stop', 'resize', 'move', 'destroy'],
-  ...['snapshot job', 'back up after full', 'snapshot', 'roll back', 'delete snapshot'],
-  ...backupStorages.map((storage) => `back up (${storage})`),
-  ...['copy', 'repair chunk', 'verify', 'protect', 'rename archive', 'prune', 'remove backup', 'collect'],
-  ...['change key', 'refuse key', 'restore', 'restore over guest', 'boot test'],
-];
+export const actionKinds = steps.flatMap(([, , ...kinds]) => kinds);
 
 /** Limits the time that the checks after each step take. */
 const maxBackups = 30;
 
-export function chooseStep({ model, random }: Simulation): Step {
+/** Half of the choices aim at `wantedKinds`. The others create what those steps need, such as a snapshot to delete. */
+export function chooseStep({ model, random }: Simulation, wantedKinds: readonly string[]): Step {
   if (model.guests.size < 2) return random.pick([create, create, restore]);
+  const wanted = steps.filter(([, , ...kinds]) => kinds.some((kind) => wantedKinds.includes(kind)));
+  if (wanted.length > 0 && random.chance(0.5)) return random.pick(wanted)[0];
   return model.backups.size > maxBackups ? removeBackup : random.pick(weighted);
 }
