@@ -96,6 +96,7 @@ test('retries a failed file, reports it as flaky and keeps the log of the first 
   expect(results).toMatchObject([{ passed: [], failed: [], flaky: ['flaky.test.ts > unsteady'] }]);
   const log = readFileSync(join(results[0]?.logFolder ?? '', 'test.log'), 'utf8');
   expect(log).toContain('output of try 1');
+  expect(log).toMatch(/failed after \d+ s: unsteady/);
   expect(log).toContain('expected 1 to be 2');
 });
 

@@ -9,6 +9,7 @@ import type { Reporter, TestCase, TestModule, TestSuite, Vitest } from 'vitest/n
 import { cancelDescriptor, type FileResult, resultDescriptor, type SkippedTest } from './test-results.ts';
 
 const maxErrorLength = 500;
+const slowTestSeconds = 30;
 
 const send = (result: FileResult) => writeFileSync(resultDescriptor, `${JSON.stringify(result)}\n`);
 
@@ -28,7 +29,12 @@ export default class ResultReporter implements Reporter {
 
   /** Reports a failure at once, because the run may be killed before the file ends. */
   onTestCaseResult(test: TestCase): void {
-    if (test.result().state === 'failed') send(fileResult(test.module));
+    const { state } = test.result();
+    if (state === 'failed') send(fileResult(test.module));
+    // Without a terminal, vitest prints nothing until the file ends, which can take an hour.
+    const seconds = Math.round((test.diagnostic()?.duration ?? 0) / 1000);
+    if (state === 'failed' || seconds >= slowTestSeconds)
+      process.stdout.write(`    ${state} after ${seconds} s: ${test.fullName}\n`);
   }
 
   onTestModuleEnd(module: TestModule): void {
