@@ -132,6 +132,8 @@ async function runKernel(
     }
     const args = [
       ...['mem=1536M', ...drives, 'quiet', 'con=null', 'con0=null,fd:1', `uml_dir=${folder}`],
+      // The kernel can lose a timer interrupt. Unlike a periodic timer, a one-shot timer then never fires again.
+      ...['nohz=off', 'highres=off'],
       ...(await prepare(folder)),
     ];
     const env = { ...process.env, TMPDIR: '/dev/shm' };
