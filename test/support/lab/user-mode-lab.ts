@@ -176,6 +176,7 @@ export async function runTestsOnHostRoot(
     await symlink(join(kernel, 'usr/lib/uml/modules'), modules);
     const script = join(folder, 'init');
     const first = `export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/run TMPDIR=/run LVM_SYSTEM_DIR=/run/lvm
+export RYOKAN_NETWORK_STORAGE='${join(projectRoot, 'dist/network-storage.js')}'
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mount -t tmpfs run /run
