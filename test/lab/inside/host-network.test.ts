@@ -70,7 +70,7 @@ const guestPortProgram = `${process.env.RYOKAN_TEST_CHECKOUT}/test-output/guest-
 const path = '/nodes/machine/network';
 const code = 'a-code-of-the-browser';
 const [node, guest] = ['198.51.100.10', '203.0.113.20'];
-/** The default. It includes the time that ifupdown2 needs to apply the change, which can exceed 20 s here. */
+/** The default. It includes the time that ifupdown2 needs to apply the change. */
 const confirmTimeoutSeconds = 45;
 /** Time within which Ryokan guarantees that the node and its guests are reachable again. */
 const maxOutageSeconds = 60;
