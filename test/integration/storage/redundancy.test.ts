@@ -8,11 +8,11 @@ import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 const smartctl = '/usr/sbin/smartctl';
 
-it('reports a degraded bond, md array and LVM mirror', async () => {
-  const modules = ['bonding', 'dummy', 'raid1', 'dm_raid'];
-  const options = { disks: [1, 1, 1, 1], modules, timeout: 300 };
+it('reports a degraded bond, md array and LVM mirror, and restores the redundancy of btrfs', async () => {
+  const modules = ['bonding', 'dummy', 'raid1', 'dm_raid', 'btrfs'];
+  const options = { disks: [1, 1, 1, 1, 2, 2], modules, timeout: 300 };
   const output = await runTestsOnHostRoot(testCacheDir(), 'redundancy', options);
-  expect(output.trim()).toMatch(/3 passed, 0 failed, 0 skipped$/);
+  expect(output.trim()).toMatch(/4 passed, 0 failed, 0 skipped$/);
 }, 330_000);
 
 /** Formats the response to an ATA command as `smartctl -r ataioctl,2` logs it. `bytes` maps offsets to values. */

@@ -2,11 +2,12 @@
  * Degrades a real bond, md array and LVM mirror, and runs their health checks. Runs on User-Mode Linux (see
  * test/integration/storage/redundancy.test.ts).
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { bondsCheck } from '../../../packages/server/src/network/bond-health.ts';
 import { lvmRaidCheck, mdArraysCheck } from '../../../packages/server/src/storage/disks/pool-health.ts';
+import { readBtrfsArrays } from '../../../packages/server/src/storage/disks/replace/btrfs.ts';
 
 const ip = (...commands: string[]) => run('ip', ['-batch', '-'], { input: `${commands.join('\n')}\n` });
 
@@ -52,4 +53,19 @@ it('reports an LVM mirror that has lost a disk', async () => {
   expect(await lvmRaidCheck().run()).toMatchObject([
     { id: 'pool-lvm-data', evidence: expect.stringMatching(/^mirror partial, .*mirror_rimage_1\]? partial/) },
   ]);
+});
+
+it('mirrors the unmirrored chunks of btrfs even if udev fails', async () => {
+  for (const folder of ['/run/pool', '/run/udev']) await mkdir(folder);
+  await run('mkfs.btrfs', ['--data', 'raid1', '--metadata', 'raid1', '/dev/ubdf', '/dev/ubdg']);
+  await run('mount', ['/dev/ubdf', '/run/pool']);
+  await writeFile('/run/pool/file', Buffer.alloc(1024 ** 2, 1));
+  await run('btrfs', ['balance', 'start', '--force', '-sconvert=single', '/run/pool']);
+  const profiles = async () => (await run('btrfs', ['filesystem', 'df', '/run/pool'])).stdout;
+  expect(await profiles()).toContain('System, single');
+  await writeFile('/run/udev/control', '');
+  const [array] = await readBtrfsArrays();
+  const task = { log() {}, warn() {}, progress() {}, signal: new AbortController().signal };
+  await expect(array?.finishRebuild('/dev/unknown-to-udev', undefined, task)).rejects.toThrow('udevadm');
+  expect(await profiles()).not.toContain('System, single');
 });

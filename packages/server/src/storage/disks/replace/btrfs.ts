@@ -6,7 +6,7 @@ import { readDirOrEmpty } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import { reprobeDevice } from '../../tools/udev.ts';
-import { type DiskArray, fractionDone, isLost, type Member, sysfsValue } from './array.ts';
+import { type DiskArray, fractionDone, isLost, type Member, type ReplaceTask, sysfsValue } from './array.ts';
 
 const sysfs = '/sys/fs/btrfs';
 const query = async (...args: string[]) => (await run('btrfs', args, { timeout: 120_000 })).stdout;
@@ -54,25 +54,29 @@ function arrayOf(uuid: string, mountPoint: string, listing: string): DiskArray {
       await run('btrfs', ['replace', 'start', '-r', old.id, device, mountPoint]);
     },
     async finishRebuild(device, _old, task) {
-      // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
-      // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
-      await reprobeDevice(device);
       const status = (await readStatus()).trim();
       if (/ [1-9]\d* (?:write|uncorr\. read) errs/.test(status))
         task.warn(
           msg('disk.rebuildErrors')`The rebuild has found damaged data. Check the backups. Status: ${status}`,
         );
-      const filters = conversionFilters(uuid);
-      if (filters.length === 0 || members.some(isLost)) return;
-      const text = msg('disk.balancing')`mirroring the data that was written while the disk was missing`;
-      task.log(text);
-      task.progress(0.9, text);
-      await run('btrfs', ['balance', 'start', '--enqueue', ...filters, mountPoint], { signal: task.signal });
+      if (!members.some(isLost)) await mirrorRemainingChunks(uuid, mountPoint, task);
+      // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
+      // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
+      await reprobeDevice(device);
     },
   };
 }
 
 /** A degraded btrfs allocates chunks without a second copy, and a replacement leaves them that way. */
+async function mirrorRemainingChunks(uuid: string, mountPoint: string, task: ReplaceTask): Promise<void> {
+  const filters = conversionFilters(uuid);
+  if (filters.length === 0) return;
+  const text = msg('disk.balancing')`mirroring the data that was written while the disk was missing`;
+  task.log(text);
+  task.progress(0.9, text);
+  await run('btrfs', ['balance', 'start', '--enqueue', ...filters, mountPoint], { signal: task.signal });
+}
+
 function conversionFilters(uuid: string): string[] {
   const profilesOf = (kind: string) => {
     const folder = join(sysfs, uuid, 'allocation', kind);

@@ -8,7 +8,7 @@ import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import { hasSystemd } from '../../../host/process/systemd.ts';
 import { runTool } from '../../../host/process/tools.ts';
-import { waitForUdev } from '../../tools/udev.ts';
+import { reprobeDevice, waitForUdev } from '../../tools/udev.ts';
 import { readSignatures, stableDiskPath } from '../read.ts';
 import { type DiskArray, hasData, isLost, type ReplaceTask } from './array.ts';
 import {
@@ -98,7 +98,7 @@ async function installEfiLoader(esp: Device): Promise<string> {
   // With larger clusters, 4096-byte sectors would give too few of them for FAT32.
   if ((await readSignatures(esp.path)).length === 0)
     await run('mkfs.vfat', ['-F', '32', ...(esp['log-sec'] > 512 ? ['-s', '1'] : []), esp.path]);
-  await run('udevadm', ['trigger', '--settle', esp.path]);
+  await reprobeDevice(esp.path);
   await mkdir(workFolder, { recursive: true });
   await unmountIfMounted(workFolder);
   await run('mount', ['--types', 'vfat', esp.path, workFolder]);
