@@ -145,8 +145,19 @@ async function runKernel(
       onLine(line);
     };
     const options = { timeout: timeout * 1000, env, onLine: collectLine };
-    // --pdeathsig kills the kernel when the test process exits for any reason.
-    await run('setpriv', ['--pdeathsig', 'KILL', program, ...args], options).catch((error: unknown) => {
+    // --pdeathsig takes effect when the test process exits for any reason. The PID namespace extends that to the
+    // kernel's helper processes, which lock the images. setsid is PID 1, because PID 1 ignores most signals.
+    const supervisors = [
+      '--pdeathsig',
+      'KILL',
+      'unshare',
+      '--pid',
+      '--kill-child',
+      'setsid',
+      '--fork',
+      '--wait',
+    ];
+    await run('setpriv', [...supervisors, program, ...args], options).catch((error: unknown) => {
       // Some kernels abort after powering off.
       if (!lines.some((line) => line.startsWith(exitCodeMarker))) throw error;
     });
