@@ -158,6 +158,17 @@ test('does not start a file that would exceed the budget', async () => {
   expect(existsSync(join(root, 'late.test.ts.tries'))).toBe(false);
 });
 
+test('does not retry a file if the second try would exceed the budget', { timeout }, async () => {
+  const slow = `test('fails late', () => new Promise((_, reject) => setTimeout(reject, 1000)));`;
+  const { states } = await runFixtures(
+    'integration',
+    { slow },
+    { limitsOf: () => ({ endByMs: Date.now() + 2000 }) },
+  );
+  expect(states).toEqual(['failed']);
+  expect(tries('slow')).toBe(1);
+});
+
 test('cancels a file at the time limit and reports it as omitted', { timeout }, async () => {
   const endless = `test('waits', () => new Promise(() => {}));`;
   const outcome = await runFixtures(

@@ -105,13 +105,16 @@ class Scheduler {
       return;
     }
     const { endByMs = Number.POSITIVE_INFINITY, cancelAtMs } = this.context.limitsOf(job);
-    const fits = Date.now() + job.seconds * 1000 <= endByMs;
-    const results = fits ? await this.#execute(batch, `${this.#queue.length} more to go`, cancelAtMs) : [];
+    const fits = () => Date.now() + job.seconds * 1000 <= endByMs;
+    const results = fits() ? await this.#execute(batch, `${this.#queue.length} more to go`, cancelAtMs) : [];
     const [result] = results;
     // Unit tests are deterministic, and safety tests exist to find rare failures.
     const mayRetry = job.suite.needsRoot && !job.isSafety;
+    // After --budget, --resume repeats a failed file. CI, which sets `cancelAtMs`, has no later run.
+    const hasTime = cancelAtMs !== undefined || fits();
     if (!result) this.omitted.push(...batch);
-    else if (mayRetry && result.failed.length > 0) this.#queue.unshift({ batch, firstResult: result });
+    else if (mayRetry && hasTime && result.failed.length > 0)
+      this.#queue.unshift({ batch, firstResult: result });
     else this.results.push(...results);
   }
 
