@@ -16,6 +16,7 @@ import type { Job } from './jobs.ts';
 import { ResultStore } from './result-store.ts';
 import { SourceTree } from './source-tree.ts';
 import { printStatus } from './status.ts';
+import { assetPreparer } from './suites.ts';
 
 const suite = { name: 'integration', include: [], needsRoot: true, defaultSeconds: 1 };
 const job: Job = { suite, file: 'test/a.test.ts', env: {}, system: 'host', isSafety: false, seconds: 1 };
@@ -158,6 +159,8 @@ test.each([
 test('forgets only the passes of lab tests after a change to a program of the lab guests', () => {
   const lab = { ...job, file: 'test/lab.test.ts' };
   append(`checkout/${lab.file}`, "import './support/lab/kernel-lab.ts';");
+  append('checkout/test/support/lab/kernel-lab.ts', "bundle('test/lab/inside', name);");
+  append(`checkout/${assetPreparer}`, "import '../lab/kernel-lab.ts';");
   for (const each of [job, lab]) open().add(each, pass);
   append('checkout/test/lab/inside/program.ts');
   expect([job, lab].map((each) => open().stateOf(each).name)).toEqual(['passed', 'not run']);
@@ -173,19 +176,19 @@ test.each([
   expect(open().stateOf(job).name).toBe('not run');
 });
 
-test('carries passes and failures to a machine with an empty cache, until the build changes', () => {
+test('carries passes and failures to a machine with an empty cache, until the build changes', async () => {
   const safety = { ...job, file: 'test/b.test.ts', isSafety: true };
   append('checkout/.ci/run');
   open().add(job, pass);
   open().add(safety, { ...failure, logFolder: '/logs' });
-  expect([open().save(), open().save()]).toEqual([2, 2]);
+  expect([await open().save(), await open().save()]).toEqual([2, 2]);
   rmSync(join(folder, 'results'), { recursive: true });
   open().add(safety, pass);
   expect([job, safety].map((each) => open().stateOf(each).name)).toEqual(['passed', 'failed']);
   expect(open('checkout', '14').stateOf(job).name).toBe('not run');
   append('checkout/packages/a.ts');
   expect(open().stateOf(job).name).toBe('not run');
-  expect(() => open().save()).toThrow('no results');
+  await expect(open().save()).rejects.toThrow('no results');
 });
 
 test('reports the earlier failure of a file that then passes with skipped tests', () => {
@@ -194,11 +197,11 @@ test('reports the earlier failure of a file that then passes with skipped tests'
   expect(open().stateOf(job).record?.reason).toBe('no KVM; flaky: y');
 });
 
-test('saves a result once if the files of two shards both contain it', () => {
+test('saves a result once if the files of two shards both contain it', async () => {
   append('checkout/.ci/run');
   open().add(job, pass);
-  open().save();
+  await open().save();
   rmSync(join(folder, 'results'), { recursive: true });
   append('checkout/.ci/results.jsonl', open().tree.read('.ci/results.jsonl'));
-  expect(open().save()).toBe(1);
+  expect(await open().save()).toBe(1);
 });

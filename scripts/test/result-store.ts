@@ -2,19 +2,11 @@
  * Keeps test results and the logs of failures in the test cache, where every clone on this machine finds them.
  * Each build has an append-only file with one JSON record per line, so concurrent runs need no lock.
  */
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { Problem } from '@ryokan/admin/terminal.ts';
-import { readTextIfPresent } from '@ryokan/server/host/files.ts';
+import { readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
 import { testCacheDir } from '../../test/support/images/asset-cache.ts';
 import { debianRelease } from '../build/debian.ts';
 import type { Job, System } from './jobs.ts';
@@ -74,7 +66,7 @@ export class ResultStore {
   }
 
   /** Writes the results of the current sources to the checkout, including failures. Returns their number. */
-  save(): number {
+  async save(): Promise<number> {
     const current = this.#records.filter(
       ({ file, sources, outcome }) => outcome !== 'partial' && sources === this.tree.keyOf(file),
     );
@@ -82,7 +74,7 @@ export class ResultStore {
       throw new Problem(
         "this build has no results to save; 'git status' shows whether the sources have changed",
       );
-    writeFileSync(join(this.tree.root, savedResultsFile), current.map(portableLine).join(''));
+    await writeFileAtomic(join(this.tree.root, savedResultsFile), current.map(portableLine).join(''));
     return current.length;
   }
 

@@ -50,7 +50,7 @@ export async function runTests(args: string[]): Promise<number> {
   const store = openResultStore(tree);
   if (command === 'durations') return writeDurations(jobs, store.history());
   if (command === 'save') {
-    printLine(`${savedResultsFile} has ${store.save()} results of this build`);
+    printLine(`${savedResultsFile} has ${await store.save()} results of this build`);
     return 0;
   }
   if (command === 'status') {

@@ -100,8 +100,9 @@ export const longForms: Readonly<Record<string, LongForm>> = {
 
 /** Tests in this folder do not run in vitest. Other tests bundle them and run them in a lab guest. */
 export const labGuestFolder = 'test/lab/inside/';
-/** These files use those of `labGuestFolder` without importing them. */
-export const labGuestBundlers = ['test/support/lab/kernel-lab.ts', 'scripts/test/small-runner.test.ts'];
+
+/** This program fills the test cache. It calls only those helpers that the selected tests import themselves. */
+export const assetPreparer = 'test/support/debian13/prepare-assets.ts';
 
 /**
  * Vitest tag for tests of a safety invariant: no data loss, fencing, no guest on two nodes, permissions, no
