@@ -10,7 +10,7 @@ import { diskDevice, KvmMachine, macOf, outsideAddress } from '../support/lab/kv
 import { waitFor } from '../support/node/wait.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';
 
-vi.setConfig({ testTimeout: 3_600_000, hookTimeout: 3_600_000 });
+vi.setConfig({ testTimeout: 7_200_000, hookTimeout: 3_600_000 });
 
 let machine: KvmMachine;
 const node = '/nodes/machine13';

@@ -2,7 +2,7 @@
  * Tests SANs against the kernel's iSCSI and NVMe targets, with Debian 13's initiators. The tests build on each other.
  * Those with two nodes or with path faults are in inside/san.test.ts. The others use a real daemon.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { copyProgramFiles, programFiles } from '../../packages/admin/src/program-files.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
@@ -10,7 +10,8 @@ import { inProject } from '../../scripts/checkout.ts';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
 import { pressInDialog } from '../support/browser/web-ui.ts';
 import { buildQuickFork, bundleInside } from '../support/lab/kernel-lab.ts';
-import { keptFolder, SanMachine, sanImage } from '../support/lab/san/machine.ts';
+import { keptFolder, machineFolder } from '../support/lab/machine-folder.ts';
+import { SanMachine, sanImage } from '../support/lab/san/machine.ts';
 
 vi.setConfig({ testTimeout: 1_800_000, hookTimeout: 3_600_000 });
 
@@ -38,7 +39,7 @@ beforeAll(async () => {
   for (const name of ['san.test', 'san-peer']) await bundleInside(name);
   await buildQuickFork();
   const image = await sanImage();
-  folder = keptFolder ?? (await mkdtemp('/tmp/ryokan-san-'));
+  folder = machineFolder('san');
   [array, node] = [new SanMachine(folder, 'array'), new SanMachine(folder, 'node')];
   for (const machine of [array, node]) await machine.powerOn(image);
   await Promise.all([array.waitForBoot(), node.waitForBoot()]);

@@ -3,7 +3,7 @@
  * Debian 13. The tests build on each other. If `RYOKAN_KEEP_MACHINE` names a folder, the machine keeps running there.
  */
 import { generateKeyPairSync } from 'node:crypto';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import {
   emptySdnConfig,
   type SdnConfig,
@@ -13,15 +13,15 @@ import {
 } from '@ryokan/server/network/sdn/model.ts';
 import { evpnConfig, withFabric } from '@ryokan/server/network/sdn/routing/testing/samples.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { keptFolder, machineFolder } from '../support/lab/machine-folder.ts';
 import { SdnMachine } from '../support/lab/sdn/machine.ts';
 
-const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
 const timeoutMs = 1_800_000;
 let folder: string;
 let machine: SdnMachine;
 
 beforeAll(async () => {
-  folder = keptFolder ?? mkdtempSync('/tmp/ryokan-sdn-');
+  folder = machineFolder('sdn');
   machine = new SdnMachine(folder);
   await machine.start();
 }, timeoutMs);

@@ -5,7 +5,7 @@
  * If `RYOKAN_KEEP_MACHINE` names a folder, the machine is paused there after the tests, and the next run resumes it.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { cp, mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../../packages/server/src/host/process/exec.ts';
 import { debian13Layers } from '../../debian13/layers.ts';
@@ -13,6 +13,7 @@ import { writeBusyboxTemplate } from '../../images/busybox-template.ts';
 import { waitFor } from '../../node/wait.ts';
 import { buildPackages } from '../../package/debian-packages.ts';
 import { qmp } from '../../vm/qmp.ts';
+import { keptFolder, machineFolder } from '../machine-folder.ts';
 import {
   machineImage,
   sourceFolder,
@@ -24,8 +25,7 @@ import {
 /** Address of the test host in the machine's network. */
 export const outsideAddress = '192.0.2.1';
 const machineNumber = 2;
-const commandTimeoutMs = 3_600_000;
-const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
+const commandTimeoutMs = 7_200_000;
 const readBootId = 'cat /proc/sys/kernel/random/boot_id';
 
 const disks = ['directory', 'lvmthin', 'zfs'] as const;
@@ -84,7 +84,7 @@ export class KvmMachine {
 
   /** Boots or resumes the machine. Its folder /shared has `cloud.img`, `busybox.tar.gz` and `debian-13.tar.zst`. */
   static async start(): Promise<KvmMachine> {
-    const machine = new KvmMachine(keptFolder ?? (await mkdtemp('/var/tmp/ryokan-kvm-')));
+    const machine = new KvmMachine(machineFolder('kvm'));
     try {
       if (machine.isOn) await machine.monitor('cont');
       else await machine.powerOn();

@@ -14,8 +14,8 @@ import { freePort } from '../../node/node.ts';
 import { waitFor } from '../../node/wait.ts';
 import { guestAgent, runInGuest } from '../../vm/guest-agent.ts';
 import { qmp } from '../../vm/qmp.ts';
+import { keptFolder } from '../machine-folder.ts';
 
-export const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
 const sources = inProject('test/support/lab/san');
 const hosts = { array: [1, 11, 12, 13, 14, 15, 16], node: [2] };
 

@@ -1,0 +1,20 @@
+/** Provides the folder for emulators that run as daemons, so that `RYOKAN_KEEP_MACHINE` can keep them between runs. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+
+export const keptFolder = process.env.RYOKAN_KEEP_MACHINE;
+
+const cleanUpAfterExit = `tail --pid="$1" --follow /dev/null
+for file in "$2"/*pid; do start-stop-daemon --stop --signal KILL --name qemu-system-x86 --pidfile "$file"; done
+rm -rf --one-file-system "$2"`;
+
+/** Unless the folder is kept, its emulators and files are removed even if the test process is killed. */
+export function machineFolder(name: string): string {
+  if (keptFolder) return keptFolder;
+  const folder = mkdtempSync(`/var/tmp/ryokan-${name}-`);
+  // The watcher leaves the process tree, because the test runner kills that tree after a cancellation.
+  spawnSync('setsid', ['--fork', 'sh', '-c', cleanUpAfterExit, 'sh', String(process.pid), folder], {
+    stdio: 'ignore',
+  });
+  return folder;
+}
