@@ -183,7 +183,7 @@ async function buildPart(
   options: { force?: boolean; quiet?: boolean },
 ): Promise<void> {
   const stamp = inProject('dist', `.${name}-stamp`);
-  const wanted = fingerprint(sources);
+  const wanted = fingerprint([...sources, 'scripts/build']);
   if (!options.force && readTextIfPresent(stamp) === wanted) return;
   assertDistWritable();
   if (!options.quiet) note(`building ${name}`);
