@@ -156,15 +156,18 @@ test.each([
   expect(open().stateOf(job).name).toBe(state);
 });
 
-test('forgets only the passes of lab tests after a change to a program of the lab guests', () => {
-  const lab = { ...job, file: 'test/lab.test.ts' };
-  append(`checkout/${lab.file}`, "import './support/lab/kernel-lab.ts';");
-  append('checkout/test/support/lab/kernel-lab.ts', "bundle('test/lab/inside', name);");
-  append(`checkout/${assetPreparer}`, "import '../lab/kernel-lab.ts';");
-  for (const each of [job, lab]) open().add(each, pass);
-  append('checkout/test/lab/inside/program.ts');
-  expect([job, lab].map((each) => open().stateOf(each).name)).toEqual(['passed', 'not run']);
-});
+test.each(['test/lab/inside', 'test/support/lab/san'])(
+  'forgets only the passes of the tests that name %s after a change there',
+  (path) => {
+    const lab = { ...job, file: 'test/lab.test.ts' };
+    append(`checkout/${lab.file}`, "import './support/lab/kernel-lab.ts';");
+    append('checkout/test/support/lab/kernel-lab.ts', `bundle('${path}', name);`);
+    append(`checkout/${assetPreparer}`, "import '../lab/kernel-lab.ts';");
+    for (const each of [job, lab]) open().add(each, pass);
+    append(`checkout/${path}/program`);
+    expect([job, lab].map((each) => open().stateOf(each).name)).toEqual(['passed', 'not run']);
+  },
+);
 
 test.each([
   ['a file becomes executable', (path: string) => chmodSync(path, 0o755)],

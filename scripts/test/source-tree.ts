@@ -6,7 +6,7 @@ import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { fingerprint } from '../build/build.ts';
 import { importsOf, isTestCode, resolveImport } from '../check/imports.ts';
 import { projectRoot } from '../checkout.ts';
-import { assetPreparer, isInPaths, labGuestFolder, scannerPaths } from './suites.ts';
+import { isInPaths, programsOutsideTests, scannerPaths } from './suites.ts';
 
 export const sourceRoots = [
   ...['bench', 'bin', 'packages', 'packaging', 'scripts', 'test'],
@@ -15,7 +15,7 @@ export const sourceRoots = [
 export const durationsFile = 'scripts/test/durations.json';
 const documentation = ['docs', 'README.md', 'README.ja.md', 'CHANGELOG.md', 'CHANGELOG.ja.md', 'SECURITY.md'];
 const documentationPath = /['`](docs(\/|', ')|(README|CHANGELOG)\.)/;
-const labGuestPath = new RegExp(`['\`]${labGuestFolder}?`);
+const labPaths = /(?<=['`/])test\/(?:lab\/inside|support\/lab)[\w./-]*/g;
 const generatedName = /^(node_modules|dist|test-output|\.cache|__pycache__|.*\.tsbuildinfo)$/;
 
 export const isTestFile = (path: string): boolean => /\.test\.tsx?$/.test(path);
@@ -89,7 +89,7 @@ export class SourceTree {
     const others = this.files.filter((file) => !testCode.has(file));
     // Tests start some programs by their path, so the test code that those programs import can affect any test.
     const programs = others.filter(
-      (file) => (isTestCode(file) || file.startsWith('scripts/')) && file !== assetPreparer,
+      (file) => (isTestCode(file) || file.startsWith('scripts/')) && !programsOutsideTests.includes(file),
     );
     this.#shared = [...new Set([...others, ...this.#withTestCode(programs)])];
     this.sharedHash = this.#hashOfFiles(this.#shared);
@@ -153,13 +153,13 @@ export class SourceTree {
     const imported = directImports(this.root, file).filter(
       (path) => isTestCode(path) || isTestFile(path) || path.startsWith('bench/'),
     );
-    if (!this.#bundlesLabGuests(file)) return imported;
-    return [...imported, ...this.files.filter((path) => path.startsWith(labGuestFolder))];
+    return [...imported, ...this.#labFilesNamedBy(file)];
   }
 
-  /** Tests bundle the programs of the lab guests by path, without an import. */
-  #bundlesLabGuests(file: string): boolean {
-    const isTestModule = isTestFile(file) || (isTestCode(file) && file.endsWith('.ts'));
-    return isTestModule && labGuestPath.test(readTextIfPresent(join(this.root, file)) ?? '');
+  /** Tests use the programs and scripts of the lab guests by path, without an import. */
+  #labFilesNamedBy(file: string): string[] {
+    if (!isTestFile(file) && !isTestCode(file)) return [];
+    const named = readTextIfPresent(join(this.root, file))?.match(labPaths) ?? [];
+    return named.flatMap((prefix) => this.files.filter((path) => path.startsWith(prefix)));
   }
 }

@@ -103,6 +103,12 @@ export const labGuestFolder = 'test/lab/inside/';
 
 /** This program fills the test cache. It calls only those helpers that the selected tests import themselves. */
 export const assetPreparer = 'test/support/debian13/prepare-assets.ts';
+/** No test runs these programs, so the helpers that they import matter only to the tests that import them too. */
+export const programsOutsideTests = [
+  assetPreparer,
+  'packages/web/test/shots.ts',
+  'packages/web/test/manual-screenshots.ts',
+];
 
 /**
  * Vitest tag for tests of a safety invariant: no data loss, fencing, no guest on two nodes, permissions, no
