@@ -65,6 +65,9 @@ const testShellUnits = {
 const emulationSettings = {
   'systemd.unit-dropin.ryokan.service':
     '[Service]\nEnvironment=RYOKAN_STORAGE_PATIENCE=40 RYOKAN_HEALTH_ROUNDS=0\n',
+  // LVM has a fixed timeout for dmeventd, which starts while udev takes most of the CPU.
+  'systemd.unit-dropin.lvm2-monitor.service':
+    '[Unit]\nStartLimitIntervalSec=infinity\nStartLimitBurst=3\n[Service]\nRestart=on-failure\n',
   'sysctl.extra': 'kernel.randomize_va_space = 0\n',
   'tmpfiles.extra': 'w- /sys/kernel/debug/sched/base_slice_ns - - - - 30000000\n',
 };
