@@ -1,7 +1,7 @@
 /**
  * Tests the storage types that the host's own kernel supports. Kills a process in the middle of each
- * operation and copies disks between every pair of storages. See storage-backends.test.ts for the other
- * types.
+ * operation and copies disks between every pair of storages. The other storage-*.test.ts files cover the
+ * remaining types.
  *
  * @module-tag safety
  */
