@@ -2,12 +2,13 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { memberOn, requireArrayOf } from '../../../packages/server/src/storage/disks/replace/plan.ts';
 import { replaceDisk } from '../../../packages/server/src/storage/disks/replace/replace.ts';
+import * as udev from '../../../packages/server/src/storage/tools/udev.ts';
 
-test('mirrors the data that was written while a device was missing', async () => {
+test('mirrors the data that was written while a device was missing, also after a cancelled attempt', async () => {
   const folder = await mkdtemp('/var/tmp/ryokan-btrfs-');
   onTestFinished(() => rm(folder, { recursive: true }));
   const attach = async (name: string) => {
@@ -48,6 +49,11 @@ test('mirrors the data that was written while a device was missing', async () =>
     progress() {},
     signal: new AbortController().signal,
   };
+  const reprobe = vi.spyOn(udev, 'reprobeDevice');
+  const cancelled = { ...task, signal: AbortSignal.abort() };
+  await expect((await requireArrayOf(member)).finishRebuild(added, undefined, cancelled)).rejects.toThrow();
+  expect(reprobe).toHaveBeenCalledWith(added);
+
   await replaceDisk({ member, disk: added }, task, (work) => work());
   expect(warnings).toEqual([]);
   expect((await run('btrfs', ['filesystem', 'df', point])).stdout).not.toMatch(

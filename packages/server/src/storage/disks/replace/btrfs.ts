@@ -59,10 +59,13 @@ function arrayOf(uuid: string, mountPoint: string, listing: string): DiskArray {
         task.warn(
           msg('disk.rebuildErrors')`The rebuild has found damaged data. Check the backups. Status: ${status}`,
         );
-      if (!members.some(isLost)) await mirrorRemainingChunks(uuid, mountPoint, task);
-      // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
-      // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
-      await reprobeDevice(device);
+      try {
+        if (!members.some(isLost)) await mirrorRemainingChunks(uuid, mountPoint, task);
+      } finally {
+        // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
+        // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
+        await reprobeDevice(device);
+      }
     },
   };
 }
