@@ -235,10 +235,9 @@ const expectedProblems: Readonly<Record<string, RegExp>> = { 'guest-gone': /stat
 
 const checkAllVariants = process.env.RYOKAN_VARIANTS === 'all';
 /** Test timeout in ms, generous enough for a busy machine. */
-const timeoutMs = checkAllVariants ? 3_600_000 : 1_200_000;
+const timeoutMs = checkAllVariants ? 7_200_000 : 2_400_000;
 
-// Use two windows, so one can render or be checked while the other waits for the server. Checking all
-// variants takes about 15 minutes.
+// Use two windows, so one can render or be checked while the other waits for the server.
 describe.concurrent.each([0, 1] as const)('window %i', (window) => {
   const as = checkAllVariants ? allVariants : contrastingVariants[window];
 

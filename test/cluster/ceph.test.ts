@@ -10,6 +10,7 @@ import { chmodSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type CephHealth, healthObjection } from '../../packages/server/src/ceph/safety/health-gate.ts';
 import { sendGuardRequest } from '../../packages/server/src/cluster/fencing/guard.ts';
 import { dataPaths } from '../../packages/server/src/host/paths.ts';
 import { CephLab, labDisks } from '../support/ceph/ceph-lab.ts';
@@ -136,20 +137,27 @@ test("restarts the guest elsewhere with every record after its node's power loss
   note('the node is back, and Ceph has recovered');
 });
 
-test.runIf(isFull)('keeps every record while a disk is replaced', async () => {
-  const [old] = await lab.cephJson<number[]>('osd', 'ls-tree', 'pve1');
-  await lab.api.run('POST', `/nodes/pve1/ceph/osd/${old}/replace`, { dev: labDisks[1] }, 240);
-  expect(await lab.cephJson('osd', 'ls')).not.toContain(old);
-  await lab.waitUntilClean(3);
-  await waitForNewRecords();
-  await expectAllRecords();
-});
+test.runIf(isFull)(
+  'keeps every record while a disk is replaced',
+  async () => {
+    const [old] = await lab.cephJson<number[]>('osd', 'ls-tree', 'pve1');
+    await lab.api.run('POST', `/nodes/pve1/ceph/osd/${old}/replace`, { dev: labDisks[1] }, 240);
+    expect(await lab.cephJson('osd', 'ls')).not.toContain(old);
+    await lab.waitUntilClean(3);
+    await waitForNewRecords();
+    await expectAllRecords();
+  },
+  600_000,
+);
 
 test.runIf(isFull)(
   'keeps every record while all daemons are restarted',
   async () => {
     const boots = await bootCount();
+    const isHealthy = async () => healthObjection(await lab.cephJson<CephHealth>('health')) === undefined;
     for (const type of ['mon', 'mgr', 'osd']) {
+      // Ceph's health lags behind the previous restart, and the node refuses a restart during a warning.
+      await waitFor(isHealthy, { timeout: 120, every: 1000, what: 'a healthy Ceph' });
       await lab.api.run('POST', '/cluster/ceph/restart-bulk', { 'service-type': type }, 240);
       await waitForNewRecords();
       note(`restarted each ${type}`);
@@ -157,5 +165,5 @@ test.runIf(isFull)(
     await expectAllRecords();
     expect(await bootCount()).toBe(boots);
   },
-  600_000,
+  1_200_000,
 );

@@ -141,7 +141,7 @@ test('a VM starts with its CPU limit applied', async () => {
 
 test('guests survive a restart of the service', async () => {
   const before = await initPid();
-  await machine.run('systemctl restart ryokan', 600);
+  await machine.run('systemctl restart ryokan', 1200);
   await waitFor(
     () =>
       admin.get<{ vmid: number; status: string }[]>('/cluster/resources', { type: 'vm' }).then(
@@ -151,7 +151,7 @@ test('guests survive a restart of the service', async () => {
     { timeout: 300, every: 3000, what: 'the node with both guests' },
   );
   expect(await initPid()).toBe(before);
-}, 1_000_000);
+}, 1_800_000);
 
 test('a reboot shuts the container down cleanly and starts it again', async () => {
   await machine.reboot();

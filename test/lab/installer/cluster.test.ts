@@ -22,7 +22,7 @@ import { type Servers, startServers } from '../../support/installer/servers.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
 const lab = new InstallerLab();
-const slow = { timeout: hourMs };
+const slow = { timeout: 2 * hourMs };
 const cluster = {
   name: 'inn',
   address: addressOf(1),

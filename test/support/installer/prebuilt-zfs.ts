@@ -26,6 +26,9 @@ export async function buildZfsPackage(iso: string, folder: string): Promise<stri
   const [image, root] = [join(work, 'image'), join(work, 'root')];
   const extract = (from: string, to: string) =>
     run('xorriso', ['-osirrox', 'on', '-indev', iso, '-extract', from, to]);
+  const removeWork = () => run('rm', ['-rf', '--one-file-system', work]);
+  // A killed run leaves its folder in the cache.
+  await removeWork();
   await mkdir(work);
   try {
     await extract('/live/filesystem.squashfs', image);
@@ -41,7 +44,7 @@ export async function buildZfsPackage(iso: string, folder: string): Promise<stri
     await run('cp', [join(root, 'prebuilt.deb'), target]);
     return target;
   } finally {
-    await run('rm', ['-rf', '--one-file-system', work]);
+    await removeWork();
   }
 }
 
