@@ -1,4 +1,5 @@
 /** Wraps PatternFly's alert so that screen readers announce its variant in the UI language. */
+// biome-ignore lint/style/noRestrictedImports: this file is the wrapper
 import { type AlertProps, Alert as PatternFlyAlert } from '@patternfly/react-core';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 

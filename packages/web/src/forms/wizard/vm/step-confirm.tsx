@@ -1,6 +1,6 @@
-import { Alert } from '@patternfly/react-core';
 import { windowsDiskNotes } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { Facts } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { processorText } from '../../../pages/guest/config/device-text.tsx';

@@ -1,8 +1,8 @@
-import { Alert } from '@patternfly/react-core';
 import { backupSizes } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { deduplicates, type StorageDefinition } from '../storage/storage-definition.ts';

@@ -1,4 +1,3 @@
-import { Alert } from '@patternfly/react-core';
 import { lxcSnapshotRemove } from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
 import { qemuSnapshotRemove } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import {
@@ -15,6 +14,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';

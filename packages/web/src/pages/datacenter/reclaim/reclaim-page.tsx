@@ -1,4 +1,4 @@
-import { Alert, Button } from '@patternfly/react-core';
+import { Button } from '@patternfly/react-core';
 import {
   type ReclaimableItem,
   reclaimable,
@@ -7,6 +7,7 @@ import {
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { Badge } from '../../../components/badge.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';

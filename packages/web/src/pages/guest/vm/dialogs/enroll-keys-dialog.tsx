@@ -1,8 +1,8 @@
-import { Alert } from '@patternfly/react-core';
 import { qemuEnrollEfiKeys } from '@ryokan/api/methods/qemu/qemu-firmware.ts';
 import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { trackTask } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
+import { Alert } from '../../../../components/feedback/alert.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { localized } from '../../../../i18n/messages.ts';
