@@ -21,7 +21,7 @@ afterAll(() => lab.remove());
 const fileOf = (node: string, path: string) => join(cephFolderOf(lab.folder, node), path);
 const localConf = (node: string) => readFileSync(fileOf(node, 'etc/ceph.conf'), 'utf8');
 
-/** Requests give Ceph 4 s, which an election or a busy machine can exceed. */
+/** GET requests give Ceph 4 s, which an election or a busy machine can exceed. */
 async function retryTimeouts<T>(request: () => Promise<T>, attempts = 10): Promise<T> {
   try {
     return await request();
@@ -32,9 +32,9 @@ async function retryTimeouts<T>(request: () => Promise<T>, attempts = 10): Promi
 }
 
 const post = (node: string, path: string, params = {}) =>
-  retryTimeouts(() => lab.apiOf(node).call('POST', `/nodes/${node}/ceph/${path}`, params));
+  lab.apiOf(node).call('POST', `/nodes/${node}/ceph/${path}`, params);
 const task = (verb: 'POST' | 'DELETE', node: string, path: string, params = {}) =>
-  retryTimeouts(() => lab.apiOf(node).run(verb, `/nodes/${node}/ceph/${path}`, params, 200));
+  lab.apiOf(node).run(verb, `/nodes/${node}/ceph/${path}`, params, 200);
 const get = <T>(path: string, params = {}) =>
   retryTimeouts(() => lab.api.get<T>(`/nodes/pve1/ceph/${path}`, params));
 const list = (type: string) => get<Row[]>(type);

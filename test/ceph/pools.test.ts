@@ -3,6 +3,7 @@
  *
  * @module-tag safety
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CephLab } from '../support/ceph/ceph-lab.ts';
 import { type ApiSession, tokenSession } from '../support/node/api-session.ts';
@@ -53,6 +54,19 @@ const pidsOf = async (name: string) =>
   (await lab.run('pve1', ['pidof', name], { okCodes: [0, 1] })).stdout.split(/\s+/).filter(Boolean);
 const signal = async (name: string, signalName: string) =>
   onNode('sh', '-c', 'kill "$@"', 'kill', `-${signalName}`, ...(await pidsOf(name)));
+
+test('waits for a monitor that pauses as in an election, instead of refusing a change', async () => {
+  await signal('ceph-mon', 'STOP');
+  const changes = Promise.allSettled([
+    lab.api.call('PUT', '/cluster/ceph/flags/noscrub', { value: 1 }),
+    lab.api.run('PUT', '/cluster/ceph/flags', { 'nodeep-scrub': 1 }),
+  ]);
+  await sleep(4500 * timeoutFactor);
+  await signal('ceph-mon', 'CONT');
+  expect((await changes).filter(({ status }) => status === 'rejected')).toEqual([]);
+  expect((await lab.cephJson<{ flags: string }>('osd', 'dump')).flags).toContain('noscrub,nodeep-scrub');
+  await lab.api.run('PUT', '/cluster/ceph/flags', { noscrub: 0, 'nodeep-scrub': 0 });
+});
 
 describe('a replicated pool', { timeout: 180_000 }, () => {
   test('is created with its settings and a storage', async () => {
@@ -295,15 +309,16 @@ describe('CephFS', { timeout: 180_000 }, () => {
     await signal('ceph-mon', 'STOP');
     try {
       const start = performance.now();
-      const [pools, images, storages] = await Promise.allSettled([
-        lab.api.call('DELETE', `${ceph}/pool/vms`),
+      const removal = lab.api.call('DELETE', `${ceph}/pool/vms`).catch(String);
+      const [images, storages] = await Promise.allSettled([
         lab.api.get('/nodes/pve1/storage/vms/content'),
         lab.api.get('/nodes/pve1/storage', { storage: 'vms' }),
         lab.api.get('/nodes/pve1/storage/cephfs/status'),
       ]);
       // The limit is 5 s. The timeouts of the storage drivers are three times as long.
       expect(performance.now() - start).toBeLessThan(14_000 * timeoutFactor);
-      expect(pools).toMatchObject({ reason: { message: expect.stringContaining('timeout') } });
+      expect(await removal).toContain('timeout');
+      expect(performance.now() - start).toBeLessThan(30_000);
       expect(images).toMatchObject({ reason: { message: expect.stringContaining('does not respond') } });
       expect(storages).toMatchObject({ value: [{ active: 0 }] });
     } finally {

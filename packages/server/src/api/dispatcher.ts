@@ -2,12 +2,14 @@
  * Handles an API request: routes it to a method, authenticates, authorizes, validates the parameters and runs
  * the handler. Requests from both the gateway and the CLI go through here.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import type { Identity } from '../access/access-control.ts';
 import { rootUser } from '../access/user-config.ts';
+import { withElectionWait } from '../ceph/change-request.ts';
 import type { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
 import type { StreamSource } from '../host/ipc/stream-source.ts';
@@ -290,7 +292,7 @@ export class Dispatcher {
     const act = (values: Record<string, unknown>, extra = {}) =>
       isDryRun
         ? dryRun(this.services, entry, values, call).then((report) => success(report, format))
-        : this.act(entry, values, call, exchange, extra);
+        : withElectionWait(method, () => this.act(entry, values, call, exchange, extra));
     const actOnce = () =>
       assigned === undefined
         ? act(raw)

@@ -8,7 +8,9 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../config-store/dry-run.ts';
 import { ExecError } from '../host/process/exec.ts';
 import { runTool } from '../host/process/tools.ts';
+import { currentTask } from '../tasks/current-task.ts';
 import { storageTimeoutFactor } from '../util/slowdown.ts';
+import { remainingElectionWaitMs } from './change-request.ts';
 
 export interface CephOptions {
   readonly timeoutMs?: number | undefined;
@@ -28,9 +30,13 @@ export interface CephResult {
 }
 
 export const queryTimeoutMs = () => 4000 * storageTimeoutFactor();
+export const requestTimeoutMs = () => Math.max(queryTimeoutMs(), remainingElectionWaitMs());
 /** Longer than an election of the monitors, during which they do not respond. */
 const taskQueryTimeoutMs = () => 5 * queryTimeoutMs();
 export const changeTimeoutMs = () => 60_000 * storageTimeoutFactor();
+
+const defaultTimeoutMs = (signal: AbortSignal | undefined): number =>
+  signal || currentTask() ? taskQueryTimeoutMs() : requestTimeoutMs();
 
 /** Thrown when Ceph responds and refuses a command. */
 export class CephCommandError extends RyokanError {
@@ -59,7 +65,7 @@ const connectionFailure =
 
 /** Returns the response of Ceph, including a refusal. Throws if there is none. */
 export async function cephAttempt(args: readonly string[], options: CephOptions = {}): Promise<CephResult> {
-  const { signal, input, timeoutMs = signal ? taskQueryTimeoutMs() : queryTimeoutMs() } = options;
+  const { signal, input, timeoutMs = defaultTimeoutMs(signal) } = options;
   const result = await runTool('ceph', args, {
     timeout: Math.max(1, Math.ceil(timeoutMs)),
     okCodes: Array.from({ length: 256 }, (_, code) => code),
@@ -160,7 +166,7 @@ export function cachedCephQuery<T>(args: readonly string[], maxAgeMs: number): P
   const known = cache.get(key);
   if (known && known.stamp === stamp && performance.now() - (known.settledAt ?? Infinity) < maxAgeMs)
     return known.response as Promise<T>;
-  const response = cephQuery<T>(args);
+  const response = cephQuery<T>(args, { timeoutMs: queryTimeoutMs() });
   const entry: CacheEntry = { response, stamp };
   const keepFor = (ms: number) => () => {
     entry.settledAt = performance.now();

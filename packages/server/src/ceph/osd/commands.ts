@@ -1,6 +1,6 @@
 /** Marks an OSD in or out, or starts a scrub. None of these removes a copy of any data. */
 import type { CephServices } from '../ceph-services.ts';
-import { cephChange, queryTimeoutMs } from '../command.ts';
+import { cephChange, queryTimeoutMs, requestTimeoutMs } from '../command.ts';
 import { requireCeph } from '../config/local-files.ts';
 import { readCrushTree, readOsdMap, requireOsd } from './osd-map.ts';
 import { forgetReplacement, readReplacement } from './replacement-record.ts';
@@ -22,7 +22,7 @@ export async function commandOsd(
   const { uuid } = requireOsd(await readOsdMap(), id);
   if (command === 'in') await cancelReplacement(services, id, uuid, user);
   // Scrubs go through the manager. A request must not wait long if there is none.
-  const options = command.endsWith('scrub') ? { timeoutMs: queryTimeoutMs() } : changeOptions();
+  const options = command.endsWith('scrub') ? { timeoutMs: requestTimeoutMs() } : changeOptions();
   await cephChange(['osd', command, `osd.${id}`], options);
 }
 

@@ -2,7 +2,7 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { runTool } from '../../host/process/tools.ts';
-import { type CephOptions, queryTimeoutMs } from '../command.ts';
+import { type CephOptions, requestTimeoutMs } from '../command.ts';
 
 /** RBD leaves these indexes behind in an empty pool. Every image, even one in the trash, has objects of its own. */
 const bookkeeping =
@@ -18,7 +18,7 @@ export const isImageObject = (line: string): boolean => line.includes('\trbd_') 
 /** Returns the name of one object with data, or undefined if there is none. Rejects if the listing is incomplete. */
 async function findDataObject(
   pool: string,
-  { signal, timeoutMs = queryTimeoutMs() }: CephOptions,
+  { signal, timeoutMs = requestTimeoutMs() }: CephOptions,
   isData: typeof isDataObject,
 ) {
   let found: string | undefined;

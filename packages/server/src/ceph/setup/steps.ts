@@ -167,7 +167,7 @@ async function runOn<M extends Method>(
   }
 }
 
-/** A node refuses a task if Ceph takes more than a few seconds to respond, as during the election of a monitor. */
+/** A node refuses a task if Ceph does not respond in time, as during repeated elections of the monitors. */
 export async function repeatWhileCephIsSlow<T>(start: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {

@@ -4,7 +4,14 @@ import { join } from 'node:path';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { cephHealthMutes, cephMetadata, cephSetHealthMute } from '@ryokan/api/methods/ceph/status.ts';
 import { runTool } from '../../host/process/tools.ts';
-import { CephCommandError, cachedCephQuery, cephAttempt, cephChange, queryTimeoutMs } from '../command.ts';
+import {
+  CephCommandError,
+  cachedCephQuery,
+  cephAttempt,
+  cephChange,
+  queryTimeoutMs,
+  requestTimeoutMs,
+} from '../command.ts';
 import type { HealthReport } from './ceph-output.ts';
 import { statusMaxAgeMs } from './snapshot.ts';
 
@@ -87,5 +94,5 @@ export async function setHealthMute({
   const args = value
     ? ['mute', code, ...(ttl ? [ttl] : []), ...(sticky ? ['--sticky'] : [])]
     : ['unmute', code];
-  await cephChange(['health', ...args], { timeoutMs: queryTimeoutMs() });
+  await cephChange(['health', ...args], { timeoutMs: requestTimeoutMs() });
 }
