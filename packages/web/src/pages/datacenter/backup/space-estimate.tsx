@@ -1,4 +1,5 @@
 import { backupSizes } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
@@ -32,26 +33,47 @@ export function SpaceEstimate({
       isDeduplicated,
     );
   if (retained === 0 || neededBy(guests) === 0) return null;
-  const tooSmall = rows
+  const locations = rows
     .filter((row) => row.type === 'storage' && row.storage === storage.storage && row.maxdisk)
-    .map(({ node, shared, maxdisk = 0, disk = 0 }) => ({ node, shared, free: maxdisk - disk }))
-    .find(
-      ({ node, shared, free }) => neededBy(guests.filter((guest) => shared || guest.node === node)) > free,
-    );
+    .filter(({ shared }, index) => !shared || index === 0);
   return (
     <>
       <p className="ry-subtle">
         {t('reclaim.estimate', { retained, size: format.bytes(neededBy(guests)) })}{' '}
         {isDeduplicated ? t('reclaim.estimateChanges', { share: format.percent(changedShare) }) : null}
       </p>
-      {tooSmall ? (
-        <Alert
-          isInline
-          isPlain
-          variant="warning"
-          title={t('reclaim.mayNotFit', { free: format.bytes(tooSmall.free), node: tooSmall.node ?? '' })}
+      {locations.map(({ node = '', shared }) => (
+        <SpaceWarning
+          key={node}
+          node={node}
+          storage={storage.storage}
+          neededBytes={neededBy(guests.filter((guest) => shared || guest.node === node))}
         />
-      ) : null}
+      ))}
     </>
+  );
+}
+
+/** Asks the node, because reserved blocks and quotas make the free space less than the size minus the usage. */
+function SpaceWarning({
+  node,
+  storage,
+  neededBytes,
+}: {
+  node: string;
+  storage: string;
+  neededBytes: number;
+}) {
+  const t = useT();
+  const format = useFormat();
+  const free = useCall(nodeStorageStatus, { node, storage }).data?.avail;
+  if (free === undefined || neededBytes <= free) return null;
+  return (
+    <Alert
+      isInline
+      isPlain
+      variant="warning"
+      title={t('reclaim.mayNotFit', { free: format.bytes(free), node })}
+    />
   );
 }
