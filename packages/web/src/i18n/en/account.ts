@@ -12,7 +12,7 @@ export const account = {
   'account.descriptionExample': 'My phone',
   'account.end': 'End session',
   'account.endFailed': 'Failed to end the session',
-  'account.factor': 'Authentication method',
+  'account.factor': 'Second factor',
   'account.factors': 'Two-factor authentication',
   'account.fewKeys': '{{count}} recovery keys left. Generate new ones after you log in.',
   'account.keyExample': 'Blue key on my key ring',

@@ -17,7 +17,7 @@ export const backups = {
   'backup.noStorage': 'No storage accepts backups. Add the content type Backup to a storage.',
   'backup.none': 'No backups',
   'backup.noneBody':
-    'A backup contains the configuration and all disks. Keep it on a different storage from the guest, so that it survives the loss of a disk.',
+    'A backup contains the configuration and the disks that are marked for backup. Keep it on a different storage from the guest, so that it survives the loss of a disk.',
   'backup.notes': 'Notes',
   'backup.notesHelp': 'Available variables: {{variables}}',
   'backup.now': 'Back up now',

@@ -31,7 +31,7 @@ export const hardware = {
   'hardware.cores': 'Cores',
   'hardware.cpuModel': 'CPU type',
   'hardware.cpuModelHelp':
-    'x86-64-v2-AES is compatible with all current nodes. host is fastest, but live migration requires identical CPUs.',
+    'x86-64-v2-AES is compatible with most CPUs. host is fastest, but live migration requires identical CPUs.',
   'hardware.cpulimit': 'CPU limit',
   'hardware.cpulimitHelp': 'Maximum CPU time in host CPUs. Leave empty for no limit.',
   'hardware.cpuunits': 'CPU units',

@@ -22,7 +22,7 @@ export const realms = {
   'realms.field.audiences': 'Additional audiences',
   'realms.field.autocreate': 'Autocreate users',
   'realms.field.autocreate-limit': 'Maximum number of autocreated users',
-  'realms.field.base_dn': 'Base domain name (DN)',
+  'realms.field.base_dn': 'Base DN',
   'realms.field.bind_dn': 'Bind user (DN)',
   'realms.field.capath': 'CA certificates (file or directory on the node)',
   'realms.field.case-sensitive': 'Case-sensitive user names',

@@ -169,7 +169,7 @@ export const rights = {
   'rights.why': 'Explain',
   'rights.whyTitle': 'Permissions on {{path}}',
   'role.Administrator': 'Full access, including permissions',
-  'role.NoAccess': 'Denies all access, regardless of other permissions',
+  'role.NoAccess': 'Revokes permissions from higher paths',
   'role.PVEAdmin': 'Full access, except for permissions and node settings',
   'role.PVEAuditor': 'Read-only access',
   'role.PVEDatastoreAdmin': 'Manage storages and their content',

@@ -86,7 +86,7 @@ export const storage = {
   'upload.badName': 'The file extension must be one of: {{endings}}',
   'upload.cancel': 'Cancel upload',
   'upload.checksum': 'Checksum',
-  'upload.checksumHelp': 'The upload fails if the checksum does not match.',
+  'upload.checksumHelp': 'The file is not saved if the checksum does not match.',
   'upload.choose': 'Select file',
   'upload.drop': 'or drag and drop it here',
   'upload.endings': 'Supported file types: {{endings}}',

@@ -12,7 +12,7 @@ export const account = {
   'account.descriptionExample': '自分のスマートフォン',
   'account.end': 'セッションを終了',
   'account.endFailed': 'セッションを終了できませんでした',
-  'account.factor': '認証方法',
+  'account.factor': '二要素認証',
   'account.factors': '二要素認証',
   'account.fewKeys': 'リカバリキーの残りは {{count}} 個です。ログイン後に新しいキーを生成してください。',
   'account.keyExample': 'キーホルダーの青いキー',

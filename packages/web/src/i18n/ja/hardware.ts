@@ -31,7 +31,7 @@ export const hardware = {
   'hardware.cores': 'コア',
   'hardware.cpuModel': 'CPU タイプ',
   'hardware.cpuModelHelp':
-    'x86-64-v2-AES は現在のすべてのノードと互換性があります。host は最速ですが、ライブマイグレーションには同じ CPU が必要です。',
+    'x86-64-v2-AES はほとんどの CPU と互換性があります。host は最速ですが、ライブマイグレーションには同じ CPU が必要です。',
   'hardware.cpulimit': 'CPU 制限',
   'hardware.cpulimitHelp': 'ホスト CPU 数で表した CPU 時間の上限。空欄の場合は無制限です。',
   'hardware.cpuunits': 'CPU ユニット',

@@ -23,7 +23,7 @@ export const metrics = {
   'metrics.problem': '問題',
   'metrics.prometheusConfig': 'prometheus.yml に追加',
   'metrics.prometheusIntro':
-    'Prometheus は、ヘルスチェックの検出事項やバックアップの経過時間を含むクラスタ全体のメトリクスを、任意のノードから取得できます。ロール PVEAuditor を持つ API トークンが必要です。',
+    'Prometheus は、ヘルスチェックの検出項目やバックアップの経過時間を含むクラスタ全体のメトリクスを、任意のノードから取得できます。ロール PVEAuditor を持つ API トークンが必要です。',
   'metrics.prometheusRules':
     '証明書ファイルとアラートルールの例は、マニュアルの「メトリクス」を参照してください。',
   'metrics.prometheusToken': 'ノードで API トークンを作成',

@@ -22,7 +22,7 @@ export const realms = {
   'realms.field.audiences': '追加のオーディエンス',
   'realms.field.autocreate': 'ユーザーを自動作成',
   'realms.field.autocreate-limit': '自動作成するユーザー数の上限',
-  'realms.field.base_dn': 'ベースドメイン名 (DN)',
+  'realms.field.base_dn': 'ベース DN',
   'realms.field.bind_dn': 'バインドユーザー (DN)',
   'realms.field.capath': 'CA 証明書 (ノード上のファイルまたはディレクトリ)',
   'realms.field.case-sensitive': 'ユーザー名の大文字と小文字を区別',

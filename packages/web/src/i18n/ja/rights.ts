@@ -170,7 +170,7 @@ export const rights = {
   'rights.why': '根拠を表示',
   'rights.whyTitle': '{{path}} のアクセス権',
   'role.Administrator': 'アクセス権の変更を含む、フルアクセス',
-  'role.NoAccess': 'ほかのアクセス権にかかわらず、すべてのアクセスを拒否',
+  'role.NoAccess': '上位のパスで与えた権限の取り消し',
   'role.PVEAdmin': 'アクセス権とノードの設定を除く、フルアクセス',
   'role.PVEAuditor': '読み取り専用アクセス',
   'role.PVEDatastoreAdmin': 'ストレージとそのコンテンツの管理',

@@ -87,7 +87,7 @@ export const storage = {
   'upload.badName': 'ファイルの拡張子は次のいずれかにしてください: {{endings}}',
   'upload.cancel': 'アップロードをキャンセル',
   'upload.checksum': 'チェックサム',
-  'upload.checksumHelp': 'チェックサムが一致しない場合、アップロードは失敗します。',
+  'upload.checksumHelp': 'チェックサムが一致しない場合、ファイルは保存されません。',
   'upload.choose': 'ファイルを選択',
   'upload.drop': 'またはここにドラッグアンドドロップ',
   'upload.endings': '使用できる形式: {{endings}}',

@@ -25,7 +25,7 @@ export const system = {
   'system.lxcfsStopped':
     '実行中だったコンテナは、再起動するまで /proc/meminfo などのファイルを読み取れません。',
   'system.noSystemd':
-    'このマシンでは systemd が動作していないため、ここではサービスを表示、変更できません。マシンの init システムのツールを使用してください。',
+    'このマシンでは systemd が動作していないため、ここでは OS のサービスを表示、変更できません。マシンの init システムのツールを使用してください。',
   'system.noTimeService':
     'このノードには chrony も systemd-timesyncd もインストールされていません。「apt install chrony」を実行してください。',
   'system.noWakeAddress':

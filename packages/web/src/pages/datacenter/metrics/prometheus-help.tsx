@@ -24,8 +24,12 @@ export function PrometheusHelp() {
   return (
     <div className="ry-summary">
       <p className="ry-span">{t('metrics.prometheusIntro')}</p>
-      <CodeBlock title={t('metrics.prometheusToken')} text={tokenCommands} />
-      <CodeBlock title={t('metrics.prometheusConfig')} text={scrapeConfig(window.location.host)} />
+      <div className="ry-span">
+        <CodeBlock title={t('metrics.prometheusToken')} text={tokenCommands} />
+      </div>
+      <div className="ry-span">
+        <CodeBlock title={t('metrics.prometheusConfig')} text={scrapeConfig(window.location.host)} />
+      </div>
       <p className="ry-span">{t('metrics.prometheusRules')}</p>
     </div>
   );

@@ -33,7 +33,7 @@ const placeholders: Readonly<Partial<Record<RealmField, string>>> = {
   filter: '(memberOf=cn=admins,ou=groups,dc=example,dc=com)',
   capath: '/etc/ssl/certs',
   'issuer-url': 'https://id.example.com/realms/main',
-  'username-claim': 'username',
+  'username-claim': 'subject',
   scopes: 'email profile',
   'groups-claim': 'groups',
 };
