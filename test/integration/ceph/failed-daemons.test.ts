@@ -13,7 +13,7 @@ beforeAll(() => lab.start('monitors'), 400_000);
 afterAll(() => lab.remove());
 
 const poll = { timeout: 60_000, interval: 1000 };
-/** A request gives Ceph 4 s, which a busy machine can exceed. */
+/** A request gives Ceph 15 s, which a busy machine can exceed. */
 const task = (path: string, params = {}) =>
   repeatWhileCephIsSlow(() => lab.api.run('POST', `/nodes/pve1/ceph/${path}`, params, 120));
 const summary = () => lab.api.get<CephSummary>('/cluster/ceph/summary');

@@ -290,9 +290,11 @@ export class Dispatcher {
     const assigned =
       method.assigns !== undefined && raw[method.assigns] === 'auto' ? method.assigns : undefined;
     const act = (values: Record<string, unknown>, extra = {}) =>
-      isDryRun
-        ? dryRun(this.services, entry, values, call).then((report) => success(report, format))
-        : withElectionWait(method, () => this.act(entry, values, call, exchange, extra));
+      withElectionWait(method, () =>
+        isDryRun
+          ? dryRun(this.services, entry, values, call).then((report) => success(report, format))
+          : this.act(entry, values, call, exchange, extra),
+      );
     const actOnce = () =>
       assigned === undefined
         ? act(raw)

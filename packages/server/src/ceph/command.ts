@@ -14,7 +14,7 @@ import { remainingElectionWaitMs } from './change-request.ts';
 
 export interface CephOptions {
   readonly timeoutMs?: number | undefined;
-  /** The signal of a task. With it, queries wait 20 s by default instead of 4 s, because no request is waiting. */
+  /** The signal of a task. Queries with a signal or in a task wait 20 s by default, because no request is waiting. */
   readonly signal?: AbortSignal | undefined;
   /** Data for stdin. */
   readonly input?: string | undefined;

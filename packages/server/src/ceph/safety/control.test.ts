@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { update } from '../../config-store/store.ts';
+import * as tools from '../../host/process/tools.ts';
 import { testServices } from '../../node/testing/services.ts';
+import { withCurrentTask } from '../../tasks/current-task.ts';
 import { managedNode } from '../ceph-testbed.ts';
 import * as units from '../daemons/units.ts';
 import { fakePrograms } from '../fake-programs.fixture.ts';
@@ -57,6 +59,16 @@ it.each([
   const warn = vi.fn();
   await startServices(await nodeServices(), [{ type: 'mgr', id: 'a' }], { ...quietTask, warn });
   expect(warn).toHaveBeenCalledTimes(warningCount);
+});
+
+it('waits only briefly for the monitors before it starts a manager', async () => {
+  vi.spyOn(units, 'startDaemon').mockResolvedValue();
+  vi.spyOn(units, 'daemonState').mockResolvedValue({ running: false, enabled: true });
+  vi.spyOn(localState, 'returnObstacle').mockResolvedValue(undefined);
+  const services = await nodeServices();
+  const runTool = vi.spyOn(tools, 'runTool').mockRejectedValue(new Error('no quorum'));
+  await withCurrentTask(quietTask, () => startServices(services, [{ type: 'mgr', id: 'a' }], quietTask));
+  expect(runTool.mock.calls[0]?.[2]).toMatchObject({ timeout: 4000 });
 });
 
 it.each([

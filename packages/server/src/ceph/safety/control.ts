@@ -7,6 +7,7 @@ import { waitUntilClear } from '../../tasks/wait-until-clear.ts';
 import { storageTimeoutFactor } from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
+import { queryTimeoutMs } from '../command.ts';
 import { fsidOf, readCephConf } from '../config/documents.ts';
 import { requireCeph } from '../config/local-files.ts';
 import { daemonTypes } from '../daemons/daemon.ts';
@@ -105,9 +106,10 @@ export async function startServices(
   const earlierManagers = new Map<CephDaemon, number[]>();
   await forEachDaemon(daemons, task, async (daemon) => {
     task.log(msg('ceph.startingDaemon')`Starting ${daemonName(daemon)}`);
-    // Without a signal, the query has the short timeout. A start often runs while there is no quorum.
+    // A start often runs while there is no quorum, so the query has the short timeout.
+    const options = { timeoutMs: queryTimeoutMs() };
     if (daemon.type === 'mgr' && !(await daemonState(daemon)).running)
-      earlierManagers.set(daemon, await managerProcessIds([daemon]).catch(() => []));
+      earlierManagers.set(daemon, await managerProcessIds([daemon], options).catch(() => []));
     await activateIfInactive(services, daemon, task);
     await startDaemon(daemon, task.signal);
   });
@@ -189,7 +191,7 @@ export async function restartServices(
 ): Promise<void> {
   const running = await runningAmong(daemons);
   // A restart must also work without quorum, when the managers cannot be listed.
-  const earlierManagers = await managerProcessIds(daemons, task.signal).catch(() => []);
+  const earlierManagers = await managerProcessIds(daemons, { signal: task.signal }).catch(() => []);
   if (running.length > 0)
     await claimDaemons(
       services,

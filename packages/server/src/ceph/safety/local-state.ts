@@ -5,7 +5,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { cephLocalDaemons } from '@ryokan/api/methods/ceph/control.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { CephServices } from '../ceph-services.ts';
-import { cephQuery } from '../command.ts';
+import { type CephOptions, cephQuery } from '../command.ts';
 import { fsidOf, isCephManaged, isPurged } from '../config/documents.ts';
 import { ownsCephFolders, readLocalCopy } from '../config/local-files.ts';
 import { type CephDaemon, type DaemonType, daemonName, daemonState, localDaemons } from '../daemons/units.ts';
@@ -74,10 +74,10 @@ interface ManagerMap {
  */
 export async function managerProcessIds(
   daemons: readonly CephDaemon[],
-  signal?: AbortSignal,
+  options: CephOptions,
 ): Promise<number[]> {
   if (!daemons.some(({ type }) => type === 'mgr')) return [];
-  const map = await cephQuery<ManagerMap>(['mgr', 'dump'], { signal });
+  const map = await cephQuery<ManagerMap>(['mgr', 'dump'], options);
   return [map.active_gid, ...map.standbys.map(({ gid }) => gid)];
 }
 
