@@ -34,7 +34,7 @@ test.each([
 test('the dialog for a new job warns of the available space, not of the size minus the usage', () =>
   withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/backups');
-    const status = { total: 1024 ** 5, used: 0, avail: 1024 ** 2 };
+    const status = { active: 1, total: 1024 ** 5, used: 0, avail: 1024 ** 2 };
     await page.route(/\/storage\/[^/]+\/status/, (route) => route.fulfill({ json: { data: status } }));
     await page.getByRole('button', { name: 'Add backup job' }).click();
     await page.getByRole('button', { name: 'Keep 7 daily' }).click();

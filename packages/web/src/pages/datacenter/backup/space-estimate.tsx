@@ -66,7 +66,8 @@ function SpaceWarning({
 }) {
   const t = useT();
   const format = useFormat();
-  const free = useCall(nodeStorageStatus, { node, storage }).data?.avail;
+  const { data } = useCall(nodeStorageStatus, { node, storage });
+  const free = data?.active ? data.avail : undefined;
   if (free === undefined || neededBytes <= free) return null;
   return (
     <Alert
