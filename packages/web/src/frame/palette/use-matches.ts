@@ -15,6 +15,7 @@ import { settingsOf } from './settings.ts';
 import { actionEntries, type Entry, groupEntries, guestEntries, objectEntries } from './sources.ts';
 
 const maxManualTopics = 6;
+const japaneseScript = /[\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Han}]/u;
 
 /** Loads something for the current language and for the other one, in this order. */
 function useInBothLanguages<T>(name: string, enabled: boolean, load: (language: Language) => Promise<T>) {
@@ -36,11 +37,13 @@ function withAliases(entries: readonly Entry[], translated: readonly Entry[]): E
   });
 }
 
-/** Returns topics in the language of the best match, so that none is listed twice. */
+/** Returns topics in the user's language, or in Japanese for a Japanese query. The other manual is the fallback. */
 function manualEntries(t: Translate, manuals: readonly Section[][], text: string): Entry[] {
-  const [best] = search(manuals.flat(), text, 1);
-  const sections = manuals.find((manual) => manual.some(({ url }) => url === best?.url)) ?? [];
-  return search(sections, text, maxManualTopics).map(({ url, title }) => ({
+  const [own = [], other = []] = manuals;
+  const prefersOther = currentLanguage() !== 'ja' && japaneseScript.test(text);
+  const preferred = search(prefersOther ? other : own, text, maxManualTopics);
+  const topics = preferred.length > 0 ? preferred : search(prefersOther ? own : other, text, maxManualTopics);
+  return topics.map(({ url, title }) => ({
     key: url,
     kind: 'manual',
     title,
