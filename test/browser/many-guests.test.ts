@@ -146,6 +146,8 @@ test('finds guests, pages, settings and manual topics in both languages', async 
     あんいんすとーる: 'アンインストール',
   }))
     expect.soft((await find(query)).slice(0, 2).join(), query).toContain(title);
+  // This word ranks higher in the Japanese manual.
+  expect((await find('web')).join()).toMatch(/^\P{sc=Katakana}*Manual$/u);
   await find('language 日本語');
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: 'データセンター' }).waitFor();
