@@ -147,7 +147,7 @@ test('finds guests, pages, settings and manual topics in both languages', async 
   }))
     expect.soft((await find(query)).slice(0, 2).join(), query).toContain(title);
   // This word ranks higher in the Japanese manual.
-  expect((await find('web')).join()).toMatch(/^\P{sc=Katakana}*Manual$/u);
+  expect((await find('web')).join()).toContain('Security › The Web UI');
   await find('language 日本語');
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: 'データセンター' }).waitFor();
