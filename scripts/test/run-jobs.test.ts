@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { inProject } from '../checkout.ts';
 import type { Job } from './jobs.ts';
@@ -200,6 +201,17 @@ test('terminates the programs that an interrupted file leaves behind', { timeout
     test('waits', () => new Promise(() => spawn('sh', ['-c', ${JSON.stringify(script)}, counter.pathname], { stdio: 'ignore' })));`;
   await runFixtures('integration', { abandoned });
   await expect.poll(() => tries('abandoned'), { timeout: 10_000 }).toBe(2);
+});
+
+test('kills a detached lab that an interrupted file leaves behind', { timeout }, async () => {
+  const script = `trap '' TERM; kill -TERM ${process.pid}; for i in $(seq 600); do printf x >>"$0"; sleep 0.1; done`;
+  const detached = `import { spawn } from 'node:child_process';
+    test('waits', () => new Promise(() => spawn('setsid', ['-f', 'sh', '-c', ${JSON.stringify(script)}, counter.pathname], { stdio: 'ignore' })));`;
+  await runFixtures('integration', { detached });
+  const writesAfter = (delayMs: number) => sleep(delayMs).then(() => tries('detached'));
+  const writes = await writesAfter(200);
+  expect(writes).toBeGreaterThan(1);
+  expect(await writesAfter(600)).toBe(writes);
 });
 
 test('names the skipped suite if no reason is given', { timeout }, async () => {

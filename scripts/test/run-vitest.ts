@@ -1,5 +1,5 @@
 /** Runs jobs in one vitest process and records their results. */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { linesOf } from '@ryokan/server/util/lines.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import type { Job, System } from './jobs.ts';
+import { endLeftovers, killTree } from './leftover-processes.ts';
 import type { ResultStore } from './result-store.ts';
 import { cancelDescriptor, type FileResult, resultDescriptor } from './test-results.ts';
 
@@ -157,7 +158,9 @@ async function execute(
     env: { ...process.env, ...env, NODE_EXTRA_CA_CERTS: undefined },
   });
   const timers: NodeJS.Timeout[] = [];
+  let isCancelled = false;
   const cancel = () => {
+    isCancelled = true;
     child.stdio[cancelDescriptor]?.destroy();
     timers.push(setTimeout(() => child.pid && killTree(child.pid), cleanupMs));
   };
@@ -178,25 +181,10 @@ async function execute(
     once(child, 'exit').then(() => sleep(5000, undefined, { ref: false })),
   ]);
   for (const stream of child.stdio) stream?.destroy();
-  if (interruption.aborted && child.pid) signalIfRunning(-child.pid, 'SIGTERM');
   for (const timer of timers) clearTimeout(timer);
   interruption.removeEventListener('abort', cancel);
+  if (isCancelled && child.pid) await endLeftovers(child.pid, logFolder);
   return child.exitCode ?? 1;
-}
-
-/** Vitest's workers, and the browsers and emulators that they have started, would outlive vitest. */
-function killTree(pid: number): void {
-  const { stdout } = spawnSync('ps', ['-o', 'pid=', '--ppid', String(pid)], { encoding: 'utf8' });
-  signalIfRunning(pid, 'SIGKILL');
-  for (const child of stdout.match(/\d+/g) ?? []) killTree(Number(child));
-}
-
-function signalIfRunning(pid: number, signal: NodeJS.Signals): void {
-  try {
-    process.kill(pid, signal);
-  } catch {
-    // The process has already exited.
-  }
 }
 
 /** The last line is incomplete if vitest was killed while it wrote. */

@@ -6,16 +6,16 @@ import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import * as exec from '@ryokan/server/host/process/exec.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { assertIncrement, changeDisk } from '../../bench/lib/increment.ts';
-import { memoryOf, trackPeakMemory } from '../../bench/lib/processes.ts';
-import { putTemplates } from '../../bench/lxc.ts';
-import { pauseOf } from '../../bench/migration.ts';
-import { upload } from '../../bench/storage.ts';
-import * as busybox from '../../test/support/images/busybox-template.ts';
-import * as debian from '../../test/support/images/debian-template.ts';
-import type { ApiSession } from '../../test/support/node/api-session.ts';
-import type { TestNode } from '../../test/support/node/node.ts';
-import * as monitor from '../../test/support/vm/qmp.ts';
+import { assertIncrement, changeDisk } from '../bench/lib/increment.ts';
+import { memoryOf, trackPeakMemory } from '../bench/lib/processes.ts';
+import { putTemplates } from '../bench/lxc.ts';
+import { pauseOf } from '../bench/migration.ts';
+import { upload } from '../bench/storage.ts';
+import * as busybox from '../test/support/images/busybox-template.ts';
+import * as debian from '../test/support/images/debian-template.ts';
+import type { ApiSession } from '../test/support/node/api-session.ts';
+import type { TestNode } from '../test/support/node/node.ts';
+import * as monitor from '../test/support/vm/qmp.ts';
 
 afterEach(() => void vi.restoreAllMocks().unstubAllEnvs());
 
