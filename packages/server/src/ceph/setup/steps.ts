@@ -40,7 +40,6 @@ const hostRule = 'replicated_rule';
 /** The pool that the manager creates for itself. It was renamed in Ceph 17. */
 export const managerPools = ['.mgr', 'device_health_metrics'];
 const labPlacementGroups = 16;
-const maxStartAttempts = 15;
 const cleanTimeoutMs = 600_000;
 
 export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise<void>>> = {
@@ -169,11 +168,12 @@ async function runOn<M extends Method>(
 
 /** A node refuses a task if Ceph does not respond in time, as during repeated elections of the monitors. */
 export async function repeatWhileCephIsSlow<T>(start: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
+  const deadline = performance.now() + changeTimeoutMs();
+  for (;;) {
     try {
       return await start();
     } catch (error) {
-      if (attempt >= maxStartAttempts || !messageOf(error).includes('Ceph did not respond')) throw error;
+      if (performance.now() > deadline || !messageOf(error).includes('Ceph did not respond')) throw error;
     }
   }
 }
