@@ -1,6 +1,7 @@
 /** Replaces devices of mounted btrfs file systems. */
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readDirOrEmpty } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
@@ -61,11 +62,13 @@ function arrayOf(uuid: string, mountPoint: string, listing: string): DiskArray {
         );
       try {
         if (!members.some(isLost)) await mirrorRemainingChunks(uuid, mountPoint, task);
-      } finally {
-        // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
-        // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
-        await reprobeDevice(device);
+      } catch (error) {
+        await reprobeDevice(device).catch((udevError: unknown) => task.warn(textOf(udevError)));
+        throw error;
       }
+      // udev does not notice what the kernel has written. Once no original disk is left, the file system would have
+      // no link in /dev/disk/by-uuid, and update-grub would name the root by its device instead.
+      await reprobeDevice(device);
     },
   };
 }
