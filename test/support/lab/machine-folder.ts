@@ -12,9 +12,10 @@ rm -rf --one-file-system "$2"`;
 export function machineFolder(name: string): string {
   if (keptFolder) return keptFolder;
   const folder = mkdtempSync(`/var/tmp/ryokan-${name}-`);
-  // The watcher leaves the process tree, because the test runner kills that tree after a cancellation.
+  // After a cancellation, the test runner kills its process tree and the processes that have its log folder.
   spawnSync('setsid', ['--fork', 'sh', '-c', cleanUpAfterExit, 'sh', String(process.pid), folder], {
     stdio: 'ignore',
+    env: { ...process.env, RYOKAN_LAB_LOGS: undefined },
   });
   return folder;
 }

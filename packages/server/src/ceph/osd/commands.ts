@@ -1,11 +1,11 @@
 /** Marks an OSD in or out, or starts a scrub. None of these removes a copy of any data. */
 import type { CephServices } from '../ceph-services.ts';
-import { cephChange, requestTimeoutMs } from '../command.ts';
+import { cephChange, queryTimeoutMs, requestTimeoutMs } from '../command.ts';
 import { requireCeph } from '../config/local-files.ts';
 import { readCrushTree, readOsdMap, requireOsd } from './osd-map.ts';
 import { forgetReplacement, readReplacement } from './replacement-record.ts';
 
-const changeOptions = () => ({ timeoutMs: requestTimeoutMs() });
+const changeOptions = () => ({ timeoutMs: 5 * queryTimeoutMs() });
 
 export async function assertOsdExists(services: CephServices, id: number): Promise<void> {
   requireCeph(services);
@@ -21,7 +21,9 @@ export async function commandOsd(
   requireCeph(services);
   const { uuid } = requireOsd(await readOsdMap(), id);
   if (command === 'in') await cancelReplacement(services, id, uuid, user);
-  await cephChange(['osd', command, `osd.${id}`], changeOptions());
+  // Scrubs go through the manager. A request must not wait long if there is none.
+  const options = command.endsWith('scrub') ? { timeoutMs: requestTimeoutMs() } : changeOptions();
+  await cephChange(['osd', command, `osd.${id}`], options);
 }
 
 /** A replacement sets the CRUSH weight of the old OSD to 0, with which it gets no data even while it is in. */
