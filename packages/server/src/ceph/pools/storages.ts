@@ -19,7 +19,7 @@ import type { StorageConfig } from '../../storage/driver.ts';
 import { isOn } from '../../storage/storage-config.ts';
 import { shareMonitor } from '../../storage/tools/managed-ceph.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
-import { type CephOptions, cephChange, cephQuery, queryTimeoutMs } from '../command.ts';
+import { type CephOptions, cephChange, cephQuery, requestTimeoutMs } from '../command.ts';
 import { fsidOf, isCephManaged, readCephConf } from '../config/documents.ts';
 import { readLocalCopy } from '../config/local-files.ts';
 import { inTask } from './waiting.ts';
@@ -120,7 +120,12 @@ export async function managedLogin(
   const monitors = readCephConf(services.store)?.get('global', 'mon_host') ?? '';
   if (values.monhost !== undefined && !(await shareMonitor(String(values.monhost), monitors))) return {};
   if (skipInDryRun('creates a Ceph user for the storage')) return {};
-  const options = { timeoutMs: queryTimeoutMs() };
+  // Each command gets the time that the request has left.
+  const options = {
+    get timeoutMs() {
+      return requestTimeoutMs();
+    },
+  };
   if (type === 'rbd') return issueKey(type, values, options);
   const name = values['fs-name'] ?? (await readDefaultFilesystem(options));
   return name === undefined
