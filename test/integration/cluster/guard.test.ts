@@ -109,7 +109,8 @@ async function startGuard(
     ],
     { stdio: 'inherit' },
   );
-  await waitFor(() => existsSync(join(folder, 'guard')), { timeout: 10, what: 'the socket of the guard' });
+  // The socket file appears before the guard listens on it.
+  await waitFor(() => phase().catch(() => false), { timeout: 10, what: 'the first response of the guard' });
 }
 
 /** The new guard has the real watchdog time, because it must kill and run nft within it on a busy machine. */

@@ -3,7 +3,6 @@
  * no agent, so the test runs qemu-ga on the host. The socket of that qemu-ga replaces the VM's agent socket.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { chown, mkdir, readFile, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -46,7 +45,9 @@ async function startAgent(): Promise<void> {
     'guest-shutdown,guest-suspend-disk,guest-suspend-ram,guest-suspend-hybrid,guest-fsfreeze-freeze';
   const args = ['-m', 'unix-listen', '-b', blocked, '-p', socket, '-t', state, '-f', join(state, 'pid')];
   agent = spawn('/usr/sbin/qemu-ga', args, { stdio: 'ignore', uid: 65534, gid: 65534 });
-  await waitFor(async () => existsSync(socket) || undefined, { timeout: 10, what: 'the agent' });
+  // The socket file appears before the agent listens on it.
+  const responds = async () => (await admin.request('POST', path(400, '/ping'))).status === 200;
+  await waitFor(responds, { timeout: 10, what: 'the first response of the agent' });
 }
 
 describe('without a guest agent', () => {
