@@ -7,6 +7,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { keepServing, reportUnexpected } from '../host/unexpected-errors.ts';
 import { linesOf } from '../util/lines.ts';
+import { cpuSlowdown } from '../util/slowdown.ts';
 import { consoleUpgrades } from './console.ts';
 import { DaemonLink } from './daemon-link.ts';
 import { handleRequest, maxHeaderSize, refuseMalformed } from './http.ts';
@@ -18,7 +19,7 @@ import { StaticFiles } from './static-files.ts';
 import { tlsRules } from './tls-rules.ts';
 
 /** Timeout for the request headers and for the TLS handshake, in ms. */
-const headerTimeoutMs = 10_000;
+const headerTimeoutMs = () => 10_000 * cpuSlowdown();
 
 /** Sends a one-line JSON message to the daemon, which does the logging. */
 const sendToDaemon = (message: GatewayMessage): void =>
@@ -47,7 +48,7 @@ export async function runGatewayServer(): Promise<void> {
   const context = { link, files, relay, spool: settings.spool, node: settings.node };
   const limits = {
     maxHeaderSize,
-    headersTimeout: headerTimeoutMs,
+    headersTimeout: headerTimeoutMs(),
     // Uploads can take hours. Other request bodies have a separate timeout.
     requestTimeout: 0,
     connectionsCheckingInterval: 5_000,
@@ -57,7 +58,7 @@ export async function runGatewayServer(): Promise<void> {
     ...limits,
     ...tlsRules,
     ALPNProtocols: ['http/1.1'],
-    handshakeTimeout: headerTimeoutMs,
+    handshakeTimeout: headerTimeoutMs(),
   };
   const serve = (request: IncomingMessage, response: ServerResponse) => {
     const { hsts } = dynamicSettings;
@@ -120,7 +121,7 @@ function listen(settings: GatewaySettings, { tls, nodes, nodesWeb, plain }: Serv
     socket.on('error', () => socket.destroy());
     recordConnectionStart(socket);
     // Close connections that send no data.
-    const timer = setTimeout(() => socket.destroy(), headerTimeoutMs);
+    const timer = setTimeout(() => socket.destroy(), headerTimeoutMs());
     socket.once('close', () => clearTimeout(timer));
     socket.once('readable', () => {
       clearTimeout(timer);

@@ -9,7 +9,6 @@ import type { PeerUpdate } from './node-feed.ts';
 import type { ResourceRow } from './resources.ts';
 
 const pollIntervalMs = 2000;
-const responseTimeoutMs = 2500;
 
 export const olderNodeUrl = (node: string): string => `/api2/json/nodes/${node}/resources`;
 
@@ -19,18 +18,13 @@ export const olderNodeUrl = (node: string): string => `/api2/json/nodes/${node}/
  */
 export async function pollOlderNode(
   node: NodeAddress,
-  request: Pick<NodeRequest, 'url' | 'signal' | 'identity'> & { readonly signal: AbortSignal },
+  request: Pick<NodeRequest, 'url' | 'timeout' | 'identity'> & { readonly signal: AbortSignal },
   headers: () => NonNullable<NodeRequest['headers']>,
   isOlder: () => boolean,
   onUpdate: (update: PeerUpdate) => void,
 ): Promise<void> {
   while (isOlder() && !request.signal.aborted) {
-    const response = await requestNode(node, {
-      ...request,
-      method: 'GET',
-      headers: headers(),
-      timeout: responseTimeoutMs,
-    });
+    const response = await requestNode(node, { ...request, method: 'GET', headers: headers() });
     if (response.status !== 200) throw new Error(`it answered ${response.status} ${response.reason}`);
     const { data } = JSON.parse(response.body.toString('utf8')) as { readonly data: readonly ResourceRow[] };
     onUpdate({ all: true, rows: data, removed: [], tasks: [] });

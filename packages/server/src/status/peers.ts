@@ -1,7 +1,7 @@
 /**
  * Tracks the state of the other cluster nodes. Each peer is read over its own stream (node-feed.ts), so that
  * a slow or dead node does not block the others. A node that sends nothing for `offlineAfterMs` is considered
- * offline.
+ * offline, and its stream is replaced.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
@@ -15,6 +15,7 @@ import type { Logger } from '../host/log.ts';
 import { forwardingTokenHeader, type NodeIdentity } from '../host/net/peer-https-agent.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
+import { cpuSlowdown } from '../util/slowdown.ts';
 import { type EventHub, taskEvent } from './events.ts';
 import type { PeerUpdate } from './node-feed.ts';
 import { type OfflineReason, offlineReason } from './offline-reason.ts';
@@ -23,9 +24,14 @@ import type { ResourceTable } from './resources.ts';
 
 /**
  * Time in ms without a message after which a node is marked offline. It is chosen so that users see the
- * change within 5 s.
+ * change within 5 s on usual hardware.
  */
-const offlineAfterMs = 3500;
+const offlineAfterMs = () => 3500 * cpuSlowdown();
+/**
+ * Time in ms for the TLS handshake and the first update. They cost a busy node far more than a heartbeat, and each
+ * abandoned attempt adds to its load.
+ */
+const responseTimeoutMs = () => 15_000 * cpuSlowdown();
 /** Interval in ms between liveness checks, and between reconnection attempts. */
 const checkIntervalMs = 500;
 /** Identity that this node uses for its own requests to other nodes. */
@@ -45,7 +51,9 @@ export interface PeersParts {
 
 interface Peer {
   readonly end: AbortController;
-  /** Time of the last message, in ms since the epoch. */
+  /** Ends the stream that delivered the last message. An attempt to open the next one is not affected. */
+  stream?: AbortController;
+  /** Time of the last message, in ms on the monotonic clock. */
   lastHeardAt: number;
   /** `new` means that no message has arrived yet and the timeout has not expired. */
   state: 'new' | 'online' | 'offline';
@@ -57,7 +65,7 @@ interface Peer {
 export class Peers {
   private readonly peers = new Map<string, Peer>();
   private timer: Periodic | undefined;
-  private lastCheckAt = Date.now();
+  private lastCheckAt = performance.now();
 
   constructor(private readonly parts: PeersParts) {}
 
@@ -120,21 +128,21 @@ export class Peers {
       this.peers.delete(node);
     }
     resources.keepNodes(new Set(nodes));
-    const now = Date.now();
+    const now = performance.now();
     // If this process was stalled, do not count the stall as silence from the peers.
     const late = Math.max(0, now - this.lastCheckAt - 2 * checkIntervalMs);
     this.lastCheckAt = now;
     for (const node of nodes) {
       const peer = this.peers.get(node) ?? this.add(node);
       peer.lastHeardAt += late;
-      if (peer.state !== 'offline' && now - peer.lastHeardAt > offlineAfterMs) this.markOffline(node, peer);
+      if (peer.state !== 'offline' && now - peer.lastHeardAt > offlineAfterMs()) this.markOffline(node, peer);
     }
   }
 
   private add(node: string): Peer {
     const peer: Peer = {
       end: new AbortController(),
-      lastHeardAt: Date.now(),
+      lastHeardAt: performance.now(),
       state: 'new',
       reason: 'silent',
       tasks: new Map(),
@@ -148,25 +156,34 @@ export class Peers {
     peer.state = 'offline';
     this.parts.log.warn({ node, reason: peer.reason }, 'a node does not answer');
     this.parts.resources.setOffline(node, peer.reason);
+    // A reset or a failed link does not close the connection.
+    peer.stream?.abort();
   }
 
   /** Reads the node's stream and reconnects whenever it ends, until the node leaves the cluster. */
   private async follow(node: string, peer: Peer): Promise<void> {
     const { signal } = peer.end;
-    const url = `/api2/json/nodes/${node}/news`;
     while (!signal.aborted) {
-      const reason = await (this.isOlder(node)
-        ? this.poll(node, peer)
-        : this.read(node, url, thisNode, { idleTimeoutMs: offlineAfterMs, signal }, (_, data) =>
-            this.applyUpdate(node, peer, JSON.parse(data) as PeerUpdate),
-          )
-      ).catch((error: unknown) => error);
+      const reason = await (this.isOlder(node) ? this.poll(node, peer) : this.readUpdates(node, peer)).catch(
+        (error: unknown) => error,
+      );
       if (signal.aborted) return;
       const next = offlineReason(reason);
       if (peer.state === 'offline' && next !== peer.reason) this.parts.resources.setOffline(node, next);
       peer.reason = next;
       await new Promise((resolve) => setTimeout(resolve, checkIntervalMs));
     }
+  }
+
+  private readUpdates(node: string, peer: Peer): Promise<never> {
+    const stream = new AbortController();
+    const abort = () => stream.abort();
+    peer.end.signal.addEventListener('abort', abort);
+    const options = { idleTimeoutMs: responseTimeoutMs(), signal: stream.signal };
+    return this.read(node, `/api2/json/nodes/${node}/news`, thisNode, options, (_, data) => {
+      peer.stream = stream;
+      this.applyUpdate(node, peer, JSON.parse(data) as PeerUpdate);
+    }).finally(() => peer.end.signal.removeEventListener('abort', abort));
   }
 
   private isOlder(node: string): boolean {
@@ -181,7 +198,7 @@ export class Peers {
     const url = olderNodeUrl(node);
     await pollOlderNode(
       member,
-      { url, identity, signal: peer.end.signal },
+      { url, identity, timeout: responseTimeoutMs(), signal: peer.end.signal },
       () => ({ [forwardingTokenHeader]: tokens.issue(node, thisNode, 'GET', url) }),
       () => this.isOlder(node),
       (update) => this.applyUpdate(node, peer, update),
@@ -190,7 +207,7 @@ export class Peers {
 
   private applyUpdate(node: string, peer: Peer, { all, rows, removed, tasks }: PeerUpdate): void {
     const { resources, events, log } = this.parts;
-    peer.lastHeardAt = Date.now();
+    peer.lastHeardAt = performance.now();
     if (peer.state === 'offline') log.info({ node }, 'a node answers again');
     peer.state = 'online';
     if (all) resources.setNode(node, rows);

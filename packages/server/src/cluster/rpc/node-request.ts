@@ -57,10 +57,12 @@ export function requestNode(node: NodeAddress, options: NodeRequest): Promise<No
         return resolve(requestNode(node, { ...options, agent: undefined }));
       reject(unreachable(node, cause));
     };
-    const timer = setTimeout(
-      () => httpRequest.destroy(new Error(`no answer within ${timeout / 1000} s`)),
-      timeout,
-    );
+    const timer = setTimeout(() => {
+      const error = new Error(`no answer within ${timeout / 1000} s`);
+      httpRequest.destroy(error);
+      // A request that is still connecting reports no error until the attempt has ended.
+      fail(error);
+    }, timeout);
     httpRequest.on('error', fail);
     httpRequest.end(body);
     httpRequest.on('response', (response) => {

@@ -2,7 +2,9 @@
 import { request } from 'node:https';
 import { ServerEventParser } from '@ryokan/api/server-events.ts';
 import { type NodeAddress, type NodeIdentity, PeerHttpsAgent } from '../../host/net/peer-https-agent.ts';
-import { nodeConnectTimeoutMs } from './node-request.ts';
+
+/** TCP repeats its SYN at growing intervals, so a new attempt notices sooner that a node is back. */
+const connectTimeoutMs = 3500;
 
 export interface NodeStreamRequest {
   /** Encoded path and query string. */
@@ -31,7 +33,8 @@ export function readNodeStream(
       signal,
       agent: new PeerHttpsAgent(node, {
         identity,
-        connectTimeout: Math.min(nodeConnectTimeoutMs, idleTimeoutMs),
+        connectTimeout: connectTimeoutMs,
+        handshakeTimeoutMs: idleTimeoutMs,
       }),
     });
     const onIdleTimeout = () => httpRequest.destroy(new Error(`no answer for ${idleTimeoutMs / 1000} s`));

@@ -9,6 +9,7 @@ import { connect } from 'node:tls';
 import { textOf } from '@ryokan/api/errors.ts';
 import { nodeServerName, nodeWebServerName } from '@ryokan/api/host-port.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { cpuSlowdown } from '../../util/slowdown.ts';
 
 export interface NodeAddress {
   readonly address: string;
@@ -47,12 +48,16 @@ export class ConnectError extends Error {}
 
 export interface PeerHttpsAgentOptions {
   readonly identity?: NodeIdentity | undefined;
-  /** Connection timeout in ms. */
+  /** Connection timeout in ms. It is multiplied on a slow CPU. */
   readonly connectTimeout: number;
+  /** Replaces `connectTimeout` once the node has accepted the TCP connection, which shows that it is up. */
+  readonly handshakeTimeoutMs?: number;
   /** Reuse connections for later calls. */
   readonly keepAlive?: boolean;
 }
 
+/** Clients give up after 30 s, and should learn before then that a node is unreachable. */
+const maxConnectTimeoutMs = 25_000;
 /** Delay in ms before the second link is tried in parallel with the first. */
 const fallbackDelayMs = 700;
 /** How long the second link is tried first after it has won, so that only one connection suffers the delay. */
@@ -96,7 +101,7 @@ export class PeerHttpsAgent extends Agent {
         settle(error, socket);
       });
     };
-    const timer = setTimeout(tryOther, fallbackDelayMs);
+    const timer = setTimeout(tryOther, fallbackDelayMs * cpuSlowdown());
     this.open(isAvoided ? address1 : address, settle);
   }
 
@@ -110,7 +115,7 @@ export class PeerHttpsAgent extends Agent {
     identityFingerprint?: string,
   ): void {
     const { port, fingerprint } = this.node;
-    const { identity, connectTimeout } = this.settings;
+    const { identity, connectTimeout, handshakeTimeoutMs } = this.settings;
     const socket = connect({
       host,
       port,
@@ -127,10 +132,14 @@ export class PeerHttpsAgent extends Agent {
       clearTimeout(timer);
       done(new ConnectError(cause.message, { cause }), socket);
     };
-    const timer = setTimeout(
-      () => socket.destroy(new Error(`no answer within ${connectTimeout / 1000} s`)),
-      connectTimeout,
-    );
+    const failAfter = (timeoutMs: number) =>
+      setTimeout(() => socket.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)), timeoutMs);
+    let timer = failAfter(Math.min(connectTimeout * cpuSlowdown(), maxConnectTimeoutMs));
+    if (handshakeTimeoutMs !== undefined)
+      socket.once('connect', () => {
+        clearTimeout(timer);
+        timer = failAfter(handshakeTimeoutMs);
+      });
     socket.once('error', fail);
     socket.once('secureConnect', () => {
       const found = socket.getPeerCertificate().fingerprint256;
