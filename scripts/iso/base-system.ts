@@ -51,6 +51,24 @@ export async function baseSystem(cache: string, work: string): Promise<BaseSyste
   return { root, bootFiles, medium: join(bootFiles, 'medium') };
 }
 
+/** Returns the paths of the packages in the live initramfs, and in the pool from which the installer adds some. */
+export const packageFiles = ({ bootFiles }: BaseSystem): string[] =>
+  readdirSync(bootFiles, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.deb'))
+    .sort()
+    .map((file) => join(bootFiles, file));
+
+/** Returns the values of these dpkg-query fields for each Debian package on the ISO. */
+export async function packageFields(base: BaseSystem, fields: readonly string[]): Promise<string[][]> {
+  const show = [`--showformat=${fields.map((name) => `\${${name}}`).join('\t')}\n`, '--show'];
+  let { stdout: rows } = await run('dpkg-query', [`--admindir=${base.root}/var/lib/dpkg`, ...show]);
+  for (const file of packageFiles(base)) rows += (await run('dpkg-deb', [...show, file])).stdout;
+  return rows
+    .split('\n')
+    .filter(Boolean)
+    .map((row) => row.split('\t'));
+}
+
 /** Returns the folder for `inputs`. If it is missing or outdated, builds it as `work/name` and replaces earlier versions. */
 async function cached(
   cache: string,

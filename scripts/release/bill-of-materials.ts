@@ -1,10 +1,10 @@
 /** Lists the npm packages in Ryokan and the Debian packages on the ISO, with their licenses, as CycloneDX. */
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { inProject } from '../checkout.ts';
-import type { BaseSystem } from '../iso/base-system.ts';
+import { type BaseSystem, packageFields, packageFiles } from '../iso/base-system.ts';
 import { bundledPackages } from '../package/third-party-licenses.ts';
 
 const component = (name: string, version: string, purl: string, licenses: readonly string[]) => ({
@@ -38,30 +38,17 @@ export async function billOfMaterials(version: string, base: BaseSystem, work: s
   return `${JSON.stringify(document, null, 1)}\n`;
 }
 
-const fields = ['Package', 'Version', 'Architecture', 'source:Package', 'source:Version'].map(
-  (name) => `\${${name}}`,
-);
-const showFormat = `--showformat=${fields.join(' ')}\n`;
-
-/** Covers the installed system, the live initramfs and the pool from which the installer adds packages. */
-async function debianComponents({ root, bootFiles }: BaseSystem, unpacked: string) {
-  let { stdout: rows } = await run('dpkg-query', [`--admindir=${root}/var/lib/dpkg`, showFormat, '--show']);
+async function debianComponents(base: BaseSystem, unpacked: string) {
   // The documentation folder of a package in the pool can be a link to that of an installed package.
   mkdirSync(unpacked);
-  await run('cp', ['--archive', '--parents', 'usr/share/doc', unpacked], { cwd: root });
-  for (const file of readdirSync(bootFiles, { recursive: true, encoding: 'utf8' }).sort()) {
-    if (!file.endsWith('.deb')) continue;
-    rows += (await run('dpkg-deb', [showFormat, '--show', join(bootFiles, file)])).stdout;
-    await run('dpkg-deb', ['--extract', join(bootFiles, file), unpacked]);
-  }
-  return rows
-    .trim()
-    .split('\n')
-    .map((row) => debianComponent(row, unpacked));
+  await run('cp', ['--archive', '--parents', 'usr/share/doc', unpacked], { cwd: base.root });
+  for (const file of packageFiles(base)) await run('dpkg-deb', ['--extract', file, unpacked]);
+  const fields = ['Package', 'Version', 'Architecture', 'source:Package', 'source:Version'];
+  return (await packageFields(base, fields)).map((row) => debianComponent(row, unpacked));
 }
 
-function debianComponent(row: string, root: string) {
-  const [name = '', version = '', arch, source = '', sourceVersion = ''] = row.split(' ');
+function debianComponent(row: readonly string[], root: string) {
+  const [name = '', version = '', arch, source = '', sourceVersion = ''] = row;
   const path = `/usr/share/doc/${name}/copyright`;
   const licenses = licensesIn(readTextIfPresent(join(root, path)) ?? '');
   // Debian's security tracker knows only source packages.

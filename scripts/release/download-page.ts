@@ -2,7 +2,16 @@
 import { marked } from 'marked';
 import { isoName } from '../iso/iso.ts';
 import { keyringName, keyringPath } from '../package/repository.ts';
-import { aptFolder, billName, checksumsName, manualFolder, signatureName, sourceName } from './layout.ts';
+import {
+  aptFolder,
+  billName,
+  checksumsName,
+  manualFolder,
+  signatureName,
+  sourceCodeFolder,
+  sourceCodeListName,
+  sourceName,
+} from './layout.ts';
 
 export const downloadPageNames = { en: 'index.html', ja: 'index.ja.html' } as const;
 
@@ -26,7 +35,7 @@ The node gets its updates from this site.`,
     debian: 'Install on Debian 13',
     versions: 'All versions',
     licenses: `The software bill of materials (\`${billName}\`, CycloneDX) lists each component with its license, or with the file that states it.
-For each Debian package, it links to the source code of that version in Debian's archive.`,
+To download the source code of the Debian packages on an ISO, save its \`${sourceCodeListName}\` and run:`,
   },
   ja: {
     title: 'Ryokan のダウンロード',
@@ -36,7 +45,7 @@ For each Debian package, it links to the source code of that version in Debian's
     key: '最後の行が `OK` (日本語環境では「完了」) で終わり、`gpgv` (同名のパッケージに含まれます) が次のフィンガープリントを表示することを確認してください:',
     debian: 'Debian 13 にインストール',
     versions: 'すべてのバージョン',
-    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。Debian のパッケージには、Debian のアーカイブにある該当バージョンのソースコードへのリンクがあります。`,
+    licenses: `ソフトウェア部品表 (\`${billName}\`、CycloneDX 形式) に、各コンポーネントと、そのライセンスまたはライセンスが書かれたファイルを記載しています。ISO に含まれる Debian パッケージのソースコードを取得するには、そのバージョンの \`${sourceCodeListName}\` を保存して次のコマンドを実行します:`,
   },
 };
 
@@ -74,8 +83,19 @@ export function downloadPage(
       'sudo apt install ryokan ryokan-archive-keyring',
     ),
     `## ${text.versions}`,
-    list(versions.map((version) => [...downloadsOf(version), fileLink(version, billName)].join(' · '))),
+    list(
+      versions.map((version) =>
+        [...downloadsOf(version), fileLink(version, billName), fileLink(version, sourceCodeListName)].join(
+          ' · ',
+        ),
+      ),
+    ),
     text.licenses,
+    codeBlock(
+      `sed 's/.* //; s/+/%2B/g' ${sourceCodeListName} |`,
+      `  wget --continue --base=${baseUrl}${sourceCodeFolder}/ --input-file=-`,
+      `sha256sum --check ${sourceCodeListName}`,
+    ),
   ];
   return `<!doctype html>
 <html lang="${language}">

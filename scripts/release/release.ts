@@ -11,6 +11,7 @@ import { SigningKey } from '../package/signing-key.ts';
 import { uncommittedChanges } from '../test/changed.ts';
 import { printReleaseStatus } from '../test/run-tests.ts';
 import { billOfMaterials } from './bill-of-materials.ts';
+import { downloadSources } from './debian-sources.ts';
 import { billName } from './layout.ts';
 import { addVersion, aptSourceOf, prepareSite } from './site.ts';
 
@@ -88,7 +89,9 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
     });
     note('listing the components and their licenses');
     writeFileSync(join(work, billName), await billOfMaterials(version, base, work));
-    await addVersion(site, { version, downloads: [image, join(work, billName)], debs });
+    const sourceCode = await downloadSources(base, cache, work);
+    note(`writing ${output}`);
+    await addVersion(site, { version, downloads: [image, join(work, billName)], debs, sourceCode });
   } finally {
     removeScratchFolder(work);
     await key.close();

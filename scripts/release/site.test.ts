@@ -63,12 +63,20 @@ async function release(version: string): Promise<void> {
   );
   const deb = join(folder, `ryokan_${version}_amd64.deb`);
   await run('dpkg-deb', ['--build', join(folder, 'tree'), deb]);
-  await addVersion(site, { version, downloads, debs: [deb] });
+  const sourceCode = ['bash_1.dsc', `linux_${version}.dsc`].map((name) => join(folder, name));
+  for (const file of sourceCode) writeFileSync(file, file, { mode: 0o600 });
+  await addVersion(site, { version, downloads, debs: [deb], sourceCode });
 }
 
-test('keeps earlier versions with signed checksums, and offers the highest first', async () => {
+test('keeps earlier versions with signed checksums and source code, and offers the highest first', async () => {
   const versions = [second, candidate, first];
   for (const version of versions) await release(version);
+  for (const version of versions) {
+    const { stdout } = await run('sha256sum', ['--check', inSite(version, 'sources.txt')], {
+      cwd: inSite('sources'),
+    });
+    expect(stdout).toBe(`bash_1.dsc: OK\nlinux_${version}.dsc: OK\n`);
+  }
   for (const cwd of versions.map((version) => inSite(version))) {
     await run(
       'gpgv',
@@ -79,7 +87,7 @@ test('keeps earlier versions with signed checksums, and offers the highest first
     );
     expect(
       (await run('sha256sum', ['--check', 'SHA256SUMS.txt'], { cwd })).stdout.match(/: OK/g),
-    ).toHaveLength(2);
+    ).toHaveLength(3);
   }
   expect(read('index.html').match(/(?<=>)ryokan-\d[^<]+/g)).toEqual([second, ...versions].map(isoName));
   expect(packagedVersions()).toEqual(versions);

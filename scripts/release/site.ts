@@ -19,7 +19,15 @@ import { aptSource, keyringName, publish } from '../package/repository.ts';
 import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
 import type { SigningKey } from '../package/signing-key.ts';
 import { downloadPage, downloadPageNames } from './download-page.ts';
-import { aptFolder, checksumsName, manualFolder, signatureName, sourceName } from './layout.ts';
+import {
+  aptFolder,
+  checksumsName,
+  manualFolder,
+  signatureName,
+  sourceCodeFolder,
+  sourceCodeListName,
+  sourceName,
+} from './layout.ts';
 
 export interface ReleaseSite {
   readonly output: string;
@@ -33,6 +41,8 @@ interface Build {
   /** The files for the folder of the version. */
   readonly downloads: readonly string[];
   readonly debs: readonly string[];
+  /** The files of the source packages. */
+  readonly sourceCode: readonly string[];
 }
 
 const stagingPrefix = '.partial';
@@ -70,11 +80,15 @@ export async function prepareSite(site: ReleaseSite, version: string): Promise<v
 }
 
 /** Writes all new files to a staging folder first, so that a full disk or an interruption changes nothing. */
-export async function addVersion(site: ReleaseSite, { version, downloads, debs }: Build): Promise<void> {
+export async function addVersion(
+  site: ReleaseSite,
+  { version, downloads, debs, sourceCode }: Build,
+): Promise<void> {
   const { output, key } = site;
   const staging = createScratchFolder(join(output, stagingPrefix));
   try {
-    await writeDownloads(join(staging, version), downloads, key);
+    const list = await stageSourceCode(staging, output, sourceCode);
+    await writeDownloads(join(staging, version), [...downloads, list], key);
     await publish(join(staging, aptFolder), debs, key, join(output, aptFolder));
     writeFileSync(join(staging, aptFolder, sourceName), aptSourceOf(site));
     const earlier = readdirSync(output).filter((name) => /^\d[\w.~]*\+/.test(name));
@@ -89,11 +103,12 @@ export async function addVersion(site: ReleaseSite, { version, downloads, debs }
 /** The folder of the version comes last, because a release can be repeated until that folder exists. */
 function moveIntoPlace(staging: string, output: string, version: string): void {
   const isSignedIndex = (path: string) => Number(basename(path) === 'InRelease');
-  const aptFiles = filesBelow(join(staging, aptFolder))
+  const sharedFiles = [sourceCodeFolder, aptFolder]
+    .flatMap((name) => filesBelow(join(staging, name)))
     .map((path) => relative(staging, path))
     .sort((a, b) => isSignedIndex(a) - isSignedIndex(b));
-  for (const path of aptFiles) mkdirSync(dirname(join(output, path)), { recursive: true });
-  for (const path of [...aptFiles, ...pageNames, version]) {
+  for (const path of sharedFiles) mkdirSync(dirname(join(output, path)), { recursive: true });
+  for (const path of [...sharedFiles, ...pageNames, version]) {
     if (path === manualFolder) rmSync(join(output, path), { recursive: true, force: true });
     renameSync(join(staging, path), join(output, path));
   }
@@ -103,6 +118,20 @@ function moveIntoPlace(staging: string, output: string, version: string): void {
 function copyPublicFile(file: string, folder: string): void {
   copyFileSync(file, join(folder, basename(file)));
   chmodSync(join(folder, basename(file)), 0o644);
+}
+
+/** Stages the files that no earlier version has published. Returns the path of a list of all files. */
+async function stageSourceCode(staging: string, output: string, files: readonly string[]): Promise<string> {
+  mkdirSync(join(staging, sourceCodeFolder));
+  let checksums = '';
+  for (const file of files) {
+    if (!existsSync(join(output, sourceCodeFolder, basename(file))))
+      copyPublicFile(file, join(staging, sourceCodeFolder));
+    checksums += (await run('sha256sum', [basename(file)], { cwd: dirname(file) })).stdout;
+  }
+  const list = join(staging, sourceCodeListName);
+  writeFileSync(list, checksums);
+  return list;
 }
 
 async function writeDownloads(folder: string, files: readonly string[], key: SigningKey): Promise<void> {

@@ -43,7 +43,7 @@ test('has signed checksums of the ISO and the bill of materials', { timeout: hou
   const keyring = ['--homedir', folder, '--keyring', inSite('apt/ryokan-archive-keyring.gpg')];
   await run('gpgv', [...keyring, 'SHA256SUMS.txt.asc', 'SHA256SUMS.txt'], { cwd: inSite(version) });
   const { stdout } = await run('sha256sum', ['--check', 'SHA256SUMS.txt'], { cwd: inSite(version) });
-  expect(stdout).toMatch(/\.iso: OK\nsbom\.cdx\.json: OK\n$/);
+  expect(stdout).toMatch(/\.iso: OK\nsbom\.cdx\.json: OK\nsources\.txt: OK\n$/);
 });
 
 test('lists the licenses of npm packages, installed packages and the pool', async () => {
@@ -52,6 +52,15 @@ test('lists the licenses of npm packages, installed packages and the pool', asyn
     JSON.stringify(components.find(({ name }: { name: string }) => name === wanted)?.licenses);
   expect(['react', 'bash', 'live-boot', 'zfs-dkms', 'qemu-system-x86'].map(licensesOf)).toEqual(
     ['MIT', 'GPL', 'GPL', 'CDDL', '/copyright'].map((name) => expect.stringContaining(name)),
+  );
+});
+
+test('has the source code of the kernel, the boot loader and the pool', { timeout: hourMs }, async () => {
+  const { stdout } = await run('sha256sum', ['--check', inSite(version, 'sources.txt')], {
+    cwd: inSite('sources'),
+  });
+  expect(stdout.match(/^[^_]+(?=_.*\.orig\.tar)/gm)).toEqual(
+    expect.arrayContaining(['bash', 'grub2', 'linux', 'qemu', 'zfs-linux']),
   );
 });
 
