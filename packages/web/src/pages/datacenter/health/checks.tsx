@@ -4,28 +4,36 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { orderOf, type Report, SeverityBadge, useReport } from './severity.tsx';
+import { type Finding, type Level, orderOf, type Report, SeverityBadge, useReport } from './severity.tsx';
 
 type Check = Report['checks'][number];
 
-/** The status ignores muted findings, but a check that has some has not passed. */
-const isOnlyMuted = ({ status, muted }: Check): boolean => status === 'ok' && muted !== undefined;
+/** The status ignores muted and informational findings, but a check that has some has not simply passed. */
+function stateOf({ check, node, status, muted }: Check, findings: readonly Finding[]): Level | 'muted' {
+  if (status !== 'ok') return status;
+  if (muted !== undefined) return 'muted';
+  const isOnNode = (finding: Finding) =>
+    finding.node === node || finding.nodes?.some((name) => name === node);
+  return findings.some((finding) => finding.check === check && isOnNode(finding)) ? 'info' : 'ok';
+}
+
+type Row = Check & { readonly state: ReturnType<typeof stateOf> };
 
 /** Lists every check of every node, so that the user can see what a healthy status covers. */
 export function Checks() {
   const t = useT();
   const answer = useReport();
-  const columns: Column<Check>[] = [
+  const columns: Column<Row>[] = [
     {
       key: 'status',
       title: t('column.status'),
       width: 'min(9rem, 26vw)',
-      sort: (check) => orderOf(isOnlyMuted(check) ? 'info' : check.status),
-      render: (check) =>
-        isOnlyMuted(check) ? (
+      sort: ({ state }) => orderOf(state === 'muted' ? 'info' : state),
+      render: ({ state }) =>
+        state === 'muted' ? (
           <Badge tone="quiet">{t('findings.muted')}</Badge>
         ) : (
-          <SeverityBadge level={check.status} />
+          <SeverityBadge level={state} />
         ),
     },
     { key: 'check', title: t('findings.check'), sort: ({ check }) => check, render: ({ check }) => check },
@@ -48,16 +56,16 @@ export function Checks() {
   ];
   return (
     <Loaded answer={answer}>
-      {({ checks }) => (
+      {({ checks, findings }) => (
         <>
           {answer.error ? (
             <div className="ry-page-note">
               <ErrorNotice error={answer.error} onRetry={() => void answer.refetch()} />
             </div>
           ) : null}
-          <DataTable<Check>
+          <DataTable<Row>
             label={t('findings.checks')}
-            rows={checks}
+            rows={checks.map((check) => ({ ...check, state: stateOf(check, findings) }))}
             rowKey={({ node, check }) => `${node}/${check}`}
             filterBy={({ node, check }) => [node, check]}
             initialSort={{ key: 'status' }}
