@@ -31,15 +31,20 @@ test.each([
   }),
 );
 
-test('the dialog for a new job warns of the available space, not of the size minus the usage', () =>
+test.each([
+  [
+    'the available space, not the size minus the usage',
+    { json: { data: { active: 1, total: 1024 ** 5, used: 0, avail: 1024 ** 2 } } },
+    /may not fit: the storage has 1[.0]*\sMiB free/,
+  ],
+  ['an offline storage', { json: { data: { active: 0, avail: 0 } } }, /free space on .* is unknown/],
+  ['an unreadable status', { status: 500, json: { data: null } }, /free space on .* is unknown/],
+])('the dialog for a new job warns of %s', (_, response, warning) =>
   withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/backups');
-    const status = { active: 1, total: 1024 ** 5, used: 0, avail: 1024 ** 2 };
-    await page.route(/\/storage\/[^/]+\/status/, (route) => route.fulfill({ json: { data: status } }));
+    await page.route(/\/storage\/[^/]+\/status/, (route) => route.fulfill(response));
     await page.getByRole('button', { name: 'Add backup job' }).click();
     await page.getByRole('button', { name: 'Keep 7 daily' }).click();
-    await page
-      .getByText(/may not fit: the storage has 1[.0]*\sMiB free/)
-      .first()
-      .waitFor();
-  }));
+    await page.getByText(warning).first().waitFor();
+  }),
+);

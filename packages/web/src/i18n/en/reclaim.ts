@@ -17,6 +17,7 @@ export const reclaim = {
   'reclaim.last': 'Last backup',
   'reclaim.lastBody':
     'This is the last backup of a deleted or replaced guest on this storage. It may be the only copy of its data.',
+  'reclaim.freeUnknown': 'The free space on {{node}} is unknown. Check that the storage is online.',
   'reclaim.mayNotFit': 'The backups may not fit: the storage has {{free}} free on {{node}}.',
   'reclaim.none': 'Nothing to reclaim',
   'reclaim.noneBody':

@@ -17,6 +17,8 @@ export const reclaim = {
   'reclaim.last': '最後のバックアップ',
   'reclaim.lastBody':
     '削除または置き換えられたゲストの、このストレージにある最後のバックアップです。データの唯一のコピーである可能性があります。',
+  'reclaim.freeUnknown':
+    '{{node}} での空き容量を取得できません。ストレージがオンラインかどうかを確認してください。',
   'reclaim.mayNotFit': '容量が不足する可能性があります。{{node}} でのストレージの空き容量は {{free}} です。',
   'reclaim.none': '解放できる項目はありません',
   'reclaim.noneBody':

@@ -34,7 +34,9 @@ export function SpaceEstimate({
     );
   if (retained === 0 || neededBy(guests) === 0) return null;
   const locations = rows
-    .filter((row) => row.type === 'storage' && row.storage === storage.storage && row.maxdisk)
+    .filter((row) => row.type === 'storage' && row.storage === storage.storage)
+    // A shared storage is checked once, preferably on a node that reaches it.
+    .sort((a, b) => Number(!a.maxdisk) - Number(!b.maxdisk))
     .filter(({ shared }, index) => !shared || index === 0);
   return (
     <>
@@ -66,15 +68,20 @@ function SpaceWarning({
 }) {
   const t = useT();
   const format = useFormat();
-  const { data } = useCall(nodeStorageStatus, { node, storage });
+  const { data, error } = useCall(nodeStorageStatus, { node, storage });
+  if (neededBytes === 0 || (!data && !error)) return null;
   const free = data?.active ? data.avail : undefined;
-  if (free === undefined || neededBytes <= free) return null;
+  if (free !== undefined && neededBytes <= free) return null;
   return (
     <Alert
       isInline
       isPlain
       variant="warning"
-      title={t('reclaim.mayNotFit', { free: format.bytes(free), node })}
+      title={
+        free === undefined
+          ? t('reclaim.freeUnknown', { node })
+          : t('reclaim.mayNotFit', { free: format.bytes(free), node })
+      }
     />
   );
 }
