@@ -64,6 +64,7 @@ it.each([
   ['ja', 'ファイアウォールルール', '/manual/firewall.ja.html#ルール'],
   ['ja', 'ファイアーウォール', '/manual/firewall.ja.html'],
   ['ja', 'バックアップジョブ', '/manual/backup.ja.html#ジョブ'],
+  ['en', 'move disk', '/manual/vms.html#move-a-disk'],
 ])('ranks the matching task first in a search (%s): %s', (language, query, url) => {
   expect(find(language, query)[0]).toBe(url);
 });
