@@ -1,8 +1,10 @@
 import type { Static } from '@sinclair/typebox';
 import { describe, expect, test } from 'vitest';
+import { checkField } from './check-value.ts';
 import { inEnglish } from './errors.ts';
 import { selftestPlan } from './methods/cluster/selftest.ts';
 import { upsFields } from './methods/node/sensors.ts';
+import { missingProperty, parseProperties, unknownProperty } from './property-parser.ts';
 import { checkFormat } from './schema/formats.ts';
 import {
   formatPropertyString,
@@ -23,6 +25,28 @@ const params = Type.Object({
   list: Type.Optional(Format('pve-node-list')),
   many: Type.Optional(Type.Array(Type.String())),
   needs: Type.Optional(Type.String({ requires: 'name' })),
+});
+
+describe.each(['__proto__', 'constructor', 'toString'])('a key named %s', (key) => {
+  const fields = Type.Object({ id: Type.String() });
+  const errors = [
+    [key, unknownProperty],
+    ['id', missingProperty],
+  ];
+
+  test('is an unknown parameter and does not hide a missing one', () => {
+    expect(Object.entries(validate(fields, { [key]: 'x' }).errors ?? {})).toEqual(errors);
+  });
+
+  test('is an unknown member of a property string', () => {
+    expect(Object.entries(parseProperties(fields, `${key}=x`, checkField, false).errors ?? {})).toEqual(
+      errors,
+    );
+  });
+
+  test('cannot supply an unchecked value to a method with open parameters', () => {
+    expect(validate(fields, { [key]: { id: [] } }, true).errors).toEqual({ id: missingProperty });
+  });
 });
 
 describe('validate', () => {

@@ -40,7 +40,8 @@ export function parseProperties<T extends TObject>(
   isStored: boolean,
 ): PropertyStringResult<T> {
   const properties = fields.properties as Fields;
-  const errors: Record<string, AnyText> = {};
+  // An unknown key may be `__proto__`.
+  const errors: Record<string, AnyText> = Object.create(null);
   const raw: Record<string, string> = {};
   const later: string[] = [];
   const set = (key: string, value: string) => {
@@ -80,7 +81,7 @@ export function parseProperties<T extends TObject>(
       errors[key] = missingProperty;
     }
   }
-  return Object.keys(errors).length > 0 ? { errors } : { value: value as Static<T> };
+  return Object.keys(errors).length > 0 ? { errors: { ...errors } } : { value: value as Static<T> };
 }
 
 function assign(
@@ -90,7 +91,7 @@ function assign(
   set: (key: string, value: string) => void,
   errors: Record<string, AnyText>,
 ): void {
-  const schema = properties[key];
+  const schema = Object.hasOwn(properties, key) ? properties[key] : undefined;
   if (!schema) {
     errors[key] = unknownProperty;
   } else if (schema.keyAlias) {

@@ -21,8 +21,9 @@ export type Validation<T> =
 export function validate<P extends TObject>(params: P, raw: RawParams, open = false): Validation<Static<P>> {
   const properties = params.properties as Record<string, TSchema>;
   const required = new Set(params.required ?? []);
-  const value: Record<string, unknown> = {};
-  const errors: Record<string, AnyText> = {};
+  // The caller chooses the keys. In an ordinary object, `__proto__` would replace the prototype.
+  const value: Record<string, unknown> = Object.create(null);
+  const errors: Record<string, AnyText> = Object.create(null);
   for (const [key, rawValue] of Object.entries(raw)) {
     if (rawValue === undefined || rawValue === null) continue;
     const schema = Object.hasOwn(properties, key) ? properties[key] : undefined;
@@ -43,7 +44,7 @@ export function validate<P extends TObject>(params: P, raw: RawParams, open = fa
   for (const key of required) {
     if (!(key in value) && !(key in errors)) errors[key] = missingProperty;
   }
-  return Object.keys(errors).length > 0 ? { errors } : { value: value as Static<P> };
+  return Object.keys(errors).length > 0 ? { errors: { ...errors } } : { value: { ...value } as Static<P> };
 }
 
 /** Like `validate`, but throws `ParameterError` if a parameter is invalid. */
