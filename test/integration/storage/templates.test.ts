@@ -15,7 +15,7 @@ import { changeOptions } from '../../../packages/server/src/config-store/documen
 import type { EgressPolicy } from '../../../packages/server/src/host/net/egress-policy.ts';
 import { proxySocket, withEgressProxy } from '../../../packages/server/src/host/net/egress-proxy.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { sandboxed } from '../../../packages/server/src/host/process/sandbox.ts';
+import { nodeMounts, sandboxed, sandboxNode } from '../../../packages/server/src/host/process/sandbox.ts';
 import { defaultTemplates } from '../../../packages/server/src/storage/templates/defaults.ts';
 import { type Registry, startRegistry } from '../../support/containers/oci-registry.ts';
 import { makeSigningKey } from '../../support/containers/signing-key.ts';
@@ -241,9 +241,9 @@ describe('OCI registry', () => {
     const send = (reach: EgressPolicy, script: string) =>
       withEgressProxy(reach, { folder }, async (socket) => {
         const relay = join(projectRoot, 'dist/egress-relay.js');
-        const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
-        const command = await sandboxed({ read, write: { [proxySocket]: socket } }, '/program/node', [
-          ...['/program/relay.mjs', '/program/node', '-e', script],
+        const read = { ...nodeMounts(), '/program/relay.mjs': relay };
+        const command = await sandboxed({ read, write: { [proxySocket]: socket } }, sandboxNode, [
+          ...['/program/relay.mjs', sandboxNode, '-e', script],
         ]);
         return (await run(command.program, command.args)).stdout.trim();
       });

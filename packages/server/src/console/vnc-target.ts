@@ -10,7 +10,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../host/install-layout.ts';
 import type { Logger } from '../host/log.ts';
-import { sandboxed } from '../host/process/sandbox.ts';
+import { nodeMounts, sandboxed, sandboxNode } from '../host/process/sandbox.ts';
 import {
   type ConsoleSettings,
   clientDescriptor,
@@ -79,8 +79,8 @@ async function startRenderer(
   descriptors: readonly number[],
   log: Logger,
 ): Promise<{ clients: Duplex[]; link: Duplex }> {
-  const read = { '/program/node': process.execPath, '/program/console.mjs': script };
-  const { program, args } = await sandboxed({ read }, '/program/node', [
+  const read = { ...nodeMounts(), '/program/console.mjs': script };
+  const { program, args } = await sandboxed({ read }, sandboxNode, [
     ...['--max-old-space-size=128', '/program/console.mjs'],
   ]);
   const pipes = [terminalDescriptor, ...descriptors].map(() => 'pipe' as const);

@@ -1,9 +1,9 @@
-import { chownSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chownSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { run } from './exec.ts';
-import { sandboxed } from './sandbox.ts';
+import { nodeMounts, sandboxed, sandboxNode } from './sandbox.ts';
 
 test.runIf(process.getuid?.() === 0)(
   "reads a file in another user's home directory, without privileges",
@@ -20,3 +20,16 @@ test.runIf(process.getuid?.() === 0)(
     expect((await run(program, args)).stdout).toMatch(/^content\n.*Uid:\t65534.*CapEff:\t0+\n/s);
   },
 );
+
+test.runIf(process.getuid?.() === 0)('starts a shared build of Node.js from outside /usr', async () => {
+  const prefix = mkdtempSync(join(tmpdir(), 'ryokan-prefix-'));
+  onTestFinished(() => rmSync(prefix, { recursive: true }));
+  const path = (name: string) => join(prefix, name);
+  for (const folder of ['bin', 'lib']) mkdirSync(path(folder));
+  // This program is linked like conda's Node.js.
+  writeFileSync(path('node.c'), '#include <stdio.h>\nint main(void) { return puts("started") < 0; }\n');
+  await run('cc', ['-shared', '-fPIC', '-o', path('lib/libnode.so'), path('node.c')]);
+  await run('cc', ['-o', path('bin/node'), '-L', path('lib'), '-lnode', '-Wl,-rpath,$ORIGIN/../lib']);
+  const { program, args } = await sandboxed({ read: nodeMounts(path('bin/node')) }, sandboxNode, []);
+  expect((await run(program, args)).stdout).toBe('started\n');
+});

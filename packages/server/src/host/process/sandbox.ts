@@ -4,9 +4,10 @@
  * paths in `write` are writable.
  */
 import { access, realpath, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readDirOrEmpty } from '../files.ts';
 
 export interface Sandbox {
   /** Read-only bind mounts of files or directories, as a map from sandbox path to host path. */
@@ -28,6 +29,16 @@ export interface Sandbox {
   readonly memory?: number;
   /** CPU time limit in seconds. */
   readonly cpu?: number;
+}
+
+/** Path of Node.js in a sandbox that reads `nodeMounts()`. */
+export const sandboxNode = '/program/bin/node';
+
+/** Returns the mounts that Node.js needs. A shared build, such as conda's, loads its libraries from `../lib`. */
+export function nodeMounts(program = process.execPath): Sandbox['read'] {
+  const libraries = resolve(program, '../../lib');
+  const isShared = readDirOrEmpty(libraries).some((name) => name.startsWith('libnode.so'));
+  return { [sandboxNode]: program, ...(isShared ? { '/program/lib': libraries } : {}) };
 }
 
 const prlimit = '/usr/bin/prlimit';

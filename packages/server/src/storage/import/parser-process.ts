@@ -7,7 +7,7 @@ import { type ImportableFormat, isPlainFileName } from '@ryokan/api/schema/volum
 import { type AnyText, msg, textFromWire, type WireText } from '@ryokan/api/text.ts';
 import { installedPath } from '../../host/install-layout.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
-import { sandboxed } from '../../host/process/sandbox.ts';
+import { nodeMounts, sandboxed, sandboxNode } from '../../host/process/sandbox.ts';
 import type { ByteRange } from '../images/untrusted-image.ts';
 import type { TarMember } from './tar-index.ts';
 
@@ -48,8 +48,8 @@ export async function queryParser(
   path: string,
   { signal, onProgress }: ParserOptions = {},
 ): Promise<unknown> {
-  const read = { '/program/node': process.execPath, '/program/parser.mjs': script, [parserInput]: path };
-  const command = await sandboxed({ read }, '/program/node', [
+  const read = { ...nodeMounts(), '/program/parser.mjs': script, [parserInput]: path };
+  const command = await sandboxed({ read }, sandboxNode, [
     ...['--max-old-space-size=256', '/program/parser.mjs', JSON.stringify(request)],
   ]);
   let last: ParserLine | undefined;
@@ -65,6 +65,8 @@ export async function queryParser(
     });
   } catch (error) {
     if (!(error instanceof ExecError) || signal?.aborted) throw error;
+    // If the dynamic loader or bubblewrap has failed, the parser never read the file.
+    if (error.code === 127 || error.stderr.startsWith('bwrap:')) throw error;
     throw new RyokanError('unsupported', unreadable, {
       cause: error,
     });

@@ -14,7 +14,7 @@ import { assertEgressAllowed, type EgressPolicy } from '../../host/net/egress-po
 import { proxySocket, withEgressProxy } from '../../host/net/egress-proxy.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
-import { type Sandbox, sandboxed } from '../../host/process/sandbox.ts';
+import { nodeMounts, type Sandbox, sandboxed, sandboxNode } from '../../host/process/sandbox.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { assertVolumeAbsent, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
@@ -146,12 +146,12 @@ async function runSkopeo(
     reach,
     { folder: paths.run },
     (socket) => {
-      const read = { '/program/node': process.execPath, '/program/relay.mjs': relay };
+      const read = { ...nodeMounts(), '/program/relay.mjs': relay };
       const write = { ...sandbox.write, [proxySocket]: socket };
       return runSandboxed(
         reference,
         { read, write },
-        ['/program/node', '/program/relay.mjs', ...command],
+        [sandboxNode, '/program/relay.mjs', ...command],
         options,
       );
     },
