@@ -137,8 +137,6 @@ async function createVm(): Promise<void> {
   await expect.poll(() => page.getByRole('combobox', { name: 'ISO image' }).inputValue()).toContain('.iso');
   for (const step of ['OS', 'System', 'Disks', 'CPU', 'Memory', 'Network']) {
     await page.getByRole('heading', { name: step, level: 2 }).waitFor();
-    // A node refuses a disk that is larger than the free space, and this machine may not have the default 32 GiB.
-    if (step === 'Disks') await page.getByRole('spinbutton', { name: 'Size' }).fill('8');
     await button('Next').click();
   }
   await page.getByRole('main').getByRole('button', { name: 'Create', exact: true }).click();

@@ -8,6 +8,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { SelectField } from '../fields.tsx';
 import { useStoragesOfNode } from './node-choices.ts';
 import { sharedFirst } from './storage-order.ts';
+import { withDefaultStorage } from './vm/draft.ts';
 import { useWizard } from './vm/vm-model.ts';
 
 /** Returns the storages of a node with the default first: one that the user may write to, and shared in a cluster. */
@@ -72,7 +73,7 @@ export function StorageField(props: {
 export function useFirstStorage(): void {
   const { draft, change } = useWizard();
   const { storages } = useWizardStorages(draft.node, 'images');
-  const first = storages[0]?.storage;
+  const { storage: first, avail } = storages[0] ?? {};
   const { disks, efiStorage } = draft;
   // The format is kept, so that a disk that was to be encrypted is never created without encryption.
   useStoragesOfNode(draft.node, 'images', (ifOffered) =>
@@ -86,7 +87,7 @@ export function useFirstStorage(): void {
     if (!needsDefault || first === undefined) return;
     change((now) => ({
       efiStorage: now.efiStorage || first,
-      disks: now.disks.map((disk) => ({ ...disk, storage: disk.storage || first })),
+      disks: now.disks.map((disk) => withDefaultStorage(disk, first, avail)),
     }));
-  }, [needsDefault, first, change]);
+  }, [needsDefault, first, avail, change]);
 }

@@ -65,6 +65,7 @@ export const wizard = {
   'wizard.storageFree': '{{storage}} ({{free}} free)',
   'wizard.system': 'System',
   'wizard.tagsHelp': 'Semicolon-separated.',
+  'wizard.doesNotFit': 'Only {{free}} available. Enter a smaller size.',
   'wizard.tooLarge': 'Only {{free}} available. The storage may fill up as the guest writes data.',
   'wizard.vgaNone': 'None',
   'wizard.vgaSerial': 'Serial console',

@@ -65,6 +65,7 @@ export const wizard = {
   'wizard.storageFree': '{{storage}} (空き {{free}})',
   'wizard.system': 'システム',
   'wizard.tagsHelp': 'セミコロン区切り。',
+  'wizard.doesNotFit': '空き容量は {{free}} です。これより小さいサイズを入力してください。',
   'wizard.tooLarge':
     '空き容量は {{free}} です。ゲストがデータを書き込むと、ストレージがいっぱいになる可能性があります。',
   'wizard.vgaNone': 'なし',

@@ -10,6 +10,7 @@ import {
   emptyDraft,
   problemsOf,
   stepOf,
+  withDefaultStorage,
   withDetectedSystem,
   withDriverIso,
   withIso,
@@ -227,5 +228,22 @@ describe('size limits', () => {
   it('reports a negative disk size as below the minimum', () => {
     const disks = [{ ...defaultDisk, storage: 'local', size: '-3' }];
     expect(String(problemsOf({ ...draft, disks }).scsi0)).toContain('minimum');
+  });
+});
+
+describe('withDefaultStorage', () => {
+  it.each([
+    [500, '32'],
+    [20, '15'],
+    [0, '32'],
+  ])('with %i GiB free, proposes %s GiB', (freeGib, size) => {
+    expect(withDefaultStorage(defaultDisk, 'local', freeGib * 1024 ** 3)).toMatchObject({
+      storage: 'local',
+      size,
+    });
+  });
+
+  it.each([{ size: '100' }, { storage: 'nas', size: '32' }])('keeps the choice %j', (choice) => {
+    expect(withDefaultStorage({ ...defaultDisk, ...choice }, 'local', 20 * 1024 ** 3)).toMatchObject(choice);
   });
 });

@@ -80,6 +80,15 @@ export const defaultDisk: DiskDraft = {
   ssd: true,
 };
 
+/** Assigns a storage to a disk that has none. Reduces the default size, because a disk must fit in the free space. */
+export function withDefaultStorage(disk: DiskDraft, storage: string, freeBytes = 0): DiskDraft {
+  if (disk.storage !== '') return disk;
+  // The margin leaves space for an ISO image that is uploaded in a later step.
+  const usableGib = Math.floor((0.75 * freeBytes) / 1024 ** 3);
+  const mustShrink = disk.size === defaultDisk.size && usableGib > 0 && usableGib < Number(disk.size);
+  return { ...disk, storage, size: mustShrink ? String(usableGib) : disk.size };
+}
+
 export const defaultNic: NicDraft = { model: 'virtio', bridge: '', tag: '', mac: '', firewall: false };
 
 /** Default draft. The defaults suit a current Linux, so the user can click through the steps. */

@@ -89,7 +89,7 @@ function DiskFields(props: {
           value={disk.size}
           onChange={(size) => set({ size })}
           problem={isSizeProblem ? localized(problem) : undefined}
-          warning={tooLarge ? t('wizard.tooLarge', { free: format.bytes(storage?.avail ?? 0) }) : undefined}
+          warning={tooLarge ? t('wizard.doesNotFit', { free: format.bytes(storage?.avail ?? 0) }) : undefined}
         />
         <SelectField
           id={`${name}-format`}

@@ -61,7 +61,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
               check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
               warning={
                 Number(size) * 1024 ** 3 > free
-                  ? t('wizard.tooLarge', { free: units.bytes(free) })
+                  ? t('wizard.doesNotFit', { free: units.bytes(free) })
                   : undefined
               }
               label={t('column.size')}

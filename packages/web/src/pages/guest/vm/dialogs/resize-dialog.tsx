@@ -45,7 +45,7 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
         name="size"
         check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
         warning={
-          Number(grow) * 1024 ** 3 > free ? t('wizard.tooLarge', { free: format.bytes(free) }) : undefined
+          Number(grow) * 1024 ** 3 > free ? t('wizard.doesNotFit', { free: format.bytes(free) }) : undefined
         }
         label={t('hardware.growBy')}
         help={t('hardware.growHelp', { size: size === undefined ? '?' : format.bytes(size) })}
