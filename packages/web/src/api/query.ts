@@ -13,7 +13,12 @@ import { api } from './session.ts';
 
 export const queryClient = new QueryClient({
   defaultOptions: {
+    // The node can be reachable while the browser reports that it is offline, such as on an isolated network.
+    mutations: { networkMode: 'always' },
     queries: {
+      networkMode: 'always',
+      // With that network mode, the default is false.
+      refetchOnReconnect: true,
       staleTime: 5_000,
       refetchOnWindowFocus: false,
       retry: (count, error) => count < 2 && error instanceof ApiError && error.code === 'unavailable',
