@@ -183,7 +183,7 @@ function WebhookFields(props: Props) {
         {...bind(props, 'body')}
         label={t('notification.body')}
         help={t('notification.bodyHelp')}
-        placeholder={'{ "text": {{ json message }} }'}
+        placeholder={t('notification.bodyExample', { example: '{ "text": {{ json message }} }' })}
         rows={6}
         mono
       />
