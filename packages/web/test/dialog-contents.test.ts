@@ -16,3 +16,44 @@ test('marks the placeholder of a webhook body as an example', () =>
       'Empty by default. Example: { "text": {{ json message }} }',
     );
   }));
+
+async function openMoveDialog(page: Page): Promise<void> {
+  const data = ['local', 'other'].map((storage) => ({
+    storage,
+    type: 'dir',
+    content: 'images',
+    active: 1,
+    enabled: 1,
+  }));
+  await page.route(/nodes\/[^/]+\/storage(\?|$)/, (route) => route.fulfill({ json: { data } }));
+  await page.reload();
+  await button(page, 'Actions for Hard disk (scsi0)').click();
+  await page.getByRole('menuitem', { name: 'Move storage' }).click();
+  await page.locator('#target-storage option[value=other]').waitFor({ state: 'attached' });
+}
+
+test('lists each storage once as the target of a disk move', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/qemu/100/hardware');
+    await openMoveDialog(page);
+    const labels = await page.locator('#target-storage option').allTextContents();
+    const names = labels.map((label) => /^[\w-]+/.exec(label)?.[0]);
+    expect(names).toEqual(['local', 'other']);
+  }));
+
+test.each([true, false])('deletes a moved disk unless a snapshot uses it (in a snapshot: %s)', (isUsed) =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/qemu/100/hardware');
+    if (!isUsed) {
+      const data = { scsi0: 'local:100/vm-100-disk-9.qcow2' };
+      await page.route(/config\?.*snapshot=/, (route) => route.fulfill({ json: { data } }));
+    }
+    await openMoveDialog(page);
+    const checkbox = page.getByRole('checkbox', { name: 'Delete source' });
+    await expect.poll(() => checkbox.isDisabled(), { timeout: 15_000 }).toBe(isUsed);
+    if (!isUsed) await checkbox.check();
+    await page.locator('#target-storage').selectOption('other');
+    const [request] = await Promise.all([page.waitForRequest('**/move_disk'), button(page, 'Move').click()]);
+    expect(new URLSearchParams(request.postData() ?? '').get('delete')).toBe(isUsed ? '0' : '1');
+  }),
+);

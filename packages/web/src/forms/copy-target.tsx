@@ -14,15 +14,20 @@ export function CopyTargetFields(props: {
   onChange: (next: { storage: string; format: string }) => void;
   /** Label of the option that is used when no storage is selected. */
   same: string;
+  /** The storage that the `same` option refers to. It is not listed a second time. */
+  current?: string;
   /** Size of the disks in bytes, if it is known. */
   size?: number | undefined;
 }) {
   const t = useT();
   const units = useFormat();
   const { storages } = useStorages(props.node, props.type === 'lxc' ? 'rootdir' : 'images');
-  const chosen = storages.find((candidate) => candidate.storage === props.storage);
+  const others = storages.filter((candidate) => candidate.storage !== props.current);
+  const find = (storage: string) =>
+    storages.find((candidate) => candidate.storage === (storage || props.current));
+  const chosen = props.storage || props.format ? find(props.storage) : undefined;
   const formatsOn = (storage: string): readonly string[] => {
-    const supported = storages.find((candidate) => candidate.storage === storage)?.formats?.supported;
+    const supported = find(storage)?.formats?.supported;
     return diskFormats.filter((format) => supported?.includes(format) ?? format !== 'vmdk');
   };
   const formats = formatsOn(props.storage);
@@ -42,7 +47,7 @@ export function CopyTargetFields(props: {
         }
         choices={[
           { value: '', label: props.same },
-          ...storages.map((entry) => ({
+          ...others.map((entry) => ({
             value: entry.storage,
             label: t('wizard.storageFree', { storage: entry.storage, free: units.bytes(entry.avail ?? 0) }),
           })),

@@ -61,6 +61,7 @@ export const devices = {
   'disk.removeSourceHelp': 'The original volume is deleted after the copy has completed.',
   'disk.replicate': 'Include in replication',
   'disk.rerror': 'Read error action',
+  'disk.removeSourceInSnapshot': 'A snapshot uses the original volume, so it cannot be deleted.',
   'disk.sameStorage': '{{storage}} (current)',
   'disk.serial': 'Serial number',
   'disk.serialHelp':

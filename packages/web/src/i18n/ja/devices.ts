@@ -64,6 +64,7 @@ export const devices = {
   'disk.removeSourceHelp': '元のボリュームは、コピーの完了後に削除されます。',
   'disk.replicate': 'レプリケーションに含める',
   'disk.rerror': '読み取りエラー時のアクション',
+  'disk.removeSourceInSnapshot': '元のボリュームはスナップショットで使用されているため、削除できません。',
   'disk.sameStorage': '{{storage}} (現在)',
   'disk.serial': 'シリアル番号',
   'disk.serialHelp': 'ゲスト内で /dev/disk/by-id などからディスクを識別できます。20 文字まで。',

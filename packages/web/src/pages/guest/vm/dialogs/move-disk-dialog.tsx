@@ -1,15 +1,35 @@
 import { ExpandableSection } from '@patternfly/react-core';
+import { useQueries } from '@tanstack/react-query';
 import { useState } from 'react';
+import { type GuestRef, kindOf } from '../../../../api/guest-kinds.ts';
+import { queryOf, useCall } from '../../../../api/query.ts';
 import { trackTask } from '../../../../api/run.ts';
+import { useStorages } from '../../../../api/volumes.ts';
 import { CopyTargetFields } from '../../../../forms/copy-target.tsx';
 import type { DiskFormat } from '../../../../forms/disk-formats.ts';
 import { CheckField, NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { parseSize } from '../../../../util/format.ts';
-import { startMove } from '../../actions/copy-calls.ts';
+import { copyCalls, startMove } from '../../actions/copy-calls.ts';
+import { type Config, volumesOf } from '../../config/config-model.ts';
+import { currentName, type Snapshot } from '../../snapshots/snapshot-tree.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
+
+/** Returns true once the config of a snapshot is known to refer to the volume. */
+function useIsInSnapshot(guest: GuestRef, volid: string): boolean {
+  const { node, vmid } = guest;
+  const snapshots: readonly Snapshot[] = useCall(copyCalls(guest).snapshots, { node, vmid }).data ?? [];
+  const configs = useQueries({
+    queries: snapshots
+      .filter(({ name }) => name !== currentName)
+      .map(({ name }) => queryOf(kindOf(guest).config, { node, vmid, snapshot: name })),
+  });
+  return configs.some(
+    ({ data }) => data && volumesOf(data as Config).some((volume) => volume.volid === volid),
+  );
+}
 
 /**
  * Dialog for moving a disk to another storage or format, even while the guest is running. Progress is shown
@@ -19,15 +39,24 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
   const [storage, setStorage] = useState('');
   const [format, setFormat] = useState('');
-  const [remove, setRemove] = useState(false);
+  const [wantsRemove, setRemove] = useState(false);
   const [limit, setLimit] = useState('');
   const volume = volumeOf(row)?.volid ?? '';
   const currentStorage = volume.split(':')[0] ?? '';
+  const isInSnapshot = useIsInSnapshot(target, volume);
+  const remove = wantsRemove && !isInSnapshot;
+  const keepHelp = t(isInSnapshot ? 'disk.removeSourceInSnapshot' : 'disk.keepSourceHelp');
+  const { storages } = useStorages(target.node, target.type === 'lxc' ? 'rootdir' : 'images');
+  // A container has no format field, but a move within a btrfs storage converts its image to a subvolume.
+  const becomesSubvolume =
+    target.type === 'lxc' &&
+    volume.endsWith('.raw') &&
+    storages.some((entry) => entry.storage === currentStorage && entry.type === 'btrfs');
   return (
     <FormDialog
       title={t('disk.moveTitle', { key: row.id })}
       submit={t('disk.move')}
-      ready={storage !== '' || format !== ''}
+      ready={storage !== '' || format !== '' || becomesSubvolume}
       onClose={onClose}
       onSubmit={async () => {
         trackTask(
@@ -47,6 +76,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         storage={storage}
         format={format}
         size={parseSize(volumeOf(row)?.size ?? '')}
+        current={currentStorage}
         same={t('disk.sameStorage', { storage: currentStorage })}
         onChange={(next) => {
           setStorage(next.storage);
@@ -56,7 +86,8 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
       <CheckField
         id="remove-source"
         label={t('disk.removeSource')}
-        help={remove ? t('disk.removeSourceHelp') : t('disk.keepSourceHelp')}
+        help={remove ? t('disk.removeSourceHelp') : keepHelp}
+        disabled={isInSnapshot}
         value={remove}
         onChange={setRemove}
       />
