@@ -57,3 +57,15 @@ test.each([true, false])('deletes a moved disk unless a snapshot uses it (in a s
     expect(new URLSearchParams(request.postData() ?? '').get('delete')).toBe(isUsed ? '0' : '1');
   }),
 );
+
+test('leaves unused disks out of the conversion to a template', () =>
+  withServer(20, async (server) => {
+    const config = { scsi0: 'local:100/vm-100-disk-0.qcow2', unused0: 'local:100/vm-100-disk-1.qcow2' };
+    Object.assign(server.data.guests.get(100) ?? {}, { status: 'stopped', config, pending: {} });
+    const { page } = await open(server, '/qemu/100/summary');
+    await button(page, 'More actions').click();
+    await page.getByRole('menuitem', { name: 'Convert to template' }).click();
+    const volumes = page.getByRole('dialog').locator('.ry-id-list .ry-id');
+    await volumes.first().waitFor();
+    expect(await volumes.allTextContents()).toEqual([config.scsi0]);
+  }));

@@ -21,7 +21,7 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
   const { data, isLoading } = useCall(copyCalls(guest).snapshots, { node, vmid });
   const list: readonly Snapshot[] = data ?? [];
   const snapshots = list.filter((snapshot) => snapshot.name !== currentName);
-  const volumes = config.data ? volumesOf(config.data) : [];
+  const volumes = config.data ? volumesOf(config.data).filter(({ key }) => !key.startsWith('unused')) : [];
   const navigate = useNavigate();
   const hasSnapshots = {
     state: 'error',
