@@ -66,6 +66,12 @@ describe('dictionaries', () => {
     const quoted = new Set([...sources.values()].join('\n').match(/(?<=')[^'\s]+(?=')/g));
     expect(bases(english).filter((key) => !quoted.has(key))).toEqual([]);
   });
+  it('have no final colon in a string to which the code appends a colon', () => {
+    const calls = [...sources.values()].join('\n').matchAll(/\{(?:t|translate)\('([^']+)'[^()]*\)\}:/g);
+    const keys = [...calls].map(([, key = '']) => key);
+    const endsInColon = (text = '') => /[:：]\s*$/.test(text);
+    expect(keys.filter((key) => endsInColon(english[key]) || endsInColon(japanese[key]))).toEqual([]);
+  });
   it.each([
     'guests',
     'apiDocs',

@@ -101,7 +101,7 @@ export const snapshots = {
     'The job removes only its own snapshots. They are stored with the guest and do not replace a backup.',
   'template.body':
     'The disks become read-only base images for clones. A template cannot be started or converted back.',
-  'template.snapshots': 'Delete these snapshots first:',
+  'template.snapshots': 'Delete these snapshots first',
   'template.submit': 'Convert',
   'template.title': 'Convert {{name}} to a template?',
 } as const;
