@@ -69,3 +69,28 @@ test('leaves unused disks out of the conversion to a template', () =>
     await volumes.first().waitFor();
     expect(await volumes.allTextContents()).toEqual([config.scsi0]);
   }));
+
+async function reloadInJapanese(page: Page): Promise<void> {
+  await page.evaluate(() => localStorage.setItem('ryokan.preferences', '{"language":"ja"}'));
+  await page.reload();
+  await page.locator('h1').waitFor();
+}
+
+test('labels the close icon of a dialog and of the palette in Japanese', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/notifications');
+    await reloadInJapanese(page);
+    const icon = page.getByRole('dialog').getByRole('button').first();
+    for (const show of [
+      () => button(page, 'ターゲットを追加').click(),
+      () => page.keyboard.press('Control+k'),
+    ]) {
+      await show();
+      expect(await icon.getAttribute('aria-label')).toBe('閉じる');
+      await icon.click();
+      await icon.waitFor({ state: 'detached' });
+      await show();
+      await icon.press('Escape');
+      await icon.waitFor({ state: 'detached' });
+    }
+  }));

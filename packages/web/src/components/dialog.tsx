@@ -2,6 +2,7 @@ import { Button, Modal, ModalBody, ModalFooter, ModalHeader } from '@patternfly/
 import { type ReactNode, useId, useRef, useState } from 'react';
 import { useUnsavedInput } from '../forms/core/unsaved-input.ts';
 import { useT } from '../i18n/index.ts';
+import { DialogCloseButton } from './dialog-close-button.tsx';
 
 export interface DialogProps {
   readonly title: string;
@@ -59,9 +60,9 @@ export function Dialog(props: DialogProps) {
       variant={props.size ?? 'small'}
       aria-labelledby={title}
       onEscapePress={onEscape}
-      {...(onClose ? { onClose: dismiss } : {})}
       {...(focus === undefined ? {} : { elementToFocus: focus })}
     >
+      {onClose ? <DialogCloseButton onClick={dismiss} /> : null}
       <ModalHeader
         title={props.title}
         labelId={title}

@@ -1,5 +1,6 @@
 import { Modal, ModalBody } from '@patternfly/react-core';
 import { type KeyboardEvent, useEffect, useRef, useState } from 'react';
+import { DialogCloseButton } from '../../components/dialog-close-button.tsx';
 import { ObjectIcon } from '../../components/object-icon.tsx';
 import { useT } from '../../i18n/index.ts';
 import type { Entry } from './sources.ts';
@@ -41,10 +42,11 @@ export default function Palette({ onClose, onGo }: { onClose: () => void; onGo: 
       variant="medium"
       position="top"
       aria-label={t('palette.open')}
-      onClose={onClose}
+      onEscapePress={onClose}
       className="ry-palette"
       elementToFocus="#palette-input"
     >
+      <DialogCloseButton onClick={onClose} />
       <ModalBody>
         <input
           ref={input}
