@@ -94,3 +94,10 @@ test('labels the close icon of a dialog and of the palette in Japanese', () =>
       await icon.waitFor({ state: 'detached' });
     }
   }));
+
+test('labels the input of a terminal in Japanese', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/node/pve1/shell');
+    await reloadInJapanese(page);
+    expect(await page.locator('.xterm textarea').getAttribute('aria-label')).toBe('ターミナルの入力');
+  }));

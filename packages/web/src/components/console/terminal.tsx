@@ -70,6 +70,11 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
     };
   }, []);
 
+  // xterm.js labels its input in English, and only when the terminal opens.
+  useEffect(() => {
+    terminal.current?.textarea?.setAttribute('aria-label', t('console.input'));
+  }, [t]);
+
   // biome-ignore lint/correctness/useExhaustiveDependencies: a change of the attempt number or ID must trigger a new connection
   useEffect(() => {
     const term = terminal.current;

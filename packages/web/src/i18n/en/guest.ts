@@ -7,6 +7,7 @@ export const guest = {
   'console.failed': 'Disconnected',
   'console.fit': 'Fit to window',
   'console.full': 'Full screen',
+  'console.input': 'Terminal input',
   'console.keys': 'Send keys',
   'console.leaveFull': 'Exit full screen',
   'console.notRunning': 'The guest is not running',

@@ -7,6 +7,7 @@ export const guest = {
   'console.failed': '切断',
   'console.fit': 'ウィンドウに合わせる',
   'console.full': '全画面表示',
+  'console.input': 'ターミナルの入力',
   'console.keys': 'キーを送信',
   'console.leaveFull': '全画面表示を終了',
   'console.notRunning': 'ゲストは実行中ではありません',
