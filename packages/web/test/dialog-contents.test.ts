@@ -101,3 +101,18 @@ test('labels the input of a terminal in Japanese', () =>
     await reloadInJapanese(page);
     expect(await page.locator('.xterm textarea').getAttribute('aria-label')).toBe('ターミナルの入力');
   }));
+
+test('describes firewall macros in Japanese, and an unknown macro as the server does', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/qemu/100/firewall');
+    const data = [
+      { macro: 'SMTP', descr: 'Mail transfer' },
+      { macro: 'New', descr: 'New service' },
+    ];
+    await page.route('**/firewall/macros', (route) => route.fulfill({ json: { data } }));
+    await page.route('**/firewall/rules', (route) => route.fulfill({ json: { data: [] } }));
+    await reloadInJapanese(page);
+    await button(page, 'ルールを追加').first().click();
+    expect(await page.locator('option[value=SMTP]').textContent()).toBe('SMTP: メール転送');
+    expect(await page.locator('option[value=New]').textContent()).toBe('New: New service');
+  }));

@@ -9,7 +9,8 @@ import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { useT } from '../../../i18n/index.ts';
+import { currentLanguage, useT } from '../../../i18n/index.ts';
+import { japaneseMacros } from '../../../i18n/ja/firewall-macros.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { commitFirewallChange, type FirewallTarget, type Rule } from './firewall-calls.ts';
 
@@ -161,13 +162,17 @@ function PacketMatchFields(props: {
   const t = useT();
   const { hidden, text } = props;
   const macros = useCall(clusterFirewall.macros, {}, { staleTime: Number.POSITIVE_INFINITY }).data ?? [];
+  const translated = currentLanguage() === 'ja' ? japaneseMacros : {};
   return (
     <>
       <SelectField
         label={t('firewall.macro')}
         choices={[
           { value: '', label: t('firewall.macroNone') },
-          ...macros.map(({ macro, descr }) => ({ value: macro, label: `${macro}: ${descr}` })),
+          ...macros.map(({ macro, descr }) => ({
+            value: macro,
+            label: `${macro}: ${translated[macro] ?? descr}`,
+          })),
         ]}
         {...text('macro')}
       />
