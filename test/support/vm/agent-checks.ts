@@ -196,6 +196,9 @@ export function agentPowerTests(getGuest: () => AgentGuest): void {
     getGuest().session.get<{ status: string; qmpstatus: string }>(`${getGuest().path}/status/current`);
 
   test('suspends to RAM and resumes, and keeps running when suspend to disk is impossible', async () => {
+    // Without swap, the kernel still stops its CPUs and takes an image before it gives up, which can hang under
+    // emulation. Hiding the mode makes the attempt fail earlier.
+    await shell(getGuest(), 'echo freeze mem > /run/state && mount -o bind,ro /run/state /sys/power/state');
     for (const mode of ['suspend-disk', 'suspend-hybrid']) {
       // If the agent can tell that the mode is unsupported, it returns an error right away. Otherwise it
       // attempts the operation, and the request reports OK unless an error arrives before the timeout.
@@ -203,6 +206,7 @@ export function agentPowerTests(getGuest: () => AgentGuest): void {
       await waitForGuestAgent(getGuest());
       expect((await state()).qmpstatus).toBe('running');
     }
+    await shell(getGuest(), 'umount /sys/power/state');
     expect((await postCommand('suspend-ram')).status).toBe(200);
     const asleep = { timeout: 60, every: 500, what: 'the guest to sleep' };
     await waitFor(async () => (await state()).qmpstatus === 'suspended', asleep);
