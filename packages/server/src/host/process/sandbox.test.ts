@@ -28,8 +28,8 @@ test.runIf(process.getuid?.() === 0)('starts a shared build of Node.js from outs
   for (const folder of ['bin', 'lib']) mkdirSync(path(folder));
   // This program is linked like conda's Node.js.
   writeFileSync(path('node.c'), '#include <stdio.h>\nint main(void) { return puts("started") < 0; }\n');
-  await run('cc', ['-shared', '-fPIC', '-o', path('lib/libnode.so'), path('node.c')]);
-  await run('cc', ['-o', path('bin/node'), '-L', path('lib'), '-lnode', '-Wl,-rpath,$ORIGIN/../lib']);
+  await run('gcc', ['-shared', '-fPIC', '-o', path('lib/libnode.so'), path('node.c')]);
+  await run('gcc', ['-o', path('bin/node'), '-L', path('lib'), '-lnode', '-Wl,-rpath,$ORIGIN/../lib']);
   const { program, args } = await sandboxed({ read: nodeMounts(path('bin/node')) }, sandboxNode, []);
   expect((await run(program, args)).stdout).toBe('started\n');
 });
