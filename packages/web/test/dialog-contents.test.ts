@@ -116,3 +116,23 @@ test('describes firewall macros in Japanese, and an unknown macro as the server 
     expect(await page.locator('option[value=SMTP]').textContent()).toBe('SMTP: メール転送');
     expect(await page.locator('option[value=New]').textContent()).toBe('New: New service');
   }));
+
+test('the VM wizard fits the disk to the selected storage until a size is entered', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/create/qemu?node=pve1');
+    const data = Object.entries({ local: 20, other: 500 }).map(([storage, freeGib]) => ({
+      ...{ storage, type: 'dir', content: 'images', active: 1, enabled: 1 },
+      avail: freeGib * 1024 ** 3,
+    }));
+    await page.route(/nodes\/[^/]+\/storage(\?|$)/, (route) => route.fulfill({ json: { data } }));
+    await page.reload();
+    await button(page, 'Disks').click();
+    const [storage, size] = [page.locator('#scsi0-storage'), page.locator('#scsi0-size')];
+    await expect.poll(() => size.inputValue(), { timeout: 15_000 }).toBe('18');
+    await storage.selectOption('other');
+    await expect.poll(() => size.inputValue(), { timeout: 15_000 }).toBe('32');
+    await size.fill('100');
+    await storage.selectOption('local');
+    await page.getByText('Enter a smaller size').waitFor();
+    expect(await size.inputValue()).toBe('100');
+  }));

@@ -131,7 +131,7 @@ const controlHeights = (page: Page) =>
 
 test('all buttons and fields have the same height', async () => {
   await withServer(20, async (server) => {
-    for (const path of ['/datacenter/search', '/datacenter/users', '/create/vm', '/qemu/100/summary']) {
+    for (const path of ['/datacenter/search', '/datacenter/users', '/create/qemu', '/qemu/100/summary']) {
       const { page } = await open(server, path);
       await page.waitForFunction(() => !document.querySelector('.ry-skeleton'));
       expect(await controlHeights(page), path).toEqual([32]);

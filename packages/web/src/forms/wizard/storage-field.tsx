@@ -8,7 +8,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { SelectField } from '../fields.tsx';
 import { useStoragesOfNode } from './node-choices.ts';
 import { sharedFirst } from './storage-order.ts';
-import { withDefaultStorage } from './vm/draft.ts';
+import { proposedDiskSize } from './vm/draft.ts';
 import { useWizard } from './vm/vm-model.ts';
 
 /** Returns the storages of a node with the default first: one that the user may write to, and shared in a cluster. */
@@ -73,7 +73,7 @@ export function StorageField(props: {
 export function useFirstStorage(): void {
   const { draft, change } = useWizard();
   const { storages } = useWizardStorages(draft.node, 'images');
-  const { storage: first, avail } = storages[0] ?? {};
+  const first = storages[0]?.storage;
   const { disks, efiStorage } = draft;
   // The format is kept, so that a disk that was to be encrypted is never created without encryption.
   useStoragesOfNode(draft.node, 'images', (ifOffered) =>
@@ -87,7 +87,18 @@ export function useFirstStorage(): void {
     if (!needsDefault || first === undefined) return;
     change((now) => ({
       efiStorage: now.efiStorage || first,
-      disks: now.disks.map((disk) => withDefaultStorage(disk, first, avail)),
+      disks: now.disks.map((disk) => ({ ...disk, storage: disk.storage || first })),
     }));
-  }, [needsDefault, first, avail, change]);
+  }, [needsDefault, first, change]);
+  useProposedDiskSize(storages.find(({ storage }) => storage === disks[0]?.storage)?.avail);
+}
+
+function useProposedDiskSize(freeBytes: number | undefined): void {
+  const { draft, change } = useWizard();
+  const size = proposedDiskSize(draft, freeBytes);
+  const isCurrent = size === draft.disks[0]?.size;
+  useEffect(() => {
+    if (isCurrent || size === undefined) return;
+    change((now) => ({ disks: now.disks.map((disk, index) => (index === 0 ? { ...disk, size } : disk)) }));
+  }, [isCurrent, size, change]);
 }

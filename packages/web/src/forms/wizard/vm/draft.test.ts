@@ -9,8 +9,8 @@ import {
   diskKeys,
   emptyDraft,
   problemsOf,
+  proposedDiskSize,
   stepOf,
-  withDefaultStorage,
   withDetectedSystem,
   withDriverIso,
   withIso,
@@ -231,19 +231,21 @@ describe('size limits', () => {
   });
 });
 
-describe('withDefaultStorage', () => {
+describe('proposedDiskSize', () => {
+  const reduced = { ...defaultDisk, size: '18' };
+
   it.each([
-    [500, '32'],
-    [20, '15'],
-    [0, '32'],
-  ])('with %i GiB free, proposes %s GiB', (freeGib, size) => {
-    expect(withDefaultStorage(defaultDisk, 'local', freeGib * 1024 ** 3)).toMatchObject({
-      storage: 'local',
-      size,
-    });
+    ['l26', 33, '32'],
+    ['l26', 20, '18'],
+    ['l26', 0, '32'],
+    ['win11', 50, '45'],
+    ['win11', 500, '64'],
+  ] as const)('for %s with %i GiB free, proposes %s GiB', (ostype, freeGib, size) => {
+    expect(proposedDiskSize({ ...emptyDraft, ostype, disks: [reduced] }, freeGib * 1024 ** 3)).toBe(size);
   });
 
-  it.each([{ size: '100' }, { storage: 'nas', size: '32' }])('keeps the choice %j', (choice) => {
-    expect(withDefaultStorage({ ...defaultDisk, ...choice }, 'local', 20 * 1024 ** 3)).toMatchObject(choice);
+  it('keeps a size that the user has entered', () => {
+    const disks = [{ ...reduced, sizeChosen: true }];
+    expect(proposedDiskSize({ ...emptyDraft, disks }, 10 * 1024 ** 3)).toBe('18');
   });
 });

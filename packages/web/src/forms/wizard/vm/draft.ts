@@ -10,6 +10,7 @@ import { windowsDiskGib } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import type { isoInfo } from '@ryokan/api/methods/storage/storage-import.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
+import { fittingDiskSize } from '../../disk-size.ts';
 import { formProblems, missing, sizeProblem } from '../../problems.ts';
 import { commandLine } from '../command-line.ts';
 import type { GuestDraft, NodeSize, Problems } from '../wizard-state.ts';
@@ -21,6 +22,8 @@ export interface DiskDraft {
   readonly storage: string;
   /** Size in GiB. */
   readonly size: string;
+  /** Whether the user has entered the size. See `proposedDiskSize`. */
+  readonly sizeChosen?: boolean;
   /** '' uses the storage's default format. */
   readonly format: '' | 'raw' | 'qcow2' | 'luks';
   readonly discard: boolean;
@@ -80,15 +83,6 @@ export const defaultDisk: DiskDraft = {
   ssd: true,
 };
 
-/** Assigns a storage to a disk that has none. Reduces the default size, because a disk must fit in the free space. */
-export function withDefaultStorage(disk: DiskDraft, storage: string, freeBytes = 0): DiskDraft {
-  if (disk.storage !== '') return disk;
-  // The margin leaves space for an ISO image that is uploaded in a later step.
-  const usableGib = Math.floor((0.75 * freeBytes) / 1024 ** 3);
-  const mustShrink = disk.size === defaultDisk.size && usableGib > 0 && usableGib < Number(disk.size);
-  return { ...disk, storage, size: mustShrink ? String(usableGib) : disk.size };
-}
-
 export const defaultNic: NicDraft = { model: 'virtio', bridge: '', tag: '', mac: '', firewall: false };
 
 /** Default draft. The defaults suit a current Linux, so the user can click through the steps. */
@@ -141,6 +135,12 @@ function deviceDefaults(draft: Draft) {
     model: hasVirtio ? 'virtio' : 'e1000e',
     size: isWindows(draft) ? String(windowsDiskGib) : defaultDisk.size,
   } as const;
+}
+
+/** Returns the size of the first disk, which follows the OS type and the free space until the user enters one. */
+export function proposedDiskSize(draft: Draft, freeBytes: number | undefined): string | undefined {
+  const [disk] = draft.disks;
+  return !disk || disk.sizeChosen ? disk?.size : fittingDiskSize(deviceDefaults(draft).size, freeBytes);
 }
 
 /** Applies a change and updates the device settings that still have their default. Any other value is the user's choice. */

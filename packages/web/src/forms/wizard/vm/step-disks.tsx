@@ -87,7 +87,7 @@ function DiskFields(props: {
           unit="GiB"
           min={0}
           value={disk.size}
-          onChange={(size) => set({ size })}
+          onChange={(size) => set({ size, sizeChosen: true })}
           problem={isSizeProblem ? localized(problem) : undefined}
           warning={tooLarge ? t('wizard.doesNotFit', { free: format.bytes(storage?.avail ?? 0) }) : undefined}
         />

@@ -3,6 +3,7 @@ import { useState } from 'react';
 import { useStorages } from '../../../../api/volumes.ts';
 import { useChoice } from '../../../../forms/core/shown-state.ts';
 import { newDiskFormats } from '../../../../forms/disk-formats.ts';
+import { fittingDiskSize } from '../../../../forms/disk-size.ts';
 import { NumberField, SelectField } from '../../../../forms/fields.tsx';
 import { useIoThreadDefault } from '../../../../forms/io-thread-default.ts';
 import type { FieldValues } from '../../../../forms/schema-field.tsx';
@@ -23,7 +24,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const volume = row ? row.next[row.id]?.split(',')[0] : undefined;
   const [bus, setBus] = useState<DiskBus>('scsi');
   const [storage, setStorage] = useState('');
-  const [size, setSize] = useState('32');
+  const [enteredSize, setSize] = useState<string>();
   const units = useFormat();
   const iothread = useIoThreadDefault(target.node);
   const [edited, setOptions] = useState<FieldValues>();
@@ -33,6 +34,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const formats = newDiskFormats(t, chosen?.formats);
   const [format, setFormat] = useChoice(formats.map(({ value }) => value));
   const free = chosen?.avail ?? Number.POSITIVE_INFINITY;
+  const size = enteredSize ?? fittingDiskSize('32', free);
   const key = freeKey(bus, new Set(entries.keys()));
   const file = volume ?? (storage && Number(size) > 0 ? `${storage}:${size.trim()}` : undefined);
   const drive = { ...options, ...(format && !volume ? { format } : {}) } as Partial<QemuDrive>;
