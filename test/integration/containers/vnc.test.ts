@@ -163,7 +163,9 @@ const rendererPids = () =>
   readdirSync('/proc').filter((pid) => {
     if (!/^\d+$/.test(pid)) return false;
     try {
-      return /^\/program\/node\0.*\/program\/console\.mjs/.test(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
+      return /^\/program\/bin\/node\0.*\/program\/console\.mjs/.test(
+        readFileSync(`/proc/${pid}/cmdline`, 'utf8'),
+      );
     } catch {
       return false;
     }
