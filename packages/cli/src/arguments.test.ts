@@ -26,6 +26,10 @@ describe('options', () => {
     expect(parse('qm create', '100', '--net0=virtio,bridge=vmbr0').params.net0).toBe('virtio,bridge=vmbr0');
   });
 
+  it.each(['--constructor', '--__proto__'])('reports %s as an unknown option', (option) => {
+    expect(() => parse('qm create', '100', option, '1')).toThrow('unknown option');
+  });
+
   it('accepts only valid indexes of a numbered option', () => {
     expect(parse('qm create', '100', '--net3', 'virtio').params).toEqual({ vmid: '100', net3: 'virtio' });
     expect(() => parse('qm create', '100', '--net4', 'virtio')).toThrow("unknown option '--net4'");

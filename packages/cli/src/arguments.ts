@@ -171,7 +171,8 @@ class ArgumentReader implements ParsedArguments {
 function lookUp(spec: CommandSpec, name: string): ResolvedOption | undefined {
   const own = ownParam(spec.params, name);
   if (own) return { name, def: own, common: false };
-  const common = Object.hasOwn(commonOptions, name) ? (name as CommonOption) : shortOptions[name];
+  const short = Object.hasOwn(shortOptions, name) ? shortOptions[name] : undefined;
+  const common = Object.hasOwn(commonOptions, name) ? (name as CommonOption) : short;
   if (common) return { name: common, def: commonOptions[common], common: true };
   if (name.startsWith('no-')) {
     const positive = lookUp(spec, name.slice(3));

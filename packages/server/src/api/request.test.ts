@@ -43,6 +43,10 @@ test('rejects deeply nested JSON before parsing it', () => {
   expect(parseBody('application/json', brackets)).toHaveProperty('b');
 });
 
+test.each(['{"vmid":{"toString":1}}', '{"delete":[{"toString":1}]}'])('rejects the body %s', (json) => {
+  expect(() => parseBody('application/json', Buffer.from(json))).toThrow('Parameter verification failed');
+});
+
 test('parses bodies by content type', () => {
   expect(parseBody('application/json; charset=utf-8', Buffer.from('{"a":[1]}'))).toEqual({ a: [1] });
   expect(() => parseBody('application/json', Buffer.from('[1]'))).toThrow('must be a JSON object');

@@ -4,6 +4,7 @@
  * override the body.
  */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { unknownProperty } from '@ryokan/api/property-parser.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Credentials } from '../access/access-control.ts';
 
@@ -137,6 +138,12 @@ export function nestsDeeperThan(json: Buffer, limit: number): boolean {
   return false;
 }
 
+/** `String()` throws for such a value, and parameters are converted to strings before they are validated. */
+const hidesToString = (value: unknown): boolean =>
+  typeof value === 'object' &&
+  value !== null &&
+  (Object.hasOwn(value, 'toString') || Object.values(value).some(hidesToString));
+
 function parseJson(body: Buffer): Record<string, unknown> {
   if (nestsDeeperThan(body, maxNesting)) {
     throw new RyokanError(
@@ -153,6 +160,7 @@ function parseJson(body: Buffer): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw new RyokanError('parameter', msg('api.notJsonObject')`request body must be a JSON object`);
   }
+  if (hidesToString(value)) throw new ParameterError({ toString: unknownProperty });
   return value as Record<string, unknown>;
 }
 

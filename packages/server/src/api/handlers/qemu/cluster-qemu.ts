@@ -105,7 +105,7 @@ function modelHandlers(table: HandlerTable, { store }: DaemonServices): void {
   });
   table.on(cpuModelsUpdate, async ({ cputype, delete: removed, digest, ...options }, call) => {
     const keys = splitList(removed ?? '');
-    const fixed = keys.find((key) => fixedKeys.has(key) || !(key in cpuFields.properties));
+    const fixed = keys.find((key) => fixedKeys.has(key) || !Object.hasOwn(cpuFields.properties, key));
     if (fixed !== undefined)
       throw new ParameterError({ delete: msg('config.notRemovable')`'${fixed}' cannot be removed` });
     const gone = Object.fromEntries(keys.map((key) => [key, undefined]));

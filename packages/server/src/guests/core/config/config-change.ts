@@ -54,7 +54,7 @@ export function readChange(
   const keys = (name: string) => splitList(String(params[name] ?? ''));
   const change = { set, delete: keys('delete'), revert: keys('revert'), force: params.force === true };
   for (const key of [...change.delete, ...change.revert]) {
-    if (!(key in keySchema.fields))
+    if (!Object.hasOwn(keySchema.fields, key))
       throw new RyokanError('parameter', msg('guest.unknownOption')`unknown option '${key}'`, {
         context: { key },
       });
