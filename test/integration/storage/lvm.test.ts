@@ -14,6 +14,6 @@ it('stores disks, snapshots and clones in a volume group', async () => {
   expect(output.trim()).toMatch(/6 passed, 0 failed, 0 skipped$/);
 }, 930_000);
 
-it('names a volume group that does not exist', async () => {
-  await expect(thinPools('ryokan-missing')).rejects.toThrow("'ryokan-missing' does not exist");
+it.each(['ryokan-missing', '..'])('reports that the volume group %s does not exist', async (name) => {
+  await expect(thinPools(name)).rejects.toThrow(`'${name}' does not exist`);
 });

@@ -30,7 +30,7 @@ const colors = ['0072b2', 'd55e00', '009e73', 'cc79a7', 'e69f00', '56b4e9'];
 export async function drawGraph(request: GraphRequest): Promise<Buffer> {
   const { points, sources } = request;
   if (points.length > 0) {
-    const unknown = sources.find((source) => !points.some((point) => source in point));
+    const unknown = sources.find((source) => !points.some((point) => Object.hasOwn(point, source)));
     if (unknown !== undefined)
       throw new ParameterError({ ds: msg('metrics.unknownSource')`unknown data source '${unknown}'` });
   }

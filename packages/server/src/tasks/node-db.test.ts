@@ -31,6 +31,15 @@ const row = (n: number, more: Partial<TaskRow> = {}): TaskRow => ({
   ...more,
 });
 
+test('accepts the largest 64-bit integer as a limit or offset', () => {
+  const huge = Number('9223372036854775807');
+  db.insertTask(row(1), 'm');
+  db.endTask('UPID:n:1', 'OK', 2000);
+  expect(db.list({ limit: huge }).rows).toHaveLength(1);
+  expect(db.list({ start: huge }).rows).toEqual([]);
+  expect(db.logLines(huge)).toEqual([]);
+});
+
 describe('task index', () => {
   test('lists running tasks first, then the newest, with filters and a total', () => {
     for (let n = 0; n < 5; n++)
@@ -52,6 +61,7 @@ describe('task index', () => {
     expect(ids({ source: 'active' })).toBe('3');
     expect(ids({ errors: true })).toBe('1');
     expect(ids({ statusfilter: ['warning', 'error'] })).toBe('21');
+    expect(ids({ statusfilter: ['toString'] })).toBe('');
     expect(ids({ typefilter: 'qmstop' })).toBe('1');
     expect(ids({ owner: 'b@pve' })).toBe('4');
     expect(ids({ user: 'A@P' })).toBe('210');

@@ -133,7 +133,7 @@ export class NodeDb {
     const limit = filter.limit === 0 ? -1 : (filter.limit ?? 50);
     const rows = this.sql<SqlValue[], Row>(
       `SELECT ${columns} FROM tasks ${sql} ORDER BY endtime IS NULL DESC, starttime DESC, rowid DESC LIMIT ? OFFSET ?`,
-    ).all(...values, limit, filter.start ?? 0);
+    ).all(...values, rowCount(limit), rowCount(filter.start ?? 0));
     return { rows: rows.map(toTask), total };
   }
 
@@ -187,7 +187,7 @@ export class NodeDb {
     return this.sql<SqlValue[], [number, number, number, string, number, string, string]>(
       `SELECT uid, time, pri, tag, pid, user, msg FROM cluster_log ${sql} ORDER BY uid DESC LIMIT ?`,
     )
-      .all(...values, max)
+      .all(...values, rowCount(max))
       .map(([uid, time, pri, tag, pid, owner, msg]) => ({ uid, time, pri, tag, pid, user: owner, msg }));
   }
 
@@ -330,7 +330,9 @@ function conditions(filter: TaskFilter): { sql: string; values: SqlValue[] } {
   if (filter.until !== undefined) add('starttime <= ?', filter.until);
   if (filter.errors) add("status IS NOT NULL AND status <> 'OK' AND status NOT LIKE 'WARNINGS:%'");
   if (filter.statusfilter && filter.statusfilter.length > 0) {
-    const sql = filter.statusfilter.map((status) => statusConditions[status] ?? '0').join(' OR ');
+    const sql = filter.statusfilter
+      .map((status) => (Object.hasOwn(statusConditions, status) ? statusConditions[status] : '0'))
+      .join(' OR ');
     add(`(${sql})`);
   }
   return { sql: parts.length > 0 ? `WHERE ${parts.join(' AND ')}` : '', values };
@@ -349,3 +351,6 @@ function toTask(row: Row): TaskRow {
   const end = endtime === null ? {} : { endtime, status: status ?? 'unexpected status', ...texts };
   return { upid, node, pid, pstart, starttime, type, id, user, ...end };
 }
+
+/** Clients ask for all rows with a huge limit, but SQLite rejects a LIMIT or OFFSET that exceeds 63 bits. */
+const rowCount = (count: number): number => Math.min(count, Number.MAX_SAFE_INTEGER);

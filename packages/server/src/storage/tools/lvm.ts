@@ -96,7 +96,7 @@ async function namesPartialGroup(args: readonly string[], skipped: readonly stri
   );
 }
 
-const groupNotFound = /Volume group "([^"]+)" not found/;
+const groupNotFound = /Volume group (?:name )?"([^"]+)" (?:not found|has invalid characters)/;
 
 function translateError(error: ExecError): unknown {
   const { stderr } = error;
