@@ -91,6 +91,26 @@ async function waitForGuard(node: LabNode): Promise<void> {
   });
 }
 
+/**
+ * Waits until the node's daemon sees the whole cluster again, which can take longer than for its guard. A fault
+ * before that overlaps the previous one, and HA then waits as after an outage of the cluster.
+ */
+async function waitForReturn(node: LabNode): Promise<void> {
+  await waitForGuard(node);
+  const seesCluster = async () => {
+    const output = await node.cli(['pvesh', 'get', '/cluster/status', '--output-format', 'json']);
+    const entries: { quorate?: number; online?: number }[] = JSON.parse(output);
+    return entries.every(({ quorate, online }) => (quorate ?? online) === 1);
+  };
+  await waitFor(() => seesCluster().catch(() => false), {
+    timeout: 60,
+    every: 500,
+    what: `the return of ${node.name}`,
+  });
+  // The node's HA manager notices the return in its next round.
+  await sleep(2000);
+}
+
 beforeAll(async () => {
   await lab('up');
   const [first, second] = cluster.nodes as [LabNode, LabNode];
@@ -202,7 +222,7 @@ async function fail({ name, inject, heal }: Failure): Promise<number> {
   await waitForNewRecords();
   await heal(victim);
   for (const other of others) await other.restoreTraffic().catch(() => {});
-  await waitForGuard(from);
+  await waitForReturn(from);
   note('healed');
   return seconds;
 }
@@ -216,7 +236,7 @@ async function disturb({ name, inject, heal }: Failure): Promise<void> {
   await heal(victim);
   await waitForNewRecords();
   expect(hosts()).toEqual([at]);
-  await waitForGuard(victim.node);
+  await waitForReturn(victim.node);
 }
 
 test(
