@@ -1,15 +1,23 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import type { Logger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
+import { bootId, trialFolder } from '../network/host/trial/state.ts';
+import { NodeDb } from '../tasks/node-db.ts';
+import { NodeLocks } from '../tasks/node-locks.ts';
 import { queueCommands } from './documents.ts';
-import { armHa, disarmForUser, disarmHa } from './pause.ts';
+import { disarmForUser, keepHaArmed, withHaDisarmed } from './pause.ts';
 
-let root: string;
 let store: MemoryStore;
-const signal = AbortSignal.timeout(10_000);
+const options = { signal: new AbortController().signal };
+const [disarm, arm] = ['disarm-ha freeze', 'arm-ha'];
+
+const commands = () => store.get('ha/crm_commands')?.text.trim().split('\n') ?? [];
+const readCommands = async () => commands();
 
 const status = (more: object) =>
   store.commit(
@@ -17,23 +25,49 @@ const status = (more: object) =>
     [{ path: 'ha/manager_status', text: JSON.stringify({ timestamp: Date.now() / 1000, ...more }) }],
   );
 
+async function startManager(more = {}) {
+  await status(more);
+  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
+}
+
+function newHost(node = 'pve1') {
+  const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-ha-')));
+  const db = new NodeDb(paths.nodeDb);
+  onTestFinished(() => {
+    db.close();
+    rmSync(paths.root, { recursive: true });
+  });
+  return { paths, settings: { node }, store, db, locks: new NodeLocks(db, () => 'daemon') };
+}
+
+/** Begins work that keeps HA disarmed, and resolves with a function that ends it. */
+const begin = (host: ReturnType<typeof newHost>, more = {}) =>
+  new Promise<() => Promise<void>>((onBegun) => {
+    const work = () =>
+      new Promise<void>((end) =>
+        onBegun(() => {
+          end();
+          return ended;
+        }),
+      );
+    const ended = withHaDisarmed(host, { ...options, ...more }, work);
+  });
+
 beforeEach(async () => {
-  root = mkdtempSync(join(tmpdir(), 'ryokan-ha-'));
   store = new MemoryStore();
   await store.commit([], [{ path: 'cluster.json', text: '{"nodes":{"pve1":{},"pve2":{}}}' }]);
 });
-afterEach(() => rmSync(root, { recursive: true }));
 
-test('disarms HA for a network trial and rearms it only once', async () => {
+test('disarms HA for a network trial and rearms it', async () => {
+  await startManager();
+  expect(await withHaDisarmed(newHost(), options, readCommands)).toEqual([disarm]);
+  expect(commands()).toEqual([disarm, arm]);
+});
+
+test('rearms HA when the task is stopped before the manager has confirmed', async () => {
   await status({});
-  // Simulate the HA manager processing the command.
-  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
-  await disarmHa(host, signal);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
-  await armHa(host);
-  await armHa(host);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
+  await expect(withHaDisarmed(newHost(), { signal: AbortSignal.abort() }, readCommands)).rejects.toThrow();
+  expect(commands()).toEqual([disarm, arm]);
 });
 
 test.each([
@@ -41,53 +75,90 @@ test.each([
   ['a user has disarmed it', { disarm: { mode: 'ignore', state: 'disarmed' } }],
 ])('sends no HA commands when %s', async (_when, more) => {
   if (more) await status(more);
-  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
-  await disarmHa(host, signal);
-  await armHa(host);
-  expect(store.get('ha/crm_commands')).toBeUndefined();
-  expect(existsSync(join(root, 'ha-disarmed-for-network'))).toBe(false);
+  await withHaDisarmed(newHost(), { ...options, remoteTrialSeconds: 100 }, readCommands);
+  expect(commands()).toEqual([]);
 });
 
-test('keeps HA disarmed until the last of two overlapping trials has ended', async () => {
-  await status({});
-  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const first = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
-  const second = { paths: dataPaths(join(root, 'pve2')), settings: { node: 'pve2' }, store };
-  mkdirSync(second.paths.root);
-  await disarmHa(first, signal);
-  await disarmHa(second, signal);
-  await armHa(first);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
-  await armHa(second);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\narm-ha\n');
-});
+test.each(['one node', 'two nodes'])(
+  'keeps HA disarmed until both changes on %s have ended',
+  async (where) => {
+    await startManager();
+    const host = newHost();
+    const endFirst = await begin(host);
+    const endSecond = await begin(where === 'one node' ? host : newHost('pve2'));
+    await endFirst();
+    expect(commands()).toEqual([disarm]);
+    await endSecond();
+    expect(commands()).toEqual([disarm, arm]);
+  },
+);
 
 test('leaves HA disarmed if a user disarms it during a trial, and rearms it after a later trial', async () => {
-  await status({});
-  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  const host = { paths: dataPaths(root), settings: { node: 'pve1' }, store };
-  await disarmHa(host, signal);
-  await disarmForUser(store, { kind: 'disarm', mode: 'freeze' }, 'root@pam');
-  await armHa(host);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\ndisarm-ha freeze\n');
+  await startManager();
+  const host = newHost();
+  await withHaDisarmed(host, options, () =>
+    disarmForUser(store, { kind: 'disarm', mode: 'freeze' }, 'root@pam'),
+  );
+  expect(commands()).toEqual([disarm, disarm]);
   await queueCommands(store, [{ kind: 'arm' }], 'root@pam');
-  await disarmHa(host, signal);
-  await armHa(host);
-  expect(store.get('ha/crm_commands')?.text).toMatch(/\narm-ha\ndisarm-ha freeze\narm-ha\n$/);
+  await withHaDisarmed(host, options, readCommands);
+  expect(commands().slice(2)).toEqual([arm, disarm, arm]);
 });
 
 test('disarms HA even if the clock of the manager is far behind', async () => {
-  await status({ timestamp: 1 });
-  store.watch('ha/crm_commands', () => void status({ disarm: { mode: 'freeze', state: 'disarmed' } }));
-  await disarmHa({ paths: dataPaths(root), settings: { node: 'pve1' }, store }, signal);
-  expect(store.get('ha/crm_commands')?.text).toBe('disarm-ha freeze\n');
+  await startManager({ timestamp: 1 });
+  expect(await withHaDisarmed(newHost(), options, readCommands)).toEqual([disarm]);
 });
 
 test('lets a node without quorum repair its network', async () => {
   await status({});
-  const paths = dataPaths(root);
-  mkdirSync(paths.run, { recursive: true });
-  writeFileSync(join(paths.run, 'no-quorum'), JSON.stringify({ time: Date.now(), missing: [] }));
-  await disarmHa({ paths, settings: { node: 'pve1' }, store }, AbortSignal.abort());
-  expect(store.get('ha/crm_commands')).toBeUndefined();
+  const host = newHost();
+  mkdirSync(host.paths.run, { recursive: true });
+  writeFileSync(join(host.paths.run, 'no-quorum'), JSON.stringify({ time: Date.now(), missing: [] }));
+  expect(await withHaDisarmed(host, { signal: AbortSignal.abort() }, readCommands)).toEqual([]);
+});
+
+describe('the daemon', () => {
+  async function startDaemon() {
+    await startManager();
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    const host = newHost();
+    const stop = keepHaArmed(host, partial<Logger>({ error: () => {} }));
+    onTestFinished(() => stop().then(() => void vi.useRealTimers()));
+    return host;
+  }
+  const commandsAfter = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1000).then(commands);
+
+  test('rearms HA within 5 s of the return of the quorum, and only once', async () => {
+    const onRearmFailure = vi.fn();
+    const end = await begin(await startDaemon(), { onRearmFailure, remoteTrialSeconds: 100 });
+    vi.spyOn(store, 'commit').mockRejectedValueOnce(new Error('no quorum'));
+    await end();
+    expect(onRearmFailure).toHaveBeenCalledOnce();
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+    expect(await commandsAfter(100)).toEqual([disarm, arm]);
+  });
+
+  test('waits for a task that is slow to start its trial', async () => {
+    await begin(await startDaemon());
+    expect(await commandsAfter(600)).toEqual([disarm]);
+  });
+
+  test('waits for a trial that outlasts its task', async () => {
+    const host = await startDaemon();
+    const setPhase = (phase: string) =>
+      writeFileSync(join(trialFolder(host), 'state.json'), JSON.stringify({ phase, boot: bootId() }));
+    mkdirSync(trialFolder(host));
+    await withHaDisarmed(host, options, async () => setPhase('waiting'));
+    expect(await commandsAfter(100)).toEqual([disarm]);
+    setPhase('kept');
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+  });
+
+  test.each([0, 100])('waits %i s for the remote trials of a killed worker', async (remoteTrialSeconds) => {
+    const host = await startDaemon();
+    await begin({ ...host, locks: new NodeLocks(host.db, () => 'UPID:ended') }, { remoteTrialSeconds });
+    expect(await commandsAfter(remoteTrialSeconds)).toEqual([disarm]);
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+  });
 });

@@ -4,7 +4,7 @@
  * or the daemon was killed, unless a user has disarmed it too. If trials on several nodes overlap, the last one
  * to end rearms HA.
  */
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -25,11 +25,21 @@ interface PauseHost {
   readonly paths: DataPaths;
   readonly settings: { readonly node: string };
   readonly store: ConfigStore;
-  readonly locks?: Locks;
+  readonly locks: Locks;
 }
 
-/** Held during an SDN apply, whose trials may all run on other nodes. */
-export const sdnApplyLock = 'sdn-apply';
+interface PauseOptions {
+  readonly signal: AbortSignal;
+  /** How long trials on other nodes may go on if this process is killed. */
+  readonly remoteTrialSeconds?: number;
+  /** The daemon retries a failed rearm, so this is only for a warning. */
+  readonly onRearmFailure?: (error: unknown) => void;
+}
+
+/** Set while work on this node needs HA disarmed, which begins before its trial does. */
+const pauseMark = 'ha-pause';
+/** Keeps a slow rearm from undoing the next disarm. */
+const switchLock = 'ha-switch';
 
 /**
  * Time in seconds that the HA manager has to disarm. It first waits for guests that are being migrated or
@@ -37,11 +47,12 @@ export const sdnApplyLock = 'sdn-apply';
  */
 const disarmTimeoutSeconds = 60;
 /** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
-const checkIntervalMs = 10_000;
+const checkIntervalMs = 5000;
 
 /** Entry of a user's disarm among the holders. No node can have this name. */
 const userHolder = '@user';
 
+/** Exists while this node has to rearm HA. Contains the `remoteTrialSeconds` of work that has not ended normally. */
 const marker = ({ paths }: PauseHost): string => join(paths.root, 'ha-disarmed-for-network');
 
 const linesOf = (store: ConfigStore, path: string): string[] =>
@@ -118,24 +129,54 @@ export async function disarmForUser(
 }
 
 /**
- * Disarms HA and waits until the manager confirms. Resolves immediately if HA is not in use. Rejects with
- * RyokanError if HA is not disarmed in time.
+ * Runs `work` once the manager has disarmed HA, or at once if HA is not in use. Rejects with RyokanError if HA is not
+ * disarmed in time.
  */
-export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<void> {
+export async function withHaDisarmed<T>(
+  host: PauseHost,
+  options: PauseOptions,
+  work: () => Promise<T>,
+): Promise<T> {
+  const unmark = host.locks.mark?.(pauseMark);
+  const { remoteTrialSeconds } = options;
+  try {
+    await disarm(host, options.signal);
+    if (remoteTrialSeconds) await setRearmDelay(host, remoteTrialSeconds);
+    return await work();
+  } finally {
+    try {
+      unmark?.();
+      if (remoteTrialSeconds) await setRearmDelay(host, 0);
+      await rearmIfIdle(host, 0);
+    } catch (error) {
+      options.onRearmFailure?.(error);
+    }
+  }
+}
+
+const withSwitchLock = ({ locks }: PauseHost, work: () => Promise<void>): Promise<void> =>
+  locks.with(switchLock, work, { timeout: disarmTimeoutSeconds * 1000 });
+
+const setRearmDelay = (host: PauseHost, seconds: number): Promise<void> =>
+  withSwitchLock(host, async () => {
+    if (existsSync(marker(host))) writeFileSync(marker(host), String(seconds || ''));
+  });
+
+async function disarm(host: PauseHost, signal: AbortSignal): Promise<void> {
   const { store } = host;
   const status = readMembers(store) && managerStatusDocument.read(store);
   // A node without quorum cannot reach the manager, and the change may be what repairs its network.
   if (!status || quorumLoss(host.paths)) return;
-  // If a user disarmed HA, rearming is up to that user.
-  if (!willBeDisarmed(store) || otherHolders(host).length > 0) {
-    writeFileSync(marker(host), '');
+  await withSwitchLock(host, async () => {
+    // If a user disarmed HA, rearming is up to that user.
+    if (willBeDisarmed(store) && otherHolders(host).length === 0) return;
+    writeFileSync(marker(host), '', { flag: 'a' });
     await setHolder(host, true);
-  }
+  });
   const isDisarmed = () =>
     managerStatusDocument.read(store)?.disarm?.state === 'disarmed' && willBeDisarmed(store);
   if (await waitUntil(isDisarmed, { intervalMs: 1000, timeoutMs: disarmTimeoutSeconds * 1000, signal }))
     return;
-  await armHa(host);
   throw new RyokanError(
     'state',
     msg(
@@ -144,14 +185,17 @@ export async function disarmHa(host: PauseHost, signal: AbortSignal): Promise<vo
   );
 }
 
-/**
- * Rearms HA if `disarmHa` disarmed it and no other node has a trial. Rejects if there is no quorum, in which
- * case the daemon retries later.
- */
-export async function armHa(host: PauseHost): Promise<void> {
-  if (!existsSync(marker(host))) return;
-  await setHolder(host, false);
-  rmSync(marker(host), { force: true });
+const isLeftDisarmed = (host: PauseHost): boolean =>
+  existsSync(marker(host)) && !host.locks.isMarked?.(pauseMark) && !activeTrial(host);
+
+/** Releases this node's hold on HA if nothing needs it anymore. Rejects if there is no quorum. */
+async function rearmIfIdle(host: PauseHost, idleSeconds: number): Promise<void> {
+  if (!isLeftDisarmed(host)) return;
+  await withSwitchLock(host, async () => {
+    if (!isLeftDisarmed(host) || idleSeconds < Number(readFileSync(marker(host), 'utf8'))) return;
+    await setHolder(host, false);
+    rmSync(marker(host), { force: true });
+  });
 }
 
 /**
@@ -159,11 +203,10 @@ export async function armHa(host: PauseHost): Promise<void> {
  * the check.
  */
 export function keepHaArmed(host: PauseHost, log: Logger): () => Promise<void> {
-  // Wait before rearming, because a worker that has just disarmed HA may not have started its trial yet.
-  let idle = 0;
+  let idleChecks = 0;
   const check = async () => {
-    if (!existsSync(marker(host)) || activeTrial(host) || host.locks?.holder(sdnApplyLock)) idle = 0;
-    else if (++idle * checkIntervalMs > disarmTimeoutSeconds * 1000) await armHa(host);
+    if (isLeftDisarmed(host)) await rearmIfIdle(host, (idleChecks++ * checkIntervalMs) / 1000);
+    else idleChecks = 0;
   };
   return every('the rearming of high availability', checkIntervalMs, check, { log }).stop;
 }

@@ -1,7 +1,7 @@
 /** Applies the pending host network config on trial, and coordinates the trial with HA and the firewall. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
-import { armHa, disarmHa } from '../ha/pause.ts';
+import { withHaDisarmed } from '../ha/pause.ts';
 import { applyFirewall } from '../network/firewall/guard.ts';
 import { hostNetwork, problemsOf } from '../network/host/overview.ts';
 import { isError } from '../network/host/problems.ts';
@@ -49,19 +49,19 @@ export async function applyNetworkOnTrial(
   task: TaskContext,
 ): Promise<void> {
   const members = otherMembers(services, node);
-  const loadRules = () => applyFirewall(services).catch((error: unknown) => task.warn(textOf(error)));
+  const warn = (error: unknown) => task.warn(textOf(error));
+  const loadRules = () => applyFirewall(services).catch(warn);
   const report = (line: AnyText) => {
     task.log(line);
     // Reload the firewall. It allows management access from the node's local networks, which may have
     // just changed.
     if (line instanceof Text && line.id === 'network.trialWaits') void loadRules();
   };
-  await disarmHa(services, task.signal);
-  // The trial runs independently of this task. If the task dies, the trial still ends at its timeout.
-  const end = await startTrial(services, { user: task.user, code, members, seconds })
-    .then(() => followTrial(services, report, task.signal))
-    // If rearming fails, the daemon retries it.
-    .finally(() => armHa(services).catch((error: unknown) => task.warn(textOf(error))));
+  const end = await withHaDisarmed(services, { signal: task.signal, onRearmFailure: warn }, async () => {
+    // The trial runs independently of this task. If the task dies, the trial still ends at its timeout.
+    await startTrial(services, { user: task.user, code, members, seconds });
+    return followTrial(services, report, task.signal);
+  });
   await loadRules();
   if (end?.phase !== 'kept')
     throw new RyokanError(

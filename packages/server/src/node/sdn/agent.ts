@@ -4,7 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { isMultihomed } from '../../guests/network/address-allocation.ts';
-import { armHa, disarmHa } from '../../ha/pause.ts';
+import { withHaDisarmed } from '../../ha/pause.ts';
 import { applyFirewall } from '../../network/firewall/guard.ts';
 import { trialFolder, writeTrialDecision } from '../../network/host/trial/state.ts';
 import { activeTrial, decideNetworkTrial, followTrial } from '../../network/host/trial/trial.ts';
@@ -167,9 +167,7 @@ export class SdnAgent {
   private async applyAlone(change: NodeChange, config: RunningConfig, signal: AbortSignal): Promise<void> {
     const { services } = this;
     assertChangeApplicable(services, change);
-    const pausesHa = mayDisconnectNode(change);
-    if (pausesHa) await disarmHa(services, signal);
-    try {
+    const apply = async () => {
       // Another apply may have begun or ended while HA was being disarmed.
       if (activeTrial(services) || readApplied(services.paths.root).digest !== change.old.digest) return;
       const id = newRunId();
@@ -182,10 +180,8 @@ export class SdnAgent {
       await decideNetworkTrial(services, 'keep');
       this.lastTrial = undefined;
       services.log.info({ version: config.version }, 'caught up with the SDN configuration');
-    } finally {
-      // The daemon rearms HA later if the trial is still running or there is no quorum.
-      if (pausesHa && !activeTrial(services)) await armHa(services).catch(() => {});
-    }
+    };
+    await (mayDisconnectNode(change) ? withHaDisarmed(services, { signal }, apply) : apply());
   }
 
   private async start(id: string, change: NodeChange, config: RunningConfig): Promise<void> {

@@ -9,7 +9,7 @@ import { type AnyText, joinTexts, msg, textIn, textsIn } from '@ryokan/api/text.
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { type ClusterClient, clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
-import { armHa, disarmHa, sdnApplyLock } from '../../ha/pause.ts';
+import { withHaDisarmed } from '../../ha/pause.ts';
 import { commitRunning, prepareApply, prepareSubmitted } from '../../network/sdn/config/change.ts';
 import { subnetOfClient } from '../../network/sdn/config/cluster-rules.ts';
 import { formatRunningConfig, readRunningOrPending } from '../../network/sdn/config/documents.ts';
@@ -22,6 +22,7 @@ import { newRunId } from './agent.ts';
 import { sdnTrialSeconds } from './node-change.ts';
 import { clusterNodeNames, probeVnets } from './probe.ts';
 
+const sdnApplyLock = 'sdn-apply';
 /** How long an apply waits for another network change to end. */
 const busyTimeoutMs = 180_000;
 /** The part of a trial that is reserved for the commit and the confirmation. */
@@ -126,13 +127,12 @@ class ClusterApply {
     for (const text of this.warnings) task.warn(text);
     if (this.changed.length === 0) return this.commitAfterTrial();
     task.progress(0.1, msg('sdnNode.loading')`loading the configuration on trial`);
-    await disarmHa(services, task.signal);
-    try {
-      await this.commitAfterTrial();
-    } finally {
-      // If rearming fails, the daemon retries it.
-      await armHa(services).catch((error: unknown) => task.warn(textOf(error)));
-    }
+    const pause = {
+      signal: task.signal,
+      remoteTrialSeconds: sdnTrialSeconds(this.config) + revertSeconds,
+      onRearmFailure: (error: unknown) => task.warn(textOf(error)),
+    };
+    await withHaDisarmed(services, pause, () => this.commitAfterTrial());
   }
 
   private async commitAfterTrial(): Promise<void> {
