@@ -161,8 +161,10 @@ describe('withOsType', () => {
 describe('Windows', () => {
   const windows = withOsType(ready, 'win11');
   it('gets a disk of 64 GiB, and a note if the user has chosen less', () => {
-    expect(windows.disks[0]?.size).toBe('64');
-    expect(windowsDiskNotes(createParams(windows))).toEqual([]);
+    expect(proposedDiskSize(windows, undefined)).toBe('64');
+    expect(windowsDiskNotes(createParams({ ...windows, disks: [{ ...defaultDisk, size: '64' }] }))).toEqual(
+      [],
+    );
     expect(withOsType(windows, 'l26').disks).toEqual(ready.disks);
     const small = withOsType({ ...ready, disks: [{ ...defaultDisk, size: '40' }] }, 'win11');
     expect(String(windowsDiskNotes(createParams(small)))).toContain('has 40 GiB');

@@ -133,14 +133,14 @@ function deviceDefaults(draft: Draft) {
   return {
     bus: hasVirtio ? 'scsi' : 'sata',
     model: hasVirtio ? 'virtio' : 'e1000e',
-    size: isWindows(draft) ? String(windowsDiskGib) : defaultDisk.size,
   } as const;
 }
 
 /** Returns the size of the first disk, which follows the OS type and the free space until the user enters one. */
 export function proposedDiskSize(draft: Draft, freeBytes: number | undefined): string | undefined {
   const [disk] = draft.disks;
-  return !disk || disk.sizeChosen ? disk?.size : fittingDiskSize(deviceDefaults(draft).size, freeBytes);
+  if (!disk || disk.sizeChosen) return disk?.size;
+  return fittingDiskSize(isWindows(draft) ? String(windowsDiskGib) : defaultDisk.size, freeBytes);
 }
 
 /** Applies a change and updates the device settings that still have their default. Any other value is the user's choice. */
@@ -149,11 +149,7 @@ function withDeviceDefaults(draft: Draft, change: Partial<Draft>): Draft {
   const [from, to] = [deviceDefaults(draft), deviceDefaults(next)];
   return {
     ...next,
-    disks: draft.disks.map((disk, index) => ({
-      ...disk,
-      bus: disk.bus === from.bus ? to.bus : disk.bus,
-      size: index === 0 && disk.size === from.size ? to.size : disk.size,
-    })),
+    disks: draft.disks.map((disk) => (disk.bus === from.bus ? { ...disk, bus: to.bus } : disk)),
     nics: draft.nics.map((nic) => (nic.model === from.model ? { ...nic, model: to.model } : nic)),
   };
 }
