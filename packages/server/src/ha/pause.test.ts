@@ -155,6 +155,20 @@ describe('the daemon', () => {
     expect(await commandsAfter(5)).toEqual([disarm, arm]);
   });
 
+  test('rearms HA after a power failure that has lost the newest local files', async () => {
+    await startDaemon();
+    await begin(newHost());
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+  });
+
+  test('still waits for the remote trials of a killed worker after a later change', async () => {
+    const host = await startDaemon();
+    await begin({ ...host, locks: new NodeLocks(host.db, () => 'UPID:ended') }, { remoteTrialSeconds: 100 });
+    await withHaDisarmed(host, { ...options, remoteTrialSeconds: 100 }, readCommands);
+    expect(await commandsAfter(100)).toEqual([disarm]);
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+  });
+
   test.each([0, 100])('waits %i s for the remote trials of a killed worker', async (remoteTrialSeconds) => {
     const host = await startDaemon();
     await begin({ ...host, locks: new NodeLocks(host.db, () => 'UPID:ended') }, { remoteTrialSeconds });

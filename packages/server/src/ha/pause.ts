@@ -4,7 +4,7 @@
  * or the daemon was killed, unless a user has disarmed it too. If trials on several nodes overlap, the last one
  * to end rearms HA.
  */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,6 +12,7 @@ import { readMembers } from '../cluster/members-document.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { every } from '../host/every.ts';
+import { readTextIfPresent } from '../host/files.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { activeTrial } from '../network/host/trial/trial.ts';
@@ -137,6 +138,7 @@ export async function withHaDisarmed<T>(
   options: PauseOptions,
   work: () => Promise<T>,
 ): Promise<T> {
+  const earlierDelay = rearmDelay(host);
   const unmark = host.locks.mark?.(pauseMark);
   const { remoteTrialSeconds } = options;
   try {
@@ -146,7 +148,7 @@ export async function withHaDisarmed<T>(
   } finally {
     try {
       unmark?.();
-      if (remoteTrialSeconds) await setRearmDelay(host, 0);
+      if (remoteTrialSeconds) await setRearmDelay(host, earlierDelay);
       await rearmIfIdle(host, 0);
     } catch (error) {
       options.onRearmFailure?.(error);
@@ -157,9 +159,11 @@ export async function withHaDisarmed<T>(
 const withSwitchLock = ({ locks }: PauseHost, work: () => Promise<void>): Promise<void> =>
   locks.with(switchLock, work, { timeout: disarmTimeoutSeconds * 1000 });
 
+const rearmDelay = (host: PauseHost): number => Number(readTextIfPresent(marker(host)) ?? 0);
+
 const setRearmDelay = (host: PauseHost, seconds: number): Promise<void> =>
   withSwitchLock(host, async () => {
-    if (existsSync(marker(host))) writeFileSync(marker(host), String(seconds || ''));
+    if (mayBeHolder(host)) writeFileSync(marker(host), String(seconds || ''));
   });
 
 async function disarm(host: PauseHost, signal: AbortSignal): Promise<void> {
@@ -185,14 +189,18 @@ async function disarm(host: PauseHost, signal: AbortSignal): Promise<void> {
   );
 }
 
+/** The local store may not show a recent disarm yet, and a power failure can lose the marker. */
+const mayBeHolder = (host: PauseHost): boolean =>
+  existsSync(marker(host)) || linesOf(host.store, haPaths.networkTrials).includes(host.settings.node);
+
 const isLeftDisarmed = (host: PauseHost): boolean =>
-  existsSync(marker(host)) && !host.locks.isMarked?.(pauseMark) && !activeTrial(host);
+  mayBeHolder(host) && !host.locks.isMarked?.(pauseMark) && !activeTrial(host);
 
 /** Releases this node's hold on HA if nothing needs it anymore. Rejects if there is no quorum. */
 async function rearmIfIdle(host: PauseHost, idleSeconds: number): Promise<void> {
   if (!isLeftDisarmed(host)) return;
   await withSwitchLock(host, async () => {
-    if (!isLeftDisarmed(host) || idleSeconds < Number(readFileSync(marker(host), 'utf8'))) return;
+    if (!isLeftDisarmed(host) || idleSeconds < rearmDelay(host)) return;
     await setHolder(host, false);
     rmSync(marker(host), { force: true });
   });
