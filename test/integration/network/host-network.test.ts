@@ -153,6 +153,18 @@ test('reverts on the next daemon start if the trial process was killed too', asy
   await admin.call('DELETE', path);
 }, 60_000);
 
+test('reverts if the trial process is killed after its task was stopped', async () => {
+  await setBridge({ comments: 'orphaned trial' });
+  const upid = await apply({ 'revert-after': 45 });
+  await waitForPhase('waiting');
+  await admin.call('DELETE', path.replace(/network$/, `tasks/${encodeURIComponent(upid)}`));
+  await admin.waitForTask(upid);
+  kill('network-trial/pid');
+  await waitForPhase('reverted');
+  expect(String(readTrial(`${machine.dataDir}/network-trial`)?.reason)).toContain('was killed');
+  await admin.call('DELETE', path);
+}, 90_000);
+
 test('rejects an invalid config before changing anything', async () => {
   await setBridge({ cidr: '192.0.2.1/24', gateway: '192.0.2.1' });
   await expect(apply()).rejects.toThrow(/gateway 192\.0\.2\.1 is the address of the interface itself/);

@@ -42,7 +42,7 @@ import { followHostTimeZone } from '../host/time-zone.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
 import { scheduleImports } from '../import/assistant/scheduler.ts';
-import { adoptTrial } from '../network/host/trial/trial.ts';
+import { adoptTrial, watchTrials } from '../network/host/trial/trial.ts';
 import { watchNatBridge } from '../network/nat-watch.ts';
 import { recordEvents } from '../node/logs/event-recorder.ts';
 import { reviseRestoredDocuments } from '../node/restore/documents.ts';
@@ -165,6 +165,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
       () => adoptTrial(services),
       'the network change on trial could not be looked after',
     ),
+    fromStarter('network trial supervision', () => watchTrials(services, log)),
     fromStarter('NAT bridge', () => watchNatBridge(services)),
     fromStarter('SDN', () => watchSdn(services, daemon.live.resources)),
     // The firewall rules depend on the node's networks. They must be loaded before the gateway listens or a

@@ -1,7 +1,9 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
+import { every } from '../../../host/every.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import { installedPath } from '../../../host/install-layout.ts';
+import type { Logger } from '../../../host/log.ts';
 import { launch } from '../../../host/process/launch.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
@@ -239,4 +241,12 @@ export async function followTrial(
     return (!state || isTrialFinished(state)) && { state };
   };
   return (await waitUntil(follow, { intervalMs: 250, signal })).state;
+}
+
+const watchIntervalMs = 5000;
+
+/** Replaces a killed trial process even if no task follows the trial anymore. Returns a function that stops watching. */
+export function watchTrials(host: TrialHost, log: Logger): () => Promise<void> {
+  const follow = (signal: AbortSignal) => activeTrial(host) && followTrial(host, () => {}, signal);
+  return every('the supervision of the network trial', watchIntervalMs, follow, { log }).stop;
 }
