@@ -4,8 +4,9 @@
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import type { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { NoQuorumError } from '../config-store/no-quorum-error.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
@@ -44,7 +45,7 @@ export function quorumLoss(paths: DataPaths): RyokanError | undefined {
       : msg(
           'cluster.lostNodes',
         )`The cluster has no quorum, so its configuration cannot be changed. Start these nodes or restore their network connection: ${missing}`;
-  return new RyokanError('unavailable', text, { context: { missing } });
+  return new NoQuorumError('unavailable', text, { context: { missing } });
 }
 
 function readLoss(paths: DataPaths): Loss | undefined {

@@ -6,6 +6,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
+import { NoQuorumError } from '../config-store/no-quorum-error.ts';
 import type { NodeDb, UndoRecord } from './node-db.ts';
 import { afterPostponement, TemporaryError, temporaryCause } from './temporary-error.ts';
 
@@ -158,6 +159,8 @@ export class UndoTable {
           report(msg('task.undoPostponed')`will be reverted as soon as possible: ${what}: ${textOf(error)}`);
           continue;
         }
+        // The quorum may be back already, so a check of it would not explain this failure.
+        if (error instanceof NoQuorumError) outage = error;
         // A storage can also throw 'unavailable'. Defer the undo only if the cluster is unreachable.
         if (isUnavailable(error)) await catchUp().catch(() => {});
         if (isUnavailable(error) && outage) {

@@ -7,6 +7,7 @@ import * as https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { NoQuorumError } from '../no-quorum-error.ts';
 import { closedError } from '../transaction.ts';
 import { grpcCode, type StreamLine, type WatchRequest, type WatchResponse } from './wire.ts';
 
@@ -270,7 +271,7 @@ function isTransient(error: EtcdError): boolean {
 }
 
 function unavailable(endpoints: readonly URL[], reason: string): RyokanError {
-  return new RyokanError(
+  return new NoQuorumError(
     'unavailable',
     msg(
       'cluster.noQuorum',

@@ -12,6 +12,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { KeyedQueue } from '../../util/keyed-queue.ts';
 import { cpuSlowdown } from '../../util/slowdown.ts';
 import { generationKey } from '../generation.ts';
+import { NoQuorumError } from '../no-quorum-error.ts';
 import type { ReplicaState } from '../sqlite/replica.ts';
 import type { SqliteStore } from '../sqlite/store.ts';
 import {
@@ -111,7 +112,7 @@ export class EtcdStore {
     } catch (error) {
       cause = error;
     }
-    throw new RyokanError(
+    throw new NoQuorumError(
       'unavailable',
       msg('task.notCaughtUp')`This node could not read the current cluster configuration. Check the quorum.`,
       { cause },
@@ -260,7 +261,7 @@ export class EtcdStore {
     if (effective.length === 0) return revision;
     for (const { path, ring } of effective) this.#ends.set(path, { slot: this.#rings.next(ring), revision });
     if (await this.#until(() => this.#state().applied >= revision, deadline)) return revision;
-    throw new RyokanError(
+    throw new NoQuorumError(
       'unavailable',
       msg(
         'cluster.notYetVisible',
