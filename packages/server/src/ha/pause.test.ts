@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import * as files from '../host/files.ts';
 import type { Logger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { bootId, trialFolder } from '../network/host/trial/state.ts';
@@ -118,6 +119,38 @@ test('lets a node without quorum repair its network', async () => {
   expect(await withHaDisarmed(host, { signal: AbortSignal.abort() }, readCommands)).toEqual([]);
 });
 
+function spyOnSyncedWrites() {
+  const write = vi.spyOn(files, 'writeFileAtomic');
+  onTestFinished(() => write.mockRestore());
+  return write;
+}
+
+test('syncs the rearm delay to disk before the remote trials start', async () => {
+  await startManager();
+  const write = spyOnSyncedWrites();
+  await begin(newHost(), { remoteTrialSeconds: 100 });
+  expect(write).toHaveBeenCalledWith(expect.stringContaining('ha-disarmed-for-network'), '100');
+  expect(write).toHaveResolved();
+});
+
+test('starts no trial and rearms HA if the disk is too full for the rearm delay', async () => {
+  await startManager();
+  spyOnSyncedWrites().mockRejectedValue(new Error('no space'));
+  const work = vi.fn();
+  const change = withHaDisarmed(newHost(), { ...options, remoteTrialSeconds: 100 }, work);
+  await expect(change).rejects.toThrow('no space');
+  expect(work).not.toHaveBeenCalled();
+  expect(commands()).toEqual([disarm, arm]);
+});
+
+test('ignores a node that failed during its trial once a user has armed HA', async () => {
+  await startManager();
+  await begin(newHost('pve2'));
+  await queueCommands(store, [{ kind: 'arm' }], 'root@pam');
+  await withHaDisarmed(newHost(), options, readCommands);
+  expect(commands()).toEqual([disarm, arm, disarm, arm]);
+});
+
 describe('the daemon', () => {
   async function startDaemon() {
     await startManager();
@@ -137,6 +170,18 @@ describe('the daemon', () => {
     expect(onRearmFailure).toHaveBeenCalledOnce();
     expect(await commandsAfter(5)).toEqual([disarm, arm]);
     expect(await commandsAfter(100)).toEqual([disarm, arm]);
+  });
+
+  test('rearms HA once a full node.db accepts writes again', async () => {
+    const host = await startDaemon();
+    const end = await begin(host);
+    const unlock = vi.spyOn(host.db, 'unlock').mockImplementation(() => {
+      throw new Error('database or disk is full');
+    });
+    await end();
+    expect(await commandsAfter(20)).toEqual([disarm]);
+    unlock.mockRestore();
+    expect(await commandsAfter(10)).toEqual([disarm, arm]);
   });
 
   test('waits for a task that is slow to start its trial', async () => {

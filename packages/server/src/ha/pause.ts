@@ -12,7 +12,7 @@ import { readMembers } from '../cluster/members-document.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { type ConfigStore, ConflictError } from '../config-store/store.ts';
 import { every } from '../host/every.ts';
-import { readTextIfPresent } from '../host/files.ts';
+import { readTextIfPresent, writeFileAtomic } from '../host/files.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import { activeTrial } from '../network/host/trial/trial.ts';
@@ -147,12 +147,28 @@ export async function withHaDisarmed<T>(
     return await work();
   } finally {
     try {
-      unmark?.();
+      if (unmark) removeMark(unmark);
       if (remoteTrialSeconds) await setRearmDelay(host, earlierDelay);
       await rearmIfIdle(host, 0);
     } catch (error) {
       options.onRearmFailure?.(error);
     }
+  }
+}
+
+/**
+ * Throws if node.db cannot be written, and then retries in the background. A leftover mark of the daemon would keep HA
+ * disarmed until the daemon restarts.
+ */
+function removeMark(unmark: () => void): void {
+  try {
+    unmark();
+  } catch (error) {
+    const retries = every('the removal of the mark that keeps HA disarmed', checkIntervalMs, () => {
+      unmark();
+      void retries.stop();
+    });
+    throw error;
   }
 }
 
@@ -163,7 +179,10 @@ const rearmDelay = (host: PauseHost): number => Number(readTextIfPresent(marker(
 
 const setRearmDelay = (host: PauseHost, seconds: number): Promise<void> =>
   withSwitchLock(host, async () => {
-    if (mayBeHolder(host)) writeFileSync(marker(host), String(seconds || ''));
+    if (!mayBeHolder(host)) return;
+    // A delay must survive a power failure. Clearing it must work on a full disk, and is safe to lose.
+    if (seconds) await writeFileAtomic(marker(host), String(seconds));
+    else writeFileSync(marker(host), '');
   });
 
 async function disarm(host: PauseHost, signal: AbortSignal): Promise<void> {
