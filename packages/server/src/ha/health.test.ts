@@ -42,6 +42,17 @@ test('reports the started HA guests that no other node would take', async () => 
   ]);
 });
 
+test('warns about the HA guests of online and offline nodes while HA is disarmed', async () => {
+  const base = stateOf({ resources: 'vm: 100\n\nvm: 101\n' }, { 'vm:100': ['n1', 1], 'vm:101': ['n3', 1] });
+  const state: HaClusterState = {
+    ...base,
+    nodes: base.nodes.map((node) => ({ ...node, online: node.name !== 'n3' })),
+    managerStatus: partial({ value: { service_status: {}, disarm: { mode: 'freeze', state: 'disarmed' } } }),
+  };
+  const warning = { severity: 'warning', evidence: 'High availability is disarmed' };
+  expect(await failoverCheck(async () => state, nameOf).run()).toMatchObject([warning, warning]);
+});
+
 test('reports a guest in the state error or recovery once, as critical', async () => {
   const resources = 'vm: 100\n\nvm: 101\n\nvm: 102\n';
   const service_status = {
