@@ -13,8 +13,11 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import * as treeTransfer from '../guests/lxc/copy/tree-transfer.ts';
+import { resumeUndo } from '../guests/qemu/copy/copy-undos.ts';
 import * as power from '../guests/qemu/lifecycle/power.ts';
 import * as qemuProcess from '../guests/qemu/lifecycle/process.ts';
+import * as qemuStart from '../guests/qemu/lifecycle/start.ts';
+import * as migrationJob from '../guests/qemu/qmp/migration-job.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testGuestLock, testServices, testTask } from '../node/testing/services.ts';
@@ -22,11 +25,19 @@ import { requireReplicationJob } from '../replication/jobs.ts';
 import * as promote from '../replication/target/promote.ts';
 import { createStorageManager } from '../storage/storage-manager.ts';
 import * as nodeStream from '../storage/streams/node-stream.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import { UndoTable } from '../tasks/undo.ts';
 import * as endpoint from '../transfer/endpoint.ts';
+import * as endpointFile from '../transfer/endpoint-file.ts';
 import * as handover from './handover.ts';
 import { receiveContainer } from './lxc/receive.ts';
 import { migrateGuest } from './migrate.ts';
+import * as listener from './qemu/listener.ts';
+import { killSourceAfterHandover } from './qemu/live.ts';
+import type { VmOffer } from './qemu/offer.ts';
+import { receiveVm } from './qemu/receive.ts';
+import * as sourceCleanup from './qemu/source-cleanup.ts';
+import type { SourceState } from './qemu/source-state.ts';
 import { migrationStrategies } from './strategies.ts';
 import { finishContainerUndo, recoverMigrationSourceUndo, settleContainerUndo } from './undo-names.ts';
 import { migrationUndos } from './undos.ts';
@@ -67,28 +78,62 @@ test('kills the paused source QEMU if the takeover wins against the undo', async
   expect(kill).toHaveBeenCalledOnce();
 });
 
-test('records the undo that unlocks a container before taking it over', async () => {
+async function receiveRunningContainer(overrides: Partial<TaskContext>): Promise<void> {
   await registerGuest(services.store, 'lxc', 'pve2', 100, 'lock: migrate\n', 'test');
   vi.spyOn(endpoint, 'migrationAddress').mockResolvedValue('127.0.0.1');
   vi.spyOn(nodeStream, 'listenForNode').mockResolvedValue(partial({ server: { close: () => ({}) } }));
   vi.spyOn(treeTransfer, 'withTreeReceiver').mockResolvedValue(undefined);
-  vi.spyOn(handover, 'takeOver').mockRejectedValue(new Error('outcome unknown'));
-  const undo = vi.fn();
   const origin = readGuest(services.store, 'lxc', 'pve2', 100);
   const offer = { source: 'pve2', digest: origin.digest, volumes: [], restart: true };
-  await expect(
-    receiveContainer(
-      {
-        services,
-        vmid: 100,
-        lock: await testGuestLock('lxc', 100),
-        origin,
-        task: testTask({ ...task, undo }),
-      },
-      offer,
-    ),
-  ).rejects.toThrow('outcome unknown');
+  const lock = await testGuestLock('lxc', 100);
+  await receiveContainer({ services, vmid: 100, lock, origin, task: testTask(overrides) }, offer);
+}
+
+test('records the undo that unlocks a container before taking it over', async () => {
+  vi.spyOn(handover, 'takeOver').mockRejectedValue(new Error('outcome unknown'));
+  const undo = vi.fn();
+  await expect(receiveRunningContainer({ undo })).rejects.toThrow('outcome unknown');
   expect(undo).toHaveBeenCalledWith(finishContainerUndo, { vmid: 100 });
+});
+
+test('retains the undo that unlocks a container when it commits the takeover', async () => {
+  const keep = vi.fn(() => {
+    throw new Error('killed');
+  });
+  await expect(receiveRunningContainer({ keep })).rejects.toThrow('killed');
+  expect(keep).toHaveBeenCalledWith({ name: finishContainerUndo, args: { vmid: 100 } });
+});
+
+test('records the undo that resumes a VM when it commits the takeover', async () => {
+  await registerGuest(services.store, 'qemu', 'pve2', 100, 'lock: migrate\nmemory: 64\n', 'test');
+  vi.spyOn(endpoint, 'migrationAddress').mockResolvedValue('127.0.0.1');
+  vi.spyOn(endpointFile, 'announceTargetEndpoint').mockReturnValue();
+  vi.spyOn(listener, 'listenInQemu').mockResolvedValue(partial({}));
+  vi.spyOn(migrationJob, 'waitForMigrationStatus').mockResolvedValue(partial({}));
+  vi.spyOn(qemuStart, 'startVm').mockImplementation(async (_services, _lock, { incoming }) => {
+    await incoming?.receive(partial({}));
+  });
+  const keep = vi.fn(() => {
+    throw new Error('killed');
+  });
+  const origin = readGuest(services.store, 'qemu', 'pve2', 100);
+  const lock = await testGuestLock('qemu', 100);
+  const offer = partial<VmOffer>({ source: 'pve2', volumes: [], running: { paused: false } });
+  await expect(
+    receiveVm({ services, vmid: 100, lock, origin, task: testTask({ keep }) }, offer),
+  ).rejects.toThrow('killed');
+  expect(keep).toHaveBeenCalledWith({ name: resumeUndo, args: { vmid: 100 } });
+});
+
+test('retains the undo steps until the source QEMU has been killed', async () => {
+  await registerGuest(services.store, 'qemu', 'pve2', 100, 'memory: 64\n', 'test');
+  vi.spyOn(sourceCleanup, 'killSourceQemu').mockRejectedValue(new Error('killed'));
+  const keep = vi.fn();
+  const source = partial<SourceState>({ services, vmid: 100, target: 'pve2', task: testTask({ keep }) });
+  await expect(killSourceAfterHandover(source, partial({}), Promise.resolve(), partial({}))).rejects.toThrow(
+    'killed',
+  );
+  expect(keep).not.toHaveBeenCalled();
 });
 
 test('promotes the replica and reverses its job before a recovered guest migrates on', async () => {

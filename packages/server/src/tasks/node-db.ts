@@ -241,6 +241,14 @@ export class NodeDb {
       .map(([args]) => JSON.parse(args) as UndoRecord['args']);
   }
 
+  /** Atomically replaces all undo records of a task with `next`. */
+  replaceUndos(upid: string, next: UndoRecord): void {
+    this.db.transaction(() => {
+      this.clearUndos(upid);
+      this.addUndo(upid, next);
+    });
+  }
+
   clearUndos(upid: string): void {
     this.sql<[string]>('DELETE FROM undos WHERE upid = ?').run(upid);
   }

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { readLines } from '../host/line-file.ts';
 import type { ToDaemon } from './messages.ts';
 import { NodeDb } from './node-db.ts';
@@ -107,4 +107,23 @@ test('keeps the start and the end of a log that exceeds the size limit', async (
   const text = readFileSync(taskLogPath(folder, upid), 'utf8');
   expect(text.length).toBeLessThan(18 * 1024 ** 2);
   expect(text.slice(-9000)).toMatch(/\n3999 x+\nTASK OK\n$/);
+});
+
+test('replaces the undo steps with the one passed to keep', async () => {
+  let recorded: unknown;
+  await logOf((task) => {
+    task.undo('old', { step: 1 });
+    task.keep({ name: 'next', args: { step: 2 } });
+    recorded = db.undoArgs(upid);
+  });
+  expect(recorded).toEqual([{ step: 2 }]);
+});
+
+test('retains the undo steps if their replacement cannot be written', () => {
+  db.addUndo(upid, { name: 'old', args: {} });
+  vi.spyOn(db, 'addUndo').mockImplementation(() => {
+    throw new Error('write failed');
+  });
+  expect(() => db.replaceUndos(upid, { name: 'next', args: {} })).toThrow('write failed');
+  expect(db.newestUndo(upid)?.name).toBe('old');
 });

@@ -72,7 +72,7 @@ export async function runTask(
       });
     },
     undo: (name, args) => db.addUndo(upid, undos.withGuestUid({ name, args })),
-    keep: () => db.clearUndos(upid),
+    keep: (next) => (next ? db.replaceUndos(upid, undos.withGuestUid(next)) : db.clearUndos(upid)),
     rollBack: () => undos.runAll(db, upid, log),
   };
   let status: AnyText;

@@ -21,8 +21,11 @@ export interface TaskContext {
    * tasks/undo.ts for the known names.
    */
   undo(name: string, args: Readonly<Record<string, string | number>>): void;
-  /** Commits the work so far by discarding the registered undo steps. */
-  keep(): void;
+  /**
+   * Commits the work so far by discarding the registered undo steps. `next` replaces them atomically, whereas a
+   * worker that dies between `keep` and `undo` leaves no undo step.
+   */
+  keep(next?: { readonly name: string; readonly args: Readonly<Record<string, string | number>> }): void;
   /**
    * Runs the registered undo steps immediately, newest first. Use this if part of the work failed but the
    * task continues.

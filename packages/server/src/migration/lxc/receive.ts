@@ -70,7 +70,7 @@ export async function receiveContainer(migration: IncomingMigration, offer: Cont
   // The takeover leaves the config locked, and this node may fail before it learns the outcome.
   if (restart) task.undo(finishContainerUndo, { vmid });
   await takeOver(services, 'lxc', origin, file, task.user, task.signal, restart);
-  task.keep();
+  task.keep(restart ? { name: finishContainerUndo, args: { vmid } } : undefined);
   try {
     if (restart) await startOnTarget(migration, offer, trees);
     else if (replication !== undefined) await removeReplicaMetadata(services.paths, replication);
@@ -171,7 +171,6 @@ async function startOnTarget(
   const { vmid, file } = origin;
   const { store, settings } = services;
   holdRunningShare(services, vmid, { wasRunning: true });
-  task.undo(finishContainerUndo, { vmid });
   try {
     await startContainer(services, lock, { skiplock: true }, task);
   } catch (error) {

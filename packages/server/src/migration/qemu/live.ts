@@ -120,8 +120,9 @@ export async function killSourceAfterHandover(
     await ended;
     await waitForConfigHandover(services, guest);
   }
-  task.keep();
   await killSourceQemu(services, vmid, task);
+  // If the worker dies before this point, its undo kills QEMU.
+  task.keep();
   removeMigrationKey(services.paths, vmid);
   return handoverAtMs;
 }

@@ -119,8 +119,7 @@ async function receiveRunning({
     // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
     handoverAtMs = performance.now();
-    task.keep();
-    if (!running.paused) task.undo(resumeUndo, { vmid });
+    task.keep(running.paused ? undefined : { name: resumeUndo, args: { vmid } });
     if (offer.replication) {
       await removeReplicaMetadata(paths, offer.replication.job);
       const keys = offer.volumes.filter(isWrittenReplica).map(({ key }) => key);
