@@ -11,6 +11,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { MemoryStore } from '../config-store/memory-store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
+import { volumeExists } from '../guests/core/owned-volumes.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { createLogger } from '../host/log.ts';
@@ -74,4 +75,29 @@ test.each([
 test('keeps an unmodified replica after a migration and a failed run', async () => {
   await failRun();
   expect(await replacedDisks()).toEqual([]);
+});
+
+test('removes the copied volumes but not the replica if the job cannot be reversed', async () => {
+  const { store, storage } = services;
+  const allocate = () => storage.allocate('local', { vmid: 101, format: 'raw', size: 1024 ** 2 });
+  const [copied, replicated] = [await allocate(), await allocate()];
+  await registerGuest(
+    store,
+    'qemu',
+    'pve1',
+    101,
+    `scsi0: ${replicated}\nscsi1: ${copied},replicate=0\n`,
+    'test',
+  );
+  await store.commit([], [{ path: 'replication.cfg', text: 'local: 101-0\n\ttarget pve2\n\tsource pve1\n' }]);
+  const [guest, origin] = [loadLocalGuest(services, 'qemu', 101), readGuest(store, 'qemu', 'pve1', 101)];
+  await handOver(store, { type: 'qemu', vmid: 101, from: 'pve1', to: 'pve2' }, 'test', (file) => file);
+  const replica = { job: requireReplicationJob(store, '101-0'), isSeed: false };
+  const migration = partial<OutgoingMigration>({ services, guest, replica, target: 'pve2', task });
+  vi.spyOn(store, 'commit').mockRejectedValue(new Error('no quorum'));
+  await expect(
+    releaseSource(migration, origin, { copied: [copied], replicated: [replicated], moment: 'a' }),
+  ).rejects.toThrow('no quorum');
+  expect(await volumeExists(services, copied)).toBe(false);
+  expect(await volumeExists(services, replicated)).toBe(true);
 });

@@ -32,13 +32,17 @@ export async function releaseSource(
 ): Promise<void> {
   await waitForConfigHandover(services, origin);
   task.keep();
-  if (replica && !replica.isSeed) {
-    await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
-    await recordModificationTimes(services, replica.job.id, guest.driver.type);
+  try {
+    if (replica && !replica.isSeed) {
+      await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
+      await recordModificationTimes(services, replica.job.id, guest.driver.type);
+    }
+    await setJobSource(services.store, origin.vmid, target);
+  } finally {
+    // The target has confirmed its copies, and nothing would remove these volumes later.
+    const sources = replica?.isSeed ? [...copied, ...replicated] : copied;
+    await removeSourceVolumes(services, withoutForeignReferences(services, origin.vmid, sources, task), task);
   }
-  await setJobSource(services.store, origin.vmid, target);
-  const sources = replica?.isSeed ? [...copied, ...replicated] : copied;
-  await removeSourceVolumes(services, withoutForeignReferences(services, origin.vmid, sources, task), task);
 }
 
 async function removeSourceVolumes(
