@@ -1,5 +1,7 @@
+import { msg } from '@ryokan/api/text.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { NoQuorumError } from '../config-store/no-quorum-error.ts';
 import { withClusterLock } from './cluster-lock.ts';
 
 const path = 'priv/lock/storage-san';
@@ -93,4 +95,38 @@ it('counts the duration of the acquiring commit toward the expiry', async () => 
   });
   const work = withClusterLock(store, 'storage-san', async (assertHeld) => assertHeld(), { node: 'a' });
   await expect(work).rejects.toThrow('could not be renewed');
+});
+
+const noQuorum = new NoQuorumError('unavailable', msg('a.noQuorum')`no quorum`);
+
+it('retries a failed release before it returns', async () => {
+  const store = new MemoryStore();
+  const work = async () =>
+    void vi.spyOn(store, 'commit').mockRejectedValueOnce(noQuorum).mockRejectedValueOnce(noQuorum);
+  await withClusterLock(store, 'storage-san', work, { node: 'a' });
+  expect(store.get(path)).toBeUndefined();
+});
+
+it('returns during a long outage and releases the lock afterward', { timeout: 15_000 }, async () => {
+  const store = new MemoryStore();
+  const commit = vi.spyOn(store, 'commit');
+  await withClusterLock(store, 'storage-san', async () => void commit.mockRejectedValue(noQuorum), {
+    node: 'a',
+  });
+  commit.mockRestore();
+  await expect.poll(() => store.get(path), { timeout: 3000 }).toBeUndefined();
+});
+
+it.each([
+  ['releases a lock after a renewal whose response was lost', { renewed: 1 }, false],
+  ['does not release a lock that another holder has taken over', { id: 'other' }, true],
+])('%s', async (_title, change, remains) => {
+  const store = new MemoryStore();
+  const work = () =>
+    store.commit(
+      [],
+      [{ path, text: JSON.stringify({ ...JSON.parse(store.get(path)?.text ?? ''), ...change }) }],
+    );
+  await withClusterLock(store, 'storage-san', work, { node: 'a' });
+  expect(store.get(path) !== undefined).toBe(remains);
 });

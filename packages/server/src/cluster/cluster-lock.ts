@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { type ConfigStore, ConflictError, type Doc } from '../config-store/store.ts';
 import { processStat } from '../host/process/procfs.ts';
-import { waitUntil } from '../util/wait-until.ts';
+import { retryWhile, waitUntil } from '../util/wait-until.ts';
 
 export interface ClusterLockOptions {
   /** Name of this node. */
@@ -80,8 +80,37 @@ export async function withClusterLock<T>(
   } finally {
     clearInterval(timer);
     await renewal;
-    await store.commit([{ path, revision }], [{ path, text: null }], { author: node }).catch(() => {});
+    await store
+      .commit([{ path, revision }], [{ path, text: null }], { author: node })
+      .catch(() => retryRelease(store, path, me, expiry));
   }
+}
+
+/** Maximum time that the caller waits for the retries of a release. A worker may exit as soon as its task ends. */
+const releaseWaitMs = 3000;
+
+/**
+ * Retries a failed release until the lock expires, in the background after `releaseWaitMs`. Never rejects. The lock
+ * is identified by its holder's ID, because a renewal whose response was lost has changed the revision.
+ */
+function retryRelease(store: ConfigStore, path: string, me: Holder, expiryMs: number): Promise<void> {
+  const release = async () => {
+    const doc = store.get(path);
+    if (!doc || holderOf(doc)?.id !== me.id) return;
+    await store.commit([{ path, revision: doc.revision }], [{ path, text: null }], { author: me.node });
+  };
+  const isTemporary = (error: unknown) =>
+    error instanceof ConflictError || (error instanceof RyokanError && error.code === 'unavailable');
+  return new Promise((resolve) => {
+    const timer = setTimeout(resolve, releaseWaitMs);
+    void retryWhile(isTemporary, release, { intervalMs: 250, timeoutMs: expiryMs, ref: false })
+      // A lock that cannot be released expires.
+      .catch(() => {})
+      .finally(() => {
+        clearTimeout(timer);
+        resolve();
+      });
+  });
 }
 
 interface Sighting {
