@@ -290,6 +290,38 @@ test('a forced restore keeps the volumes that the backup does not contain', asyn
   await lab.power(355, 'stop');
 });
 
+test.each([
+  ['an image', 347, 'pool:0.125'],
+  ['a subvolume', 348, 'pool:0'],
+])('takes a snapshot mode backup of %s beside a bind mount', async (_kind, vmid, rootfs) => {
+  await writeForeignArchive();
+  await restore(vmid, `local:backup/${foreign}`, '--storage', 'pool', '--rootfs', rootfs);
+  const media = await mkdtemp(join(lab.folder, 'media-'));
+  await chmod(media, 0o777);
+  await lab.node.cli('pct', 'set', String(vmid), '--mp0', `${media},mp=/media`, '--delete', 'net0');
+  await lab.power(vmid, 'start');
+  await lab.inside(vmid, 'echo own > /root/own && echo film > /media/film');
+  const volumeEntries = () => readdir(join(pool.path, 'images', String(vmid)));
+  const before = await volumeEntries();
+  const { volid, log } = await backUp(vmid, '--mode', 'snapshot');
+  expect(log).toContain('the container was frozen for');
+  const { stdout: names } = await run('tar', ['-tf', join(dump(), volid.replace('local:backup/', ''))]);
+  expect(names).toContain('./root/own');
+  expect(names).not.toContain('film');
+  expect(await volumeEntries()).toEqual(before);
+
+  // After a killed worker, an undo removes the temporary snapshot.
+  const script = join(lab.folder, 'kill-worker.sh');
+  await writeFile(script, '#!/bin/sh\n[ "$1" != post-restart ] || kill -KILL $PPID\n', { mode: 0o755 });
+  const failure = await backUp(vmid, '--mode', 'snapshot', '--script', script).catch(String);
+  expect(failure).toContain('reverted: lxc.drop-moment');
+  expect(failure).not.toContain('failed to revert');
+  expect(await volumeEntries()).toEqual(before);
+  expect(await lab.inside(vmid, 'cat /media/film')).toBe('film');
+  await lab.power(vmid, 'stop');
+  await lab.node.cli('pct', 'destroy', String(vmid));
+});
+
 test('a boot test cannot write to a bind mount of the original container', async () => {
   await createPlain(356);
   await lab.power(356, 'start');

@@ -38,8 +38,10 @@ function newContainer({ random, environment }: Simulation) {
     rootfs: volume,
     ...(random.chance(0.6) ? { mp0: `${volume},mp=${mountPaths.mp0},backup=1` } : {}),
     ...(random.chance(0.7) ? { mp1: `${volume},mp=${mountPaths.mp1}` } : {}),
-    // A bind mount rules out snapshots, which this storage does not support anyway.
-    ...(storage === 'files' && random.chance(0.7) ? { mp2: `${environment.paths.shared},mp=/shared` } : {}),
+    // A bind mount rules out snapshots, so it is rarer on the storage that supports them.
+    ...(random.chance(storage === 'files' ? 0.7 : 0.25)
+      ? { mp2: `${environment.paths.shared},mp=/shared` }
+      : {}),
   };
   const keys = Object.keys(mountPaths).filter((key) => key in parameters);
   return { parameters, contents: Object.fromEntries(keys.map((key) => [key, new Map()])) };

@@ -8,6 +8,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { tryReadGuest } from '../../core/guest-store.ts';
+import { attachedVolumesIn } from '../../core/owned-volumes.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
@@ -44,7 +45,7 @@ export async function withPointInTime(
 /** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
 export async function dropPointInTime(services: GuestServices, vmid: number, name: string): Promise<void> {
   const guest = tryReadGuest(services, 'lxc', vmid);
-  for (const disk of containerConfigRules.disksOf(guest?.file.properties ?? {}))
+  for (const disk of attachedVolumesIn(guest?.file.properties ?? {}, containerConfigRules))
     await drop(services, vmid, [disk], name).catch((error: unknown) => {
       // A volume that is excluded from backups may be on a storage without snapshots.
       if (!(error instanceof RyokanError && error.code === 'unsupported')) throw error;

@@ -11,6 +11,7 @@ import { readMounts } from '../../../host/mount-table.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
+import { attachedVolumesIn } from '../../core/owned-volumes.ts';
 import { type ContainerCgroup, containerCgroup } from '../cgroup.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { stagingDir } from '../host-input.ts';
@@ -115,7 +116,7 @@ async function imageMounts(services: GuestServices, vmid: number, monitor: numbe
   const mounted = (await readMounts(monitor).catch(() => [])).map(({ point }) => point);
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const paths: string[] = [];
-  for (const { key, volid } of containerConfigRules.disksOf(file.properties)) {
+  for (const { key, volid } of attachedVolumesIn(file.properties, containerConfigRules)) {
     const path = `${stagingDir}/${key === 'rootfs' ? 'root' : key}`;
     if (mounted.includes(path) && (await services.storage.info(volid)).format === 'raw') paths.push(path);
   }
