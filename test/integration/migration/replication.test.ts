@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { minIoThreadBackupQemu } from '../../../packages/api/src/schema/qemu-drive.ts';
 import { qemuVersion } from '../../../packages/server/src/guests/qemu/qemu-facts.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -141,6 +141,26 @@ describe('VM replication', () => {
       await expectDisksIdentical();
     };
     await vi.waitFor(isRepeated, waitOptions);
+  });
+
+  test('skips a host disk with replicate=0, which still ties the VM to its node', async () => {
+    const file = join(first.data, 'host-disk.raw');
+    await run('truncate', ['--size=1M', file]);
+    const device = (await run('losetup', ['--find', '--show', file])).stdout.trim();
+    onTestFinished(async () => {
+      await run('losetup', ['--detach', device]);
+    });
+    await first.cli('qm', 'stop', '100');
+    await first.cli('qm', 'set', '100', '--scsi2', device);
+    await expect(replicate()).rejects.toThrow(/'scsi2'.*replicate=0/);
+    await first.cli('qm', 'set', '100', '--scsi2', `${device},replicate=0`);
+    await first.cli('qm', 'start', '100');
+    await write('write -P 0xee 200M 64k');
+    await replicate();
+    await expectDisksIdentical();
+    await first.cli('qm', 'stop', '100');
+    await expect(first.cli('qm', 'migrate', '100', 'pve2')).rejects.toThrow('scsi2');
+    await first.cli('qm', 'set', '100', '--delete', 'scsi2');
   });
 
   test('applies an increment that was fully stored before the target node failed', async () => {

@@ -265,6 +265,14 @@ test('names the disk that prevents snapshots and reports the feature as unavaila
   }
 });
 
+test('reports snapshots and clones as unavailable for a VM with a host disk', async () => {
+  const file = join(node.dataDir, 'host-disk.raw');
+  await run('truncate', ['--size=1M', file]);
+  await node.cli('qm', 'create', '390', '--memory', '32', '--scsi0', file);
+  for (const feature of ['snapshot', 'clone', 'copy'])
+    expect(await admin.get(qemu(390, '/feature'), { feature })).toMatchObject({ hasFeature: 0 });
+});
+
 test("snapshots a running VM's iothread disk in a volume chain on QEMU 9+, and rejects it on older QEMU", async () => {
   const disk = 'chain:1,format=qcow2,iothread=1';
   await admin.run('POST', `${node.path}/qemu`, { vmid: 304, memory: 32, virtio0: disk, start: 1 });

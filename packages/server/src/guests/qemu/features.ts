@@ -7,6 +7,7 @@ import { isLinkable } from '../core/copy/clone.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { readGuest } from '../core/guest-store.ts';
 import { disksOf } from './copy/guest-disks.ts';
+import { hostDiskKind } from './drive-value.ts';
 import { qemuDriver } from './driver.ts';
 import { canSnapshot } from './snapshot/disks.ts';
 
@@ -25,6 +26,7 @@ export async function hasFeature(
       msg('snapshot.missing')`snapshot '${String(snapname)}' does not exist`,
     );
   if (feature === 'snapshot') return canSnapshot(services, vmid, properties);
+  if (Object.entries(properties).some(([key, text]) => hostDiskKind(key, text))) return false;
   for (const disk of disksOf(properties)) {
     if (feature === 'clone') {
       if (!(await isLinkable(services, qemuDriver, disk, snapname))) return false;

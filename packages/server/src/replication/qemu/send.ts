@@ -6,6 +6,7 @@ import { stat } from 'node:fs/promises';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { attachedVolumesIn } from '../../guests/core/owned-volumes.ts';
 import type { Guest } from '../../guests/guest.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
@@ -166,7 +167,8 @@ async function sendIncrement(
  * snapshots.
  */
 function assertOlderTargetCompatible(guest: Guest, { target, removal }: ReplicationJob): void {
-  if (removal === undefined && guest.disks().every(({ volid }) => withoutBase(volid) === volid)) return;
+  const disks = attachedVolumesIn(guest.config.properties, guest.driver.config);
+  if (removal === undefined && disks.every(({ volid }) => withoutBase(volid) === volid)) return;
   throw olderNodeError(target);
 }
 

@@ -17,6 +17,8 @@ export const replication = {
   'replication.noJob': 'レプリケーションジョブ「{0}」は存在しません。',
   'replication.noVolumes':
     'ゲスト {0} には、レプリケーションできるローカルストレージのディスクがありません。',
+  'replication.hostDisk':
+    '「{0}」はノードのデバイスまたはファイルのため、レプリケーションできません。ほかのディスクをレプリケーションするには、このディスクに replicate=0 を設定してください。',
   'replication.noStates':
     '「{0}」のストレージはスナップショットに対応していません。コンテナは、btrfs、ZFS、LVM-thin、Ceph など、スナップショットに対応したストレージの間でレプリケーションできます。',
   'replication.notHere': 'レプリケーションジョブ「{1}」のゲスト {0} は、ノード「{2}」にありません。',
