@@ -181,7 +181,7 @@ describe('the daemon', () => {
     await end();
     expect(await commandsAfter(20)).toEqual([disarm]);
     unlock.mockRestore();
-    expect(await commandsAfter(10)).toEqual([disarm, arm]);
+    await expect.poll(() => commandsAfter(5), { timeout: 10_000 }).toEqual([disarm, arm]);
   });
 
   test('waits for a task that is slow to start its trial', async () => {

@@ -147,28 +147,12 @@ export async function withHaDisarmed<T>(
     return await work();
   } finally {
     try {
-      if (unmark) removeMark(unmark);
+      unmark?.();
       if (remoteTrialSeconds) await setRearmDelay(host, earlierDelay);
       await rearmIfIdle(host, 0);
     } catch (error) {
       options.onRearmFailure?.(error);
     }
-  }
-}
-
-/**
- * Throws if node.db cannot be written, and then retries in the background. A leftover mark of the daemon would keep HA
- * disarmed until the daemon restarts.
- */
-function removeMark(unmark: () => void): void {
-  try {
-    unmark();
-  } catch (error) {
-    const retries = every('the removal of the mark that keeps HA disarmed', checkIntervalMs, () => {
-      unmark();
-      void retries.stop();
-    });
-    throw error;
   }
 }
 

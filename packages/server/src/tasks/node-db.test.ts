@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { processStat } from '../host/process/procfs.ts';
 import { NodeDb } from './node-db.ts';
 import { NodeLocks } from './node-locks.ts';
@@ -166,4 +166,15 @@ describe('locks', () => {
     await expect(locks.with('x', () => Promise.reject(new Error('inside')))).rejects.toThrow('inside');
     expect(locks.holder('x')).toBeUndefined();
   });
+});
+
+test('releases a lock once a full node.db accepts writes again', async () => {
+  const locks = new NodeLocks(db, () => 'daemon');
+  const unlock = vi.spyOn(db, 'unlock').mockImplementation(() => {
+    throw new Error('database or disk is full');
+  });
+  expect(await locks.with('guest', async () => 'first')).toBe('first');
+  expect(locks.holder('guest')).toBe('daemon');
+  unlock.mockRestore();
+  expect(await locks.with('guest', async () => 'second')).toBe('second');
 });

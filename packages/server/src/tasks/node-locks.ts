@@ -20,6 +20,7 @@ const maxPollDelayMs = 250;
 /** Minimum time that a background holder gets to clean up and release the lock. */
 const giveWayTimeoutMs = 60_000;
 const wantedPollIntervalMs = 100;
+const releaseRetryMs = 1000;
 
 /** A background holder moves from the lock's own row to this one, so that `allowsBackground` can take the former. */
 const backgroundRow = (name: string): string => `${name}:background`;
@@ -36,6 +37,7 @@ const taskOf = ({ owner }: LockOwner): string => owner.replace(/#\d+$/, '');
 
 export class NodeLocks implements Locks {
   private counter = 0;
+  private readonly releaseRetries = new Map<string, NodeJS.Timeout>();
 
   constructor(
     private readonly db: NodeDb,
@@ -50,7 +52,7 @@ export class NodeLocks implements Locks {
     try {
       return await (options.onWanted ? this.inBackground(name, me, work, options.onWanted) : work());
     } finally {
-      this.db.unlock(name, me.owner);
+      this.release(name, me);
     }
   }
 
@@ -70,7 +72,7 @@ export class NodeLocks implements Locks {
     }
     const [row, me] = [markPrefix(name) + randomUUID(), this.newOwner(upid)];
     this.db.lock(row, me);
-    return () => this.db.unlock(row, me.owner);
+    return () => this.release(row, me);
   }
 
   isMarked(name: string): boolean {
@@ -78,6 +80,19 @@ export class NodeLocks implements Locks {
       const holder = this.db.lockHolder(row);
       return holder !== undefined && this.isUnfinished(holder);
     });
+  }
+
+  /** Retries in the background while node.db is unwritable, because a leftover row holds until its process exits. */
+  private release(row: string, me: LockOwner): void {
+    const key = `${row} ${me.owner}`;
+    // A late retry could release a row that the same waiter has acquired again.
+    clearTimeout(this.releaseRetries.get(key));
+    this.releaseRetries.delete(key);
+    try {
+      this.db.unlock(row, me.owner);
+    } catch {
+      this.releaseRetries.set(key, setTimeout(() => this.release(row, me), releaseRetryMs).unref());
+    }
   }
 
   private isUnfinished(holder: LockOwner): boolean {
@@ -117,7 +132,7 @@ export class NodeLocks implements Locks {
         this.livingHolder(queuedRow(name)) ??
         this.otherReservation(name, me) ??
         this.db.lock(reservedRow(name), me);
-      this.db.unlock(name, me.owner);
+      this.release(name, me);
       return !holder;
     };
     await waitUntil(tryReserve, { intervalMs: maxPollDelayMs, timeoutMs: timeout, signal });
@@ -125,7 +140,7 @@ export class NodeLocks implements Locks {
     try {
       return await work();
     } finally {
-      this.db.unlock(reservedRow(name), me.owner);
+      this.release(reservedRow(name), me);
     }
   }
 
@@ -141,7 +156,7 @@ export class NodeLocks implements Locks {
     onWanted: () => void,
   ): Promise<T> {
     this.db.lock(backgroundRow(name), me);
-    this.db.unlock(name, me.owner);
+    this.release(name, me);
     const timer = every('a background lock', wantedPollIntervalMs, () => {
       if (this.livingHolder(wantedRow(name))) onWanted();
     });
@@ -149,7 +164,7 @@ export class NodeLocks implements Locks {
       return await work();
     } finally {
       void timer.stop();
-      this.db.unlock(backgroundRow(name), me.owner);
+      this.release(backgroundRow(name), me);
     }
   }
 
@@ -163,7 +178,7 @@ export class NodeLocks implements Locks {
       let holder = this.db.lock(name, me);
       const reservation = this.otherReservation(name, me);
       if (reservation) {
-        this.db.unlock(name, me.owner);
+        this.release(name, me);
         this.db.lock(queuedRow(name), me);
         isQueued = true;
         holder = reservation;
@@ -172,7 +187,7 @@ export class NodeLocks implements Locks {
         holder = allowsBackground ? undefined : this.livingHolder(backgroundRow(name));
         if (!holder || taskOf(holder) === taskOf(me)) return true;
         // Do not keep the lock while waiting, because the background holder may need it to clean up.
-        this.db.unlock(name, me.owner);
+        this.release(name, me);
         this.db.lock(wantedRow(name), me);
         if (!hasAsked) deadline = Math.max(deadline, performance.now() + giveWayTimeoutMs);
         hasAsked = true;
@@ -183,8 +198,8 @@ export class NodeLocks implements Locks {
     try {
       await waitUntil(tryAcquire, { intervalMs: initialPollDelayMs, maxIntervalMs: maxPollDelayMs, signal });
     } finally {
-      if (isQueued) this.db.unlock(queuedRow(name), me.owner);
-      if (hasAsked) this.db.unlock(wantedRow(name), me.owner);
+      if (isQueued) this.release(queuedRow(name), me);
+      if (hasAsked) this.release(wantedRow(name), me);
     }
   }
 }
