@@ -33,7 +33,10 @@ export async function withUndo(
       services.clusterLog.add(call.user, String(line), 'warning');
     },
     undo: (name, args) => void undos.push({ name, args }),
-    keep: () => void undos.splice(0),
+    keep(next) {
+      undos.length = 0;
+      if (next) undos.push(next);
+    },
     signal: new AbortController().signal,
   };
   try {

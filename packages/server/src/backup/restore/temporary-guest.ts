@@ -27,10 +27,7 @@ export async function commitTemporaryGuest(
     await commitRestore(services, strategy, vmid, restored, {}, task);
   } finally {
     // Once the config is stored, the undo steps of the creation would keep the guest.
-    if (lockOf(services, vmid) !== 'create') {
-      task.keep();
-      task.undo(dropGuestUndo, { vmid });
-    }
+    if (lockOf(services, vmid) !== 'create') task.keep({ name: dropGuestUndo, args: { vmid } });
   }
 }
 

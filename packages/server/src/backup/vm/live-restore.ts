@@ -230,8 +230,7 @@ async function runFromBackup(
   try {
     await startVm(services, lock, {}, task);
     // Replace the undo steps of the start, which would kill QEMU before it has flushed the guest's writes.
-    task.keep();
-    task.undo(stopLiveRestoreUndo, { vmid });
+    task.keep({ name: stopLiveRestoreUndo, args: { vmid } });
     task.log(msg('backup.liveRestore')`the VM is running; its disks are restored meanwhile`);
     const keys = disks.map(({ key }) => key);
     await withQmp(services, vmid, (qmp) =>
