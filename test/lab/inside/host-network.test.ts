@@ -138,6 +138,9 @@ describe('trial:', () => {
       return state === undefined || isTrialFinished(state);
     };
     await waitFor(isFree, { timeout: 120, what: 'the end of the trial' });
+    // The client has not noticed if the node closed an idle connection during the outage.
+    admin.close();
+    await waitForPing(node);
     await admin.call('DELETE', path);
   });
 

@@ -102,10 +102,21 @@ const waitForPhase = (wanted: string) =>
 const waitForPing = (address: string) =>
   waitFor(() => machine.outside.pings(address), { timeout: 120, what: `an answer of ${address}` });
 const reachable = () => Promise.all([waitForPing('198.51.100.10'), waitForPing('192.0.2.50')]);
+/** A new bond carries packets briefly, and then drops them until LACP has added its second port. */
+async function waitForAggregation(): Promise<void> {
+  let state = '';
+  const isComplete = async () => {
+    state = await machine.outside.run('cat', '/proc/net/bonding/up0');
+    // Both ends of both links are collecting and distributing.
+    return state.match(/port state: 63/g)?.length === 4;
+  };
+  await waitFor(isComplete, { timeout: 45, every: 500, what: () => `LACP to use both ports:\n${state}` });
+}
 const apply = async () => {
   await admin.call('PUT', path, { 'confirmation-code': 'a-code-of-the-browser', 'revert-after': 45 });
   await waitForPhase('waiting');
   await reachable();
+  await waitForAggregation();
 };
 const keep = () => confirmNetworkChange(admin);
 const isServiceActive = (service: string) =>
