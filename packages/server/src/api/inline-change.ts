@@ -33,10 +33,7 @@ export async function withUndo(
       services.clusterLog.add(call.user, String(line), 'warning');
     },
     undo: (name, args) => void undos.push({ name, args }),
-    keep(next) {
-      undos.length = 0;
-      if (next) undos.push(next);
-    },
+    keep: () => void undos.splice(0),
     signal: new AbortController().signal,
   };
   try {
