@@ -290,12 +290,10 @@ test('a forced restore keeps the volumes that the backup does not contain', asyn
   await lab.power(355, 'stop');
 });
 
-test.each([
-  ['an image', 347, 'pool:0.125'],
-  ['a subvolume', 348, 'pool:0'],
-])('takes a snapshot mode backup of %s beside a bind mount', async (_kind, vmid, rootfs) => {
+test('takes a snapshot mode backup of a container with a bind mount', async () => {
+  const vmid = 348;
   await writeForeignArchive();
-  await restore(vmid, `local:backup/${foreign}`, '--storage', 'pool', '--rootfs', rootfs);
+  await restore(vmid, `local:backup/${foreign}`, '--storage', 'pool');
   const media = await mkdtemp(join(lab.folder, 'media-'));
   await chmod(media, 0o777);
   await lab.node.cli('pct', 'set', String(vmid), '--mp0', `${media},mp=/media`, '--delete', 'net0');

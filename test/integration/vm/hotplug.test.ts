@@ -142,6 +142,13 @@ test('allows only root to attach host files and devices as drives', async () => 
     expect(await monitor(301, 'info block')).toMatch(/own\.iso/);
     await node.cli('qm', 'set', '301', '--virtio5', loop);
     await shellOf(301).waitForOutput('cat /sys/block/vd?/size', /^98304$/m);
+    await expect(node.cli('qm', 'resize', '301', 'virtio5', '+1M')).rejects.toThrow('Resize it on the node');
+    await expect(node.cli('qm', 'disk', 'move', '301', 'virtio5', 'local')).rejects.toThrow(
+      'file of the node',
+    );
+    await node.cli('qm', 'create', '391', '--memory', '32', '--virtio0', loop);
+    await expect(node.cli('qm', 'start', '391')).rejects.toThrow(`'${loop}' is in use by process`);
+    await node.cli('qm', 'destroy', '391');
     await node.cli('qm', 'set', '301', '--delete', 'virtio5');
     await node.cli('qm', 'set', '301', '--ide2', 'local:iso/tiny.iso,media=cdrom');
     expect(await pendingKeys(301)).toEqual([]);

@@ -14,6 +14,7 @@ import { isVolumeKey } from './config-change.ts';
 import {
   type DriveValue,
   formatDrive,
+  hostDiskKind,
   isCdrom,
   newVolumeRequest,
   parseDrive,
@@ -84,6 +85,13 @@ export async function resizeTarget(
   if (request.digest !== undefined && request.digest !== guest.digest) throw digestMismatch();
   const text = guest.file.properties[request.disk];
   const drive = text === undefined ? undefined : parseDrive(request.disk, text);
+  if (text !== undefined && hostDiskKind(request.disk, text))
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'qemu.resizeHostDisk',
+      )`'${request.disk}' is a device or file of the node. Resize it on the node while the VM is stopped.`,
+    );
   if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg('qemu.noSuchDisk')`disk '${request.disk}' does not exist`);
   if (isCdrom(drive))

@@ -23,7 +23,7 @@ import { type ConfiguredDrive, configuredDrives } from '../command-line/drive-op
 import { addUnlimitedThrottleGroup, setLimits } from '../command-line/throttle-group.ts';
 import { requireQemuConfig } from '../config.ts';
 import { addDiskKey } from '../disk-key.ts';
-import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
+import { hostDiskKind, isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
 import { qemuDriver } from '../driver.ts';
 import { assertDiskSwitchRecorded, pauseIfRunning } from '../lifecycle/pause.ts';
 import { withQmp } from '../lifecycle/power.ts';
@@ -58,6 +58,13 @@ export async function planMove(services: GuestServices, request: MoveRequest): P
   }
   const text = guest.file.properties[disk];
   const drive = text === undefined ? undefined : parseDrive(disk, text);
+  if (text !== undefined && hostDiskKind(disk, text))
+    throw new RyokanError(
+      'unsupported',
+      msg(
+        'qemu.moveHostDisk',
+      )`'${disk}' cannot be moved: it is a device or file of the node, not a volume of a storage.`,
+    );
   if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg('qemu.noDisk')`disk '${disk}' does not exist`);
   if (isCdrom(drive))

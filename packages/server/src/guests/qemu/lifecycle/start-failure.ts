@@ -73,7 +73,8 @@ const explanations: readonly Explanation[] = [
  */
 export function startFailure(paths: DataPaths, vmid: number, from: number): AnyText {
   const logTail = qemuLogTail(paths, vmid, from);
-  for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split('\n')) {
+  // An error about a lock may name the image only in the hint on its next line.
+  for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split(/\n(?!Is another process using)/)) {
     for (const { pattern, text } of explanations) {
       const match = pattern.exec(line);
       if (match) return msg('qemu.explained')`${text(subjectOf(line), match)} (${logTail})`;
@@ -88,7 +89,7 @@ export function subjectOf(line: string): Subject {
   const path = /"filename":"((?:[^"\\]|\\.)*)"/.exec(line)?.[1];
   return {
     key: key === undefined ? '' : `${key}: `,
-    path: path === undefined ? '' : JSON.parse(`"${path}"`),
+    path: path === undefined ? (/using the image \[(.+)\]\?/.exec(line)?.[1] ?? '') : JSON.parse(`"${path}"`),
   };
 }
 
