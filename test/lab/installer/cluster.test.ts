@@ -4,6 +4,7 @@
  * The three machines need two free cores. On less, etcd misses its timeouts and the last node cannot join.
  */
 import { writeFile } from 'node:fs/promises';
+import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -190,11 +191,17 @@ describe('btrfs mirror', () => {
   );
 });
 
-/** Emulated machines that share a core during their early boot exceed systemd's timeout for devices. */
+/**
+ * Emulated machines that share a core during their early boot exceed systemd's timeout for devices.
+ * The higher priority gives this machine a whole core while the others run.
+ */
 async function bootToBasicTarget(machine: TestMachine, options?: Parameters<TestMachine['powerOn']>[0]) {
   await machine.powerOn(options);
+  const cpus = (await machine.qemu.command('query-cpus-fast')) as { 'thread-id': number }[];
+  for (const cpu of cpus) setPriority(cpu['thread-id'], constants.priority.PRIORITY_HIGH);
   await machine.waitForShell();
   await machine.run('until systemctl is-active --quiet basic.target; do sleep 5; done', 900);
+  for (const cpu of cpus) setPriority(cpu['thread-id'], getPriority());
 }
 
 test(
