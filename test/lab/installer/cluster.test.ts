@@ -61,61 +61,6 @@ const useDisks = `for disk in /dev/vda /dev/vdb; do sgdisk -n 1:2048:+1M -n 2:0:
   vgcreate pve /dev/md/system; lvcreate -n root -L 1G pve; mkfs.ext4 -q /dev/pve/root; mkfs.vfat /dev/vda2
   udevadm settle; vgchange -an pve; mdadm --stop /dev/md/system; udevadm settle`;
 
-describe('installation', () => {
-  test('md with XFS on used disks: Secure Boot, USB, answer on a partition, bond and VLAN', slow, (context) =>
-    lab.checkpoint(context, 'md', [machines.md], async () => {
-      const machine = machines.md;
-      const bond = { mode: 'active-backup', members: machine.macAddresses };
-      const address = { cidr: `${addressOf(2)}/24`, gateway: '10.86.0.1', dns: '10.86.0.1' };
-      const answer = answerFor(2, {
-        network: { source: 'from-answer', ...address, bond, vlan: { vid: 20 } },
-        'disk-setup': { filesystem: 'xfs', md: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] },
-        'first-boot': { source: 'from-url', url: 'http://10.86.0.1/script' },
-        'post-installation-webhook': { url: 'http://10.86.0.1/webhook', 'auth-token': 'hook' },
-        cluster,
-      });
-      await servers.offer('script', '#!/bin/sh\necho ran >>/root/first-boot\n');
-      await writeFile(join(machine.directory, 'answer.toml'), answer);
-      await run('mkfs.vfat', ['-n', 'PROXMOX-AIS', machine.diskFile('ANSWER')]);
-      await run('mcopy', ['-i', machine.diskFile('ANSWER'), join(machine.directory, 'answer.toml'), '::']);
-      await installUnattended(machine, {
-        usb: await lab.prepareIso(machine, ['--fetch-from', 'partition']),
-        beforeInstaller: useDisks,
-      });
-      expect((await servers.received('webhook')).body).toMatchObject({
-        fqdn: 'node2.example.org',
-        token: 'hook',
-      });
-    }),
-  );
-
-  test('btrfs: BIOS, CD, answer from the server that DHCP names', slow, (context) =>
-    lab.checkpoint(context, 'btrfs', [machines.btrfs], async () => {
-      const machine = machines.btrfs;
-      const setup = { filesystem: 'btrfs', btrfs: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] };
-      await servers.offer('answer', answerFor(1, { 'disk-setup': setup, cluster }));
-      const options = ['--fetch-from', 'http', '--answer-auth-token-file', '-'];
-      await installUnattended(machine, { cd: await lab.prepareIso(machine, options, 'lab:secret\n') });
-      expect(await servers.received('answer')).toMatchObject({
-        headers: { authorization: 'Bearer lab:secret' },
-        body: { network_interfaces: [{ mac: machine.macAddresses[0] }] },
-      });
-    }),
-  );
-
-  test('ext4 on a 4Kn disk, and ZFS for guest data: UEFI, CD, answer on the ISO', slow, (context) =>
-    lab.checkpoint(context, 'zfs', [machines.zfs], async () => {
-      const machine = machines.zfs;
-      const data = { raid: 'raid1', filter: { ID_SERIAL: 'DATA*' } };
-      const setup = { filesystem: 'ext4', 'disk-list': ['nvme0n1'], 'zfs-data': data };
-      const prepared = await lab.isoWithAnswer(machine, answerFor(3, { 'disk-setup': setup, cluster }));
-      const cd = join(machine.directory, 'with-module.iso');
-      await addToZfsPool(prepared, await buildZfsPackage(lab.iso, lab.savedDisks), cd);
-      await installUnattended(machine, { cd });
-    }),
-  );
-});
-
 /** The argument shows which menu a boot has used. */
 const addArgument = (argument: string) =>
   `echo 'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX ${argument}"' >/etc/default/grub.d/test.cfg`;
@@ -132,63 +77,143 @@ async function expectBootWithout(machine: TestMachine, without: string, discards
   expect(await machine.run('touch /root/writable; cat /proc/cmdline')).toContain('test.updated');
 }
 
-describe('md mirror', () => {
-  afterAll(() => machines.md.powerOff());
+// This takes 45 minutes, so it uses the second core while the mirrors use the first.
+test.concurrent(
+  'installs ext4 on a 4Kn disk, and ZFS for guest data: UEFI, CD, answer on the ISO',
+  slow,
+  (context) =>
+    lab.checkpoint(context, 'zfs', [machines.zfs], async () => {
+      const machine = machines.zfs;
+      const data = { raid: 'raid1', filter: { ID_SERIAL: 'DATA*' } };
+      const setup = { filesystem: 'ext4', 'disk-list': ['nvme0n1'], 'zfs-data': data };
+      const prepared = await lab.isoWithAnswer(machine, answerFor(3, { 'disk-setup': setup, cluster }));
+      const cd = join(machine.directory, 'with-module.iso');
+      await addToZfsPool(prepared, await buildZfsPackage(lab.iso, lab.savedDisks), cd);
+      await installUnattended(machine, { cd });
+    }),
+);
 
-  test('boots with Secure Boot, survives the loss of either link, and updates the kernel', slow, (context) =>
-    lab.checkpoint(context, 'md-updated', [machines.md], async () => {
-      const machine = machines.md;
-      await bootNode(machine, { skipsNode: true });
-      expect(await machine.run('mokutil --sb-state; findmnt -n -o FSTYPE /')).toBe('SecureBoot enabled\nxfs');
-      // Without the USB controller of the installation, one card has moved into the other's PCI slot.
-      expect(await machine.run('dmesg | grep -o "renamed from [a-z]*"')).toBe(
-        'renamed from eth\nrenamed from eth',
-      );
-      for (const card of [0, 1]) {
-        await machine.setLink(card, false);
-        await waitFor(() => lab.network.namespace.pings(addressOf(2)), {
-          timeout: 120,
-          what: 'a reply over the bond',
+describe.concurrent('mirrors', () => {
+  const inOrder = { concurrent: false };
+
+  describe('installation', inOrder, () => {
+    test(
+      'md with XFS on used disks: Secure Boot, USB, answer on a partition, bond and VLAN',
+      slow,
+      (context) =>
+        lab.checkpoint(context, 'md', [machines.md], async () => {
+          const machine = machines.md;
+          const bond = { mode: 'active-backup', members: machine.macAddresses };
+          const address = { cidr: `${addressOf(2)}/24`, gateway: '10.86.0.1', dns: '10.86.0.1' };
+          const answer = answerFor(2, {
+            network: { source: 'from-answer', ...address, bond, vlan: { vid: 20 } },
+            'disk-setup': { filesystem: 'xfs', md: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] },
+            'first-boot': { source: 'from-url', url: 'http://10.86.0.1/script' },
+            'post-installation-webhook': { url: 'http://10.86.0.1/webhook', 'auth-token': 'hook' },
+            cluster,
+          });
+          await servers.offer('script', '#!/bin/sh\necho ran >>/root/first-boot\n');
+          await writeFile(join(machine.directory, 'answer.toml'), answer);
+          await run('mkfs.vfat', ['-n', 'PROXMOX-AIS', machine.diskFile('ANSWER')]);
+          await run('mcopy', [
+            '-i',
+            machine.diskFile('ANSWER'),
+            join(machine.directory, 'answer.toml'),
+            '::',
+          ]);
+          await installUnattended(machine, {
+            usb: await lab.prepareIso(machine, ['--fetch-from', 'partition']),
+            beforeInstaller: useDisks,
+          });
+          expect((await servers.received('webhook')).body).toMatchObject({
+            fqdn: 'node2.example.org',
+            token: 'hook',
+          });
+        }),
+    );
+
+    test('btrfs: BIOS, CD, answer from the server that DHCP names', slow, (context) =>
+      lab.checkpoint(context, 'btrfs', [machines.btrfs], async () => {
+        const machine = machines.btrfs;
+        const setup = { filesystem: 'btrfs', btrfs: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] };
+        await servers.offer('answer', answerFor(1, { 'disk-setup': setup, cluster }));
+        const options = ['--fetch-from', 'http', '--answer-auth-token-file', '-'];
+        await installUnattended(machine, { cd: await lab.prepareIso(machine, options, 'lab:secret\n') });
+        expect(await servers.received('answer')).toMatchObject({
+          headers: { authorization: 'Bearer lab:secret' },
+          body: { network_interfaces: [{ mac: machine.macAddresses[0] }] },
         });
-        await machine.setLink(card, true);
-      }
-      await machine.run(updateKernel, 3000);
-      await machine.run('mdadm --wait /dev/md/system || true', 3000);
-      await machine.shutDown();
-    }),
-  );
-
-  test.each(['FIRST', 'SECOND'])('boots without the disk %s', slow, async (without) => {
-    await expectBootWithout(machines.md, without);
-    expect(await machines.md.run('cat /proc/mdstat')).toContain('[2/1]');
+      }),
+    );
   });
-});
 
-describe('btrfs mirror', () => {
-  afterAll(() => machines.btrfs.powerOff());
+  describe('md mirror', inOrder, () => {
+    afterAll(() => machines.md.powerOff());
 
-  test('waits for no disk while it is complete, and updates the kernel', slow, (context) =>
-    lab.checkpoint(context, 'btrfs-updated', [machines.btrfs], async () => {
-      await bootNode(machines.btrfs, { skipsNode: true });
-      expect(await machines.btrfs.qemu.serialLog()).not.toContain('Waiting up to');
-      await machines.btrfs.run(updateKernel, 3000);
-      await machines.btrfs.shutDown();
-    }),
-  );
+    test(
+      'boots with Secure Boot, survives the loss of either link, and updates the kernel',
+      slow,
+      (context) =>
+        lab.checkpoint(context, 'md-updated', [machines.md], async () => {
+          const machine = machines.md;
+          await bootNode(machine, { skipsNode: true });
+          expect(await machine.run('mokutil --sb-state; findmnt -n -o FSTYPE /')).toBe(
+            'SecureBoot enabled\nxfs',
+          );
+          // Without the USB controller of the installation, one card has moved into the other's PCI slot.
+          expect(await machine.run('dmesg | grep -o "renamed from [a-z]*"')).toBe(
+            'renamed from eth\nrenamed from eth',
+          );
+          for (const card of [0, 1]) {
+            await machine.setLink(card, false);
+            await waitFor(() => lab.network.namespace.pings(addressOf(2)), {
+              timeout: 120,
+              what: 'a reply over the bond',
+            });
+            await machine.setLink(card, true);
+          }
+          await machine.run(updateKernel, 3000);
+          await machine.run('mdadm --wait /dev/md/system || true', 3000);
+          await machine.shutDown();
+        }),
+    );
 
-  test('boots without the disk SECOND', slow, () => expectBootWithout(machines.btrfs, 'SECOND'));
+    test.each(['FIRST', 'SECOND'])('boots without the disk %s', slow, async (without) => {
+      await expectBootWithout(machines.md, without);
+      expect(await machines.md.run('cat /proc/mdstat')).toContain('[2/1]');
+    });
+  });
 
-  test('boots without the disk FIRST, and updates the boot menu in that state', slow, (context) =>
-    lab.checkpoint(context, 'btrfs-degraded', [machines.btrfs], async () => {
-      await expectBootWithout(machines.btrfs, 'FIRST', false);
-      await expect(machines.btrfs.run('grub-probe.distrib --target=device /')).rejects.toThrow('error');
-      await machines.btrfs.run(`${addArgument('test.degraded')}; /etc/kernel/postinst.d/zz-update-grub`, 900);
-      expect(await machines.btrfs.run('cat /boot/grub/grub.cfg')).toMatch(
-        /linux\s.* root=UUID=.* test.degraded/,
-      );
-      await machines.btrfs.shutDown();
-    }),
-  );
+  describe('btrfs mirror', inOrder, () => {
+    // biome-ignore lint/suspicious/noDuplicateTestHooks: the rule does not recognize a `describe` with options
+    afterAll(() => machines.btrfs.powerOff());
+
+    test('waits for no disk while it is complete, and updates the kernel', slow, (context) =>
+      lab.checkpoint(context, 'btrfs-updated', [machines.btrfs], async () => {
+        await bootNode(machines.btrfs, { skipsNode: true });
+        expect(await machines.btrfs.qemu.serialLog()).not.toContain('Waiting up to');
+        await machines.btrfs.run(updateKernel, 3000);
+        await machines.btrfs.shutDown();
+      }),
+    );
+
+    test('boots without the disk SECOND', slow, () => expectBootWithout(machines.btrfs, 'SECOND'));
+
+    test('boots without the disk FIRST, and updates the boot menu in that state', slow, (context) =>
+      lab.checkpoint(context, 'btrfs-degraded', [machines.btrfs], async () => {
+        await expectBootWithout(machines.btrfs, 'FIRST', false);
+        await expect(machines.btrfs.run('grub-probe.distrib --target=device /')).rejects.toThrow('error');
+        await machines.btrfs.run(
+          `${addArgument('test.degraded')}; /etc/kernel/postinst.d/zz-update-grub`,
+          900,
+        );
+        expect(await machines.btrfs.run('cat /boot/grub/grub.cfg')).toMatch(
+          /linux\s.* root=UUID=.* test.degraded/,
+        );
+        await machines.btrfs.shutDown();
+      }),
+    );
+  });
 });
 
 /**
