@@ -33,6 +33,12 @@ beforeAll(async () => {
   await Promise.all(nodes.map((node) => node.up()));
   await first.cli('pvecm', 'create', 'test');
   await joinCluster(second, first);
+  // The self-test uses the node list, which includes a new member only after its first status report.
+  const isOnline = async () =>
+    (await first.get<{ node: string; status: string }[]>('/nodes')).some(
+      ({ node, status }) => node === second.name && status === 'online',
+    );
+  await waitFor(isOnline, { timeout: 30, what: 'the second node in the node list' });
 }, timeout);
 afterAll(() => Promise.all(nodes.map((node) => node.stop())));
 
