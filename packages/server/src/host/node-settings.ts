@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { writeFileAtomic } from './files.ts';
+import { isGuestOnlyBridge } from './net/guest-bridge.ts';
 import type { DataPaths } from './paths.ts';
 import { controlGroupName } from './process/cgroup-name.ts';
 
@@ -72,12 +73,12 @@ export async function changeSettings(paths: DataPaths, change: Partial<NodeSetti
 
 /**
  * Returns the address at which clients reach the node. For a wildcard listen address, that is the machine's
- * first non-loopback IPv4 address.
+ * first non-loopback IPv4 address. A guest-only bridge is the last choice, because other machines cannot reach it.
  */
 export function nodeAddress({ listen }: Pick<NodeSettings, 'listen'>): string {
   if (listen !== '0.0.0.0' && listen !== '::') return listen;
-  const own = Object.values(networkInterfaces())
-    .flatMap((list) => list ?? [])
-    .find((entry) => !entry.internal && entry.family === 'IPv4')?.address;
-  return own ?? '127.0.0.1';
+  const own = Object.entries(networkInterfaces())
+    .flatMap(([name, list = []]) => list.map((entry) => ({ name, ...entry })))
+    .filter(({ internal, family }) => !internal && family === 'IPv4');
+  return (own.find(({ name }) => !isGuestOnlyBridge(name)) ?? own[0])?.address ?? '127.0.0.1';
 }

@@ -2,9 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
-
-/** Ports of guests, including those of Docker and libvirt, which need not return after a reboot. */
-const guestPort = /^(?:tap|veth|vnet|fwpr|fwln|ifb)/;
+import { guestPort } from '../../host/net/guest-bridge.ts';
 
 /**
  * Returns the bridges and bonds that have a port with a link. A bridge is also created if its NIC has lost its
