@@ -4,9 +4,9 @@
  * with its parent.
  */
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
+import { assertStorageMounted } from '../storage/activation/mount-point.ts';
 import type { StorageConfig } from '../storage/driver.ts';
 import { createDirDriver } from '../storage/drivers/dir/dir.ts';
-import { assertStorageMounted } from '../storage/drivers/mount-point.ts';
 import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
 
 const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;

@@ -12,6 +12,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { assertStorageMounted } from '../../activation/mount-point.ts';
 import type { Datastore } from '../../datastore/datastore.ts';
 import type {
   AllocateRequest,
@@ -36,7 +37,6 @@ import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
 import { chownToGuestUser, openFoldersToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';
 import { listLeftovers, removeLeftover } from '../dir/dir-leftovers.ts';
-import { assertStorageMounted } from '../mount-point.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage, subvolumeFormats } from './btrfs-layout.ts';
 import { infoOfSubvolume, listSubvolumes } from './btrfs-list.ts';
 import { BtrfsVolumes } from './btrfs-volumes.ts';

@@ -25,10 +25,10 @@ import { run } from '../../../host/process/exec.ts';
 import * as users from '../../../host/process/users.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { UndoArgs } from '../../../tasks/undo.ts';
+import { isMountPoint } from '../../activation/mount-point.ts';
 import type { StorageDriver } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { assertSelfContainedImage } from '../../images/untrusted-image.ts';
-import { isMountPoint } from '../mount-point.ts';
 import { createDirDriver } from './dir.ts';
 
 const MiB = 1024 * 1024;

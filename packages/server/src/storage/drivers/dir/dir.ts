@@ -20,6 +20,7 @@ import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { assertStorageMounted } from '../../activation/mount-point.ts';
 import { backupLogOf } from '../../backup-log.ts';
 import type { DatastoreKeys } from '../../datastore/data-key.ts';
 import type {
@@ -46,7 +47,6 @@ import { isOn } from '../../storage-config.ts';
 import { removeStaleStagingFiles, stagingPath } from '../../uploads/staging.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
-import { assertStorageMounted } from '../mount-point.ts';
 import { adoptFile } from './dir-adopt.ts';
 import { DirDatastore } from './dir-datastore.ts';
 import {

@@ -9,18 +9,20 @@ export async function isMountPoint(path: string): Promise<boolean> {
   return real !== undefined && (await readMounts()).some(({ point }) => point === real);
 }
 
-/**
- * Throws 'state' if the required file system is not mounted. `mount` is the `is_mountpoint` property, which
- * is either a path or `yes` for the storage's own path.
- */
+/** `mount` is the `is_mountpoint` property, which is either a path or `yes` for the storage's own path. */
+export function requiredMountPoint(root: string | undefined, mount: string | undefined): string | undefined {
+  if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return undefined;
+  return mount.startsWith('/') ? mount : root;
+}
+
+/** Throws 'state' if the required file system is not mounted. */
 export async function assertStorageMounted(
   storage: string,
   root: string,
   mount: string | undefined,
 ): Promise<void> {
-  if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return;
-  const path = mount.startsWith('/') ? mount : root;
-  if (await isMountPoint(path)) return;
+  const path = requiredMountPoint(root, mount);
+  if (path === undefined || (await isMountPoint(path))) return;
   throw new RyokanError(
     'state',
     msg('storage.notMounted')`storage '${storage}' is offline: nothing is mounted at ${path}`,

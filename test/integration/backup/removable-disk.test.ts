@@ -1,0 +1,67 @@
+/** Backups to a disk with `is_mountpoint` that the user unmounts. */
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { ApiSession } from '../../support/node/api-session.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+
+let node: TestNode;
+let admin: ApiSession;
+beforeAll(async () => {
+  node = await startNode();
+  admin = await node.admin();
+  await admin.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 32, scsi0: 'local:0.015625,format=raw' });
+  const disk = join(node.dataDir, 'storage/images/100/vm-100-disk-0.raw');
+  await run('dd', ['if=/dev/urandom', `of=${disk}`, 'conv=notrunc', 'bs=1M', 'count=16']);
+});
+afterAll(() => node?.stop());
+
+/** Returns the mount point of a new storage. */
+async function addDisk(storage: string, deduplicate: number) {
+  const path = await mkdtemp('/tmp/ryokan-removable-');
+  await run('mount', ['-t', 'tmpfs', 'usb', path]);
+  onTestFinished(async () => {
+    await run('umount', ['--lazy', path], { okCodes: [0, 32] });
+    await rm(path, { recursive: true });
+  });
+  await node.addStorage({
+    storage,
+    type: 'dir',
+    path,
+    is_mountpoint: 'yes',
+    content: 'backup,images',
+    deduplicate,
+  });
+  return path;
+}
+
+const backUp = (storage: string) => admin.run('POST', `${node.path}/vzdump`, { storage, vmid: 100 });
+
+test.each([0, 1])(
+  'writes nothing below a disk that was just unmounted, with deduplicate=%i',
+  async (deduplicate) => {
+    const storage = `usb${deduplicate}`;
+    const path = await addDisk(storage, deduplicate);
+    await backUp(storage);
+    await run('umount', [path]);
+    await expect(backUp(storage)).rejects.toThrow('nothing is mounted');
+    await expect(node.cli('pvesm', 'alloc', storage, '100', 'vm-100-disk-5.raw', '1M')).rejects.toThrow(
+      'nothing is mounted',
+    );
+    expect(await readdir(path)).toEqual([]);
+  },
+);
+
+test('keeps the disk busy during a backup that has no file open', async () => {
+  const path = await addDisk('busy', 1);
+  await admin.run('POST', `${node.path}/qemu/100/status/start`, {});
+  const script = join(node.dataDir, 'unmount.sh');
+  await writeFile(script, `#!/bin/sh\n[ "$1" != pre-stop ] || umount ${path} 2>"$0.log" || true\n`, {
+    mode: 0o755,
+  });
+  await node.cli('vzdump', '100', '--storage', 'busy', '--script', script);
+  expect(await readFile(`${script}.log`, 'utf8')).toContain('busy');
+  await run('umount', [path]);
+  expect(await readdir(path)).toEqual([]);
+});
