@@ -33,12 +33,6 @@ beforeAll(async () => {
   await Promise.all(nodes.map((node) => node.up()));
   await first.cli('pvecm', 'create', 'test');
   await joinCluster(second, first);
-  // The self-test uses the node list, which includes a new member only after its first status report.
-  const isOnline = async () =>
-    (await first.get<{ node: string; status: string }[]>('/nodes')).some(
-      ({ node, status }) => node === second.name && status === 'online',
-    );
-  await waitFor(isOnline, { timeout: 30, what: 'the second node in the node list' });
 }, timeout);
 afterAll(() => Promise.all(nodes.map((node) => node.stop())));
 
@@ -75,4 +69,10 @@ test('removes the VM from both nodes after the task was killed during a migratio
 test('reports a node that does not respond as failed', { timeout }, async () => {
   await second.kill('daemon');
   await expect(first.cli('selftest', '--checks', 'iommu')).rejects.toThrow('0 passed, 1 failed');
+});
+
+test('lists a member that has not reported its status since the restart', { timeout }, async () => {
+  await first.kill('daemon');
+  await first.up();
+  expect(await first.get('/nodes')).toMatchObject([{ node: 'pve1', status: 'online' }, { node: 'pve2' }]);
 });

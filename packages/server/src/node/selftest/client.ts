@@ -67,7 +67,11 @@ export class SelftestClient {
       try {
         return { result: await this.send(method, params) };
       } catch (error) {
-        if (error instanceof NodeRefusal || performance.now() > endMs || !(await this.isOnline(params.node)))
+        if (
+          error instanceof NodeRefusal ||
+          performance.now() > endMs ||
+          !(await this.mayBeOnline(params.node))
+        )
           throw error;
         return undefined;
       }
@@ -93,10 +97,10 @@ export class SelftestClient {
     return waitUntil<T>(check, { ...polling, signal: this.signal });
   }
 
-  private async isOnline(name: string): Promise<boolean> {
+  private async mayBeOnline(name: string): Promise<boolean> {
     return (
       name === this.self ||
-      (await this.nodes()).some(({ node, status }) => node === name && status === 'online')
+      (await this.nodes()).some(({ node, status }) => node === name && status !== 'offline')
     );
   }
 }

@@ -21,6 +21,7 @@ import { isBridge } from '../../../network/bridge.ts';
 import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
 import { webFingerprintOf } from '../../../node/certificates/web-certificate.ts';
 import { runHealthChecks } from '../../../node/health/run-checks.ts';
+import type { ResourceRow } from '../../../status/resources.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
@@ -37,7 +38,11 @@ function stateHandlers(table: HandlerTable, services: DaemonServices): void {
   const { resources, sampler, settings } = services;
   table.on(nodesList, (_params, call) => {
     resources.updateNode();
-    return resources.list('node').map((row) => {
+    // After a join or a restart, a member has no row until it has reported its status or timed out.
+    const unreported = Object.keys(services.membership.members?.nodes ?? {})
+      .map((node): ResourceRow => ({ id: `node/${node}`, type: 'node', node }))
+      .filter(({ id }) => !resources.get(id));
+    return [...resources.list('node'), ...unreported].map((row) => {
       const { id, node = settings.node, level = '', uptime: up, ...measured } = row;
       const isOwn = node === settings.node;
       const identity = isOwn ? services.certificate : services.membership.members?.nodes[node];
