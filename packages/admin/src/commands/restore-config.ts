@@ -1,5 +1,5 @@
 /** Implements `./ryokan restore-config`, which replaces the config store with a backup. */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import {
   type ConfigBackup,
@@ -39,6 +39,8 @@ export async function restoreConfigCommand(args: string[]): Promise<number> {
   const [named] = positionals;
   const chosen = named === undefined ? backups[0]?.path : resolve(named);
   if (chosen === undefined) throw new Problem(`there are no backups in ${paths.configBackups}`);
+  if (!existsSync(chosen) || !statSync(chosen).isFile())
+    throw new Problem(`${chosen} is not a file; give a full path from 'ryokan restore-config --list'`);
   // A service that keeps failing would start the node before the restore is complete.
   await serviceOf(paths)?.stop();
   const replaced = await restoreConfig(paths, chosen);
