@@ -1,6 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
+import { sortBridges } from '../api/bridge-order.ts';
 import { useCall } from '../api/query.ts';
 import { hasAreaPrivilege } from '../api/session.ts';
 import { useUnseen } from '../api/visibility.ts';
@@ -14,7 +15,8 @@ export function useBridges(node: string): {
   refetch: () => void;
 } {
   const { data, refetch } = useCall(nodeNetwork, { node, type: 'any_bridge' }, { enabled: node !== '' });
-  return { bridges: (data ?? []).map((bridge) => bridge.iface).sort(), loaded: data !== undefined, refetch };
+  const bridges = sortBridges((data ?? []).map((bridge) => bridge.iface));
+  return { bridges, loaded: data !== undefined, refetch };
 }
 
 /**
