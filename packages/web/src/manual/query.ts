@@ -2,10 +2,12 @@
 import { searchWords } from '../util/search-text.ts';
 
 export interface Term {
-  /** The folded word of the query, followed by its synonyms. */
+  /** The folded word of the query, followed by its base form and synonyms. */
   readonly spellings: readonly string[];
   /** Matches a spelling as a whole word or its plural, so that "port" ranks "ports" above "import". */
   readonly wholeWord: RegExp;
+  /** Set if the query negates the word, as in 起動しない. Matches a spelling with a negation or 失敗. */
+  readonly symptom: RegExp | undefined;
 }
 
 /** The manual uses one term for each thing, which a new reader does not know yet. Entries are in folded form. */
@@ -49,15 +51,33 @@ function splitCompound(word: string, titles: readonly string[]): string[] {
 
 const synonymsOf = (word: string) => synonyms.find((group) => group.includes(word));
 
-function termOf(word: string): Term {
-  const spellings = [...new Set([word, ...(synonymsOf(word) ?? [])])];
+/** Removes an English plural or verb ending, as in "restoring", if the titles or synonyms have the result. */
+function baseFormOf(word: string, titles: readonly string[]): string {
+  const stem = /^([a-z]{2,}?)(?:ing|ed|e?s)$/.exec(word)?.[1];
+  if (stem === undefined) return word;
+  const known = new Set([...synonyms.flat(), ...wordsOf(titles.join(' '))]);
+  const candidates = [`${stem}e`, stem, stem.replace(/(.)\1$/, '$1')];
+  return candidates.find((base) => known.has(base) && !fillerWords.has(base)) ?? word;
+}
+
+function termOf(word: string, base: string, isNegated: boolean): Term {
+  const spellings = [...new Set([word, base, ...(synonymsOf(base) ?? [])])];
   const pattern = spellings.map((spelling) => spelling.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('|');
-  return { spellings, wholeWord: new RegExp(`(?<![a-z])(?:${pattern})(?:e?s)?(?![a-z])`) };
+  return {
+    spellings,
+    wholeWord: new RegExp(`(?<![a-z])(?:${pattern})(?:e?s)?(?![a-z])`),
+    // Folded text has katakana in place of hiragana.
+    symptom: isNegated ? new RegExp(`(?:${pattern})[ァ-ヶ]{0,5}(?:ナイ|失敗)`) : undefined,
+  };
 }
 
 /** `titles` are the headings of the manual. */
 export function termsOf(query: string, titles: readonly string[]): Term[] {
   const words = wordsOf(query).flatMap((word) => (synonymsOf(word) ? [word] : splitCompound(word, titles)));
   const meaningful = words.filter((word) => !fillerWords.has(word));
-  return (meaningful.length > 0 ? meaningful : words).map(termOf);
+  const beforeNegation = /^(.*?)[ぁ-ゖ]*(?:ない|ません|なかった|なくな)/.exec(query)?.[1];
+  const negated = wordsOf(beforeNegation ?? '').at(-1) ?? '';
+  return (meaningful.length > 0 ? meaningful : words).map((word) =>
+    termOf(word, baseFormOf(word, titles), negated.endsWith(word)),
+  );
 }

@@ -18,6 +18,8 @@ export interface Match {
 }
 
 const kindWeights = { task: 3, background: 2, appendix: 1 };
+/** Replaces the weight of the Troubleshooting page if the query describes a symptom. */
+const troubleshootingWeight = 5;
 const excerptLength = 160;
 
 type FoldedSection = Readonly<Record<'heading' | 'page' | 'text', string>>;
@@ -43,6 +45,11 @@ function matchQuality(text: string, { spellings, wholeWord }: Term): number {
   return index === 0 ? 0.1 : 0;
 }
 
+function weightOf({ url, kind }: Section, terms: readonly Term[]): number {
+  const isTroubleshooting = url.includes('/trouble.') && terms.some(({ symptom }) => symptom);
+  return isTroubleshooting ? troubleshootingWeight : kindWeights[kind];
+}
+
 /** Returns 0 unless the section contains every term. */
 function scoreOf(section: Section, terms: readonly Term[]): number {
   const { heading, page, text } = foldSection(section);
@@ -50,11 +57,14 @@ function scoreOf(section: Section, terms: readonly Term[]): number {
   const headingWeight = (section.heading ? 5 : 5.2) + 10 / (5 + heading.length);
   const scores = terms.map((term) => {
     const inPage = matchQuality(page, term);
+    const symptomBonus = term.symptom?.test(`${heading} ${text}`) ? 5 : 0;
     return (
-      inPage + Math.max(headingWeight * matchQuality(heading, term), 4.5 * inPage, matchQuality(text, term))
+      symptomBonus +
+      inPage +
+      Math.max(headingWeight * matchQuality(heading, term), 4.5 * inPage, matchQuality(text, term))
     );
   });
-  return scores.includes(0) ? 0 : scores.reduce((sum, score) => sum + score, 0) * kindWeights[section.kind];
+  return scores.includes(0) ? 0 : scores.reduce((sum, score) => sum + score, 0) * weightOf(section, terms);
 }
 
 function excerptOf(section: Section, terms: readonly Term[]): string {
