@@ -47,6 +47,12 @@ test.each([
   await pageText().toContain(text);
 });
 
+test('the command palette lists My machines once', async () => {
+  await page.keyboard.press('Control+k');
+  await page.locator('#palette-input').fill('My machines');
+  await expect.poll(() => page.getByRole('option', { name: /^My machines/ }).count(), patience).toBe(1);
+});
+
 test('the first step of the wizard selects the pool and names the missing permissions', async () => {
   await page.goto(`${node.url}/create/qemu`);
   await pageText().toMatch(/Datastore\.AllocateSpace.*SDN\.Use/);

@@ -129,7 +129,6 @@ export function actionEntries(t: Translate, onGo: (path: string) => void): Entry
     ...(hasAreaPrivilege('vms', 'VM.Allocate')
       ? createPages.map(({ path, title }) => action(path, t(title), () => onGo(path)))
       : []),
-    action('mine', t('nav.myMachines'), () => onGo('/my-machines')),
     action('my-machines', t('nav.myMachines'), () => onGo('/my-machines')),
     action('api', t('apiDocs.title'), () => onGo('/api-docs')),
     ...(['en', 'ja'] as const).map((language) => {
