@@ -5,6 +5,8 @@ export const guestProtection = {
   'backup.nodeOffline': 'The node of the guest is offline.',
   'backup.notOnTarget': '{{node}} does not have the storage {{storages}}. Choose another one.',
   'backup.onlyNode': 'Only {{node}} can read this backup.',
+  'backup.storageForbidden':
+    'You may not create disks on the storage {{storages}}. Choose another one, or ask an administrator for Datastore.AllocateSpace on it.',
   'backupJob.addTo': 'Add to backup job',
   'backupJob.addToTitle': 'Add {{name}} to a backup job',
   'backupJob.allButCount_one': 'All except {{count}} guest',

@@ -7,6 +7,8 @@ export const guestProtection = {
   'backup.notOnTarget':
     '{{node}} にはストレージ {{storages}} がありません。別のストレージを選択してください。',
   'backup.onlyNode': 'このバックアップを読み取れるのは {{node}} だけです。',
+  'backup.storageForbidden':
+    'ストレージ {{storages}} にディスクを作成する権限がありません。別のストレージを選択するか、Datastore.AllocateSpace を管理者に依頼してください。',
   'backupJob.addTo': 'バックアップジョブに追加',
   'backupJob.addToTitle': '{{name}} をバックアップジョブに追加',
   'backupJob.allButCount_other': 'すべてのゲスト ({{count}} 台を除く)',

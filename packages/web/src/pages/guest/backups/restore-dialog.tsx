@@ -8,6 +8,7 @@ import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
 import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useNextVmid, useResources } from '../../../api/hooks.ts';
+import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { trackTask } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
@@ -20,6 +21,7 @@ import { usePoolField } from '../../../forms/pool-field.tsx';
 import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { useMayCreateGuest, useStorageWarning } from './restore-access.ts';
 import { nodesThatCanRead, originalStorages } from './restore-target.ts';
 import { useVolumeSizes } from './volume-sizes.tsx';
 
@@ -67,19 +69,23 @@ export default function RestoreDialog(props: {
   const { node: source, vmid } = guest;
   const nextid = useNextVmid();
   const { rows } = useResources();
-  const [mode, setMode] = useState<RestoreMode>('new');
+  const mayCreate = useMayCreateGuest();
+  const mayAddDisk = useCan()(`/vms/${vmid}`, 'VM.Config.Disk');
+  const [chosenMode, setMode] = useState<RestoreMode>();
+  const mode = chosenMode ?? (mayCreate || state === undefined ? 'new' : 'over');
   const targets = nodesThatCanRead(rows, source, volume.volid);
   const [node, setNode] = useChoice(mode === 'new' ? targets : [source], source);
   const { storages, loaded } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
   const { data: config = '' } = useCall(backupConfig, { node: source, volume: volume.volid });
-  const lacking = originalStorages(config).filter((name) => !storages.some((own) => own.storage === name));
+  const storageNames = storages.map((candidate) => candidate.storage);
+  const storageWarning = useStorageWarning(node, originalStorages(config), storageNames);
   const replaces = mode === 'over';
   const [removesFirst, setRemovesFirst] = useShownState(replaces, false);
   const [keepDays, setKeepDays] = useShownState(replaces && !removesFirst, '3');
   const [disk, setDisk] = useState<string>();
   const [typedId, setTypedId] = useState<string>();
   const [typed, setTyped] = useShownState(replaces || mode === 'config', '');
-  const [storage, setStorage] = useChoice(['', ...storages.map((candidate) => candidate.storage)]);
+  const [storage, setStorage] = useChoice(['', ...storageNames]);
   const supportsLiveRestore =
     guest.type === 'qemu' && (mode === 'new' || replaces) && isDeduplicated(volume.volid);
   const [live, setLive] = useShownState(supportsLiveRestore, false);
@@ -157,7 +163,8 @@ export default function RestoreDialog(props: {
             id="restore-new"
             name="restore-as"
             label={t('backup.restoreNew')}
-            description={t('backup.restoreNewHelp')}
+            description={t(mayCreate ? 'backup.restoreNewHelp' : 'reason.noPermission')}
+            isDisabled={!mayCreate}
             isChecked={mode === 'new'}
             onChange={() => setMode('new')}
           />
@@ -175,7 +182,8 @@ export default function RestoreDialog(props: {
               id="restore-disk"
               name="restore-as"
               label={t('backup.restoreDisk')}
-              description={t('backup.restoreDiskHelp')}
+              description={t(mayAddDisk ? 'backup.restoreDiskHelp' : 'reason.noPermission')}
+              isDisabled={!mayAddDisk}
               isChecked={mode === 'disk'}
               onChange={() => setMode('disk')}
             />
@@ -248,11 +256,7 @@ export default function RestoreDialog(props: {
           id="storage"
           name={['storage', 'target-storage']}
           label={t('clone.storage')}
-          warning={
-            storage === '' && loaded && lacking.length > 0
-              ? t('backup.notOnTarget', { node, storages: lacking.join(', ') })
-              : undefined
-          }
+          warning={storage === '' && loaded ? storageWarning : undefined}
           value={storage}
           onChange={setStorage}
           choices={[
