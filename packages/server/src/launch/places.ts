@@ -1,4 +1,5 @@
 /** The pools, storages and bridges that a caller can use for a new guest. The best one comes first. */
+import { internalBridge } from '@ryokan/api/methods/network/bridge-order.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -41,9 +42,6 @@ export async function usableStorages(
     .sort((a, b) => b.available - a.available)
     .map(({ config }) => config.storage);
 }
-
-/** Bridges of other programs, and those that the node creates for a VLAN or a firewall. */
-const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr|z_|vrfbr_)|\dv\d+$/;
 
 /** The NAT bridge comes first, because it is the only one that is known to have DHCP. */
 export async function usableBridges(services: GuestServices, caller: Caller): Promise<string[]> {

@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
+import { sortBridges } from '@ryokan/api/methods/network/bridge-order.ts';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
-import { sortBridges } from '../api/bridge-order.ts';
 import { useCall } from '../api/query.ts';
 import { hasAreaPrivilege } from '../api/session.ts';
 import { useUnseen } from '../api/visibility.ts';

@@ -1,6 +1,8 @@
 /** Collects what the plan of a self-test needs to know about a node and the cluster's VMs. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { backupDefaults } from '@ryokan/api/methods/backup/backup.ts';
+import { sortBridges } from '@ryokan/api/methods/network/bridge-order.ts';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeStatus, nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
 import { nodeStorageList } from '@ryokan/api/methods/storage/storage.ts';
@@ -75,10 +77,7 @@ export async function surveyNode(
       // Emulated UEFI firmware spends most of its time waiting for a second CPU.
       cores: accelerator.name === 'kvm' ? Math.min(2, cpuinfo.cpus) : 1,
       hasIoThread: Number.parseInt(qemuversion, 10) >= minIoThreadBackupQemu,
-      bridge: bridges
-        .filter(({ active }) => active)
-        .map(({ iface }) => iface)
-        .sort()[0],
+      bridge: sortBridges(bridges.filter(({ active }) => active).map(({ iface }) => iface))[0],
     },
     storages: await Promise.all(storages),
     kvmObstacle: kvmObstacle(accelerator.name, textIn(accelerator, 'reason') ?? ''),

@@ -1,7 +1,7 @@
-/** Orders the bridges of a node. Forms preselect the first one. */
+/** Orders the bridges of a node. The first one is the default for a new network device. */
 
-/** Bridges of other programs and of SDN zones. Mirrors `internalBridge` in the server's launch/places.ts. */
-const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr|z_|vrfbr_)|\dv\d+$/;
+/** Bridges of other programs, and those that the node creates for a VLAN or a firewall. */
+export const internalBridge = /^(?:docker|br-|virbr|lxcbr|lxdbr|incusbr|podman|cni|fwbr|z_|vrfbr_)|\dv\d+$/;
 
 function rankOf(name: string): number {
   if (/^vmbr\d+$/.test(name)) return 0;
