@@ -1,5 +1,5 @@
 /** Backups to a disk with `is_mountpoint` that the user unmounts. */
-import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -53,15 +53,32 @@ test.each([0, 1])(
   },
 );
 
-test('keeps the disk busy during a backup that has no file open', async () => {
+/** Resolves with the UPID once the first chunk is written. */
+async function startSlowBackup(storage: string, path: string) {
+  const upid = await admin.call<string>('POST', `${node.path}/vzdump`, { storage, vmid: 100, bwlimit: 2000 });
+  await expect.poll(() => readdir(join(path, 'dump/.chunks')), { timeout: 60_000 }).not.toEqual([]);
+  return upid;
+}
+
+test('keeps the disk busy until the job has succeeded', async () => {
   const path = await addDisk('busy', 1);
-  await admin.run('POST', `${node.path}/qemu/100/status/start`, {});
+  const upid = await startSlowBackup('busy', path);
+  await expect.poll(() => run('umount', [path]), { timeout: 60_000, interval: 5 }).toBeDefined();
+  expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
+});
+
+test('stops and names the storage if its disk is detached during a backup', async () => {
+  const path = await addDisk('detached', 1);
+  const upid = await startSlowBackup('detached', path);
+  await run('umount', ['--lazy', path]);
+  expect((await admin.waitForTask(upid)).exitstatus).toMatch(/VM 100 .*nothing is mounted/);
+  expect(await readdir(path)).toEqual([]);
+});
+
+test('succeeds if a hook script unmounts the disk after the last guest', async () => {
+  const path = await addDisk('hooked', 1);
   const script = join(node.dataDir, 'unmount.sh');
-  await writeFile(script, `#!/bin/sh\n[ "$1" != pre-stop ] || umount ${path} 2>"$0.log" || true\n`, {
-    mode: 0o755,
-  });
-  await node.cli('vzdump', '100', '--storage', 'busy', '--script', script);
-  expect(await readFile(`${script}.log`, 'utf8')).toContain('busy');
-  await run('umount', [path]);
+  await writeFile(script, `#!/bin/sh\n[ "$1" != log-end ] || umount ${path}\n`, { mode: 0o755 });
+  await node.cli('vzdump', '100', '--storage', 'hooked', '--script', script);
   expect(await readdir(path)).toEqual([]);
 });

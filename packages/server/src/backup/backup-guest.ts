@@ -14,7 +14,7 @@ import { currentIdentity } from '../guests/core/identity.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
-import { whileMounted } from '../storage/activation/required-mount.ts';
+import { hasLostMount } from '../storage/activation/required-mount.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
 import { prepareBackupKeys } from '../storage/driver-host.ts';
@@ -68,10 +68,7 @@ export async function backupGuest(
     await hook('backup-start', facts);
     const pause = guestPause(services, guest, pauseHooks(hook, facts, log), log);
     try {
-      const write = () => makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
-      const volid = await (usesStorage(settings)
-        ? whileMounted(services.storage.config(settings.storage), write)
-        : write());
+      const volid = await makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
       // A script may rely on the guest being stopped in `backup-end`, for example to copy its bind mounts.
       if (settings.script === undefined) await pause.end();
       created = volid === undefined ? {} : await completeBackup(services, facts, settings, volid, log);
@@ -220,6 +217,11 @@ async function makeBackup(
     return datastore
       ? writeSnapshot(services, datastore, request, task)
       : writeArchive(services, request, task);
+  }).catch(async (error: unknown) => {
+    // The activation then fails with the cause, whereas `error` only names a missing file.
+    if (usesStorage(settings) && (await hasLostMount(services.storage.config(settings.storage))))
+      await services.storage.driver(settings.storage);
+    throw error;
   });
 }
 

@@ -9,6 +9,7 @@ import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
+import { hasLostMount, whileMounted } from '../storage/activation/required-mount.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import { jobs } from '../tasks/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -206,7 +207,12 @@ async function performRun(
   };
   const done = await withNodeBackupLock(services, options.lockwait ?? defaultOptions.lockwait, task, () =>
     withJobHooks(services, plan, task, async (settings, hook) => {
-      failures = await backUpGuests(services, { request, guests, settings, hook }, outcome.results, task);
+      const backUp = () => backUpGuests(services, { request, guests, settings, hook }, outcome.results, task);
+      // A script may unmount the storage in any phase.
+      const holdsMount = usesStorage(settings) && settings.script === undefined;
+      failures = await (holdsMount
+        ? whileMounted(services.storage.config(settings.storage), backUp)
+        : backUp());
       // `job-end` may unmount the storage. It must run after the last use, and before the next run starts.
       if (settings.script !== undefined) await testAndCopy(settings);
       return settings;
@@ -309,7 +315,9 @@ async function backUpGuests(
   }
   if (usesStorage(settings)) {
     await storeNodeCopy(services, settings.storage, task);
-    await collectStorageGarbage(services.storage, settings.storage, task);
+    // If a script has already unmounted the disk, the next run frees the space.
+    if (!(await hasLostMount(services.storage.config(settings.storage))))
+      await collectStorageGarbage(services.storage, settings.storage, task);
   }
   return failures;
 }

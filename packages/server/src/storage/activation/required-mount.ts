@@ -1,7 +1,7 @@
 /** Keeps the data of a storage with `is_mountpoint` out of the directory below its mount, which is on the system disk. */
 import { open } from 'node:fs/promises';
 import type { StorageConfig } from '../driver.ts';
-import { assertStorageMounted, isMountPoint, requiredMountPoint } from './mount-point.ts';
+import { isMountPoint, requiredMountPoint } from './mount-point.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
 /** Does not access a mounted share, which may hang. */
@@ -12,16 +12,12 @@ export async function hasLostMount({ properties }: StorageConfig): Promise<boole
 }
 
 /** Makes `umount` of a local disk fail as busy until `work` has ended, also while `work` has no file open. */
-export async function whileMounted<T>(
-  { storage, properties }: StorageConfig,
-  work: () => Promise<T>,
-): Promise<T> {
+export async function whileMounted<T>({ properties }: StorageConfig, work: () => Promise<T>): Promise<T> {
   const path = requiredMountPoint(properties.path, properties.is_mountpoint);
   if (path === undefined || (await networkFileSystemOf(path))) return work();
-  // The check below gives the better message if the directory is gone.
+  // The storage's activation reports a missing directory.
   const directory = await open(path).catch(() => undefined);
   try {
-    await assertStorageMounted(storage, path, 'yes');
     return await work();
   } finally {
     await directory?.close();
