@@ -14,7 +14,6 @@ import { currentIdentity } from '../guests/core/identity.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { loadLocalGuest } from '../guests/guest.ts';
 import { writeFileAtomic } from '../host/files.ts';
-import { hasLostMount } from '../storage/activation/required-mount.ts';
 import { backupLogOf } from '../storage/backup-log.ts';
 import type { Datastore } from '../storage/datastore/datastore.ts';
 import { prepareBackupKeys } from '../storage/driver-host.ts';
@@ -217,11 +216,6 @@ async function makeBackup(
     return datastore
       ? writeSnapshot(services, datastore, request, task)
       : writeArchive(services, request, task);
-  }).catch(async (error: unknown) => {
-    // The activation then fails with the cause, whereas `error` only names a missing file.
-    if (usesStorage(settings) && (await hasLostMount(services.storage.config(settings.storage))))
-      await services.storage.driver(settings.storage);
-    throw error;
   });
 }
 

@@ -9,7 +9,7 @@ import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import { type GuestType, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
-import { hasLostMount, whileMounted } from '../storage/activation/required-mount.ts';
+import { whileMounted } from '../storage/activation/mount-point.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import { jobs } from '../tasks/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -315,9 +315,7 @@ async function backUpGuests(
   }
   if (usesStorage(settings)) {
     await storeNodeCopy(services, settings.storage, task);
-    // If a script has already unmounted the disk, the next run frees the space.
-    if (!(await hasLostMount(services.storage.config(settings.storage))))
-      await collectStorageGarbage(services.storage, settings.storage, task);
+    await collectStorageGarbage(services.storage, settings.storage, task);
   }
   return failures;
 }

@@ -14,7 +14,6 @@ import { waitForBaseLun } from '../san/base-lun.ts';
 import { targetOf } from '../san/configured.ts';
 import { isForNode, isOn, mountsItself, storageConfigPath } from '../storage-config.ts';
 import { networkFileSystemOf } from './network-paths.ts';
-import { hasLostMount } from './required-mount.ts';
 
 type Context = FolderContext & HostContext & { readonly log: Logger; readonly claims?: VolumeClaims };
 
@@ -62,8 +61,7 @@ export class DriverCache {
     const config = this.config(storage);
     this.assertUsable(config);
     const running = this.runningDriver(config);
-    if (Date.now() - running.activatedAt > activationTtlMs || (await hasLostMount(config)))
-      await this.activate(running, config);
+    if (Date.now() - running.activatedAt > activationTtlMs) await this.activate(running, config);
     return running.driver;
   }
 

@@ -1,8 +1,10 @@
 /** Checks for storages whose directory is usable only while a file system is mounted on it. */
-import { realpath } from 'node:fs/promises';
+import { open, realpath } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../host/mount-table.ts';
+import type { StorageConfig } from '../driver.ts';
+import { networkFileSystemOf } from './network-paths.ts';
 
 export async function isMountPoint(path: string): Promise<boolean> {
   const real = await realpath(path).catch(() => undefined);
@@ -10,7 +12,7 @@ export async function isMountPoint(path: string): Promise<boolean> {
 }
 
 /** `mount` is the `is_mountpoint` property, which is either a path or `yes` for the storage's own path. */
-export function requiredMountPoint(root: string | undefined, mount: string | undefined): string | undefined {
+function requiredMountPoint(root: string | undefined, mount: string | undefined): string | undefined {
   if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return undefined;
   return mount.startsWith('/') ? mount : root;
 }
@@ -27,4 +29,13 @@ export async function assertStorageMounted(
     'state',
     msg('storage.notMounted')`storage '${storage}' is offline: nothing is mounted at ${path}`,
   );
+}
+
+/** Makes `umount` of a local disk fail as busy until `work` has ended, also while `work` has no file open. */
+export async function whileMounted<T>({ properties }: StorageConfig, work: () => Promise<T>): Promise<T> {
+  const path = requiredMountPoint(properties.path, properties.is_mountpoint);
+  if (path === undefined || (await networkFileSystemOf(path))) return work();
+  // The storage's activation reports a missing directory.
+  const directory = await open(path).catch(() => undefined);
+  return work().finally(() => directory?.close());
 }

@@ -328,8 +328,6 @@ async function stageChunk(
   const mustSync = !isLocal || (await stat(path).catch(ignoreMissing)) !== undefined;
   await writeNew(staged, parts, mustSync).catch(async (error: unknown) => {
     ignoreMissing(error);
-    // If the datastore itself is gone, its disk was detached. Recreating it would fill the system disk.
-    await stat(join(path, '../../..'));
     await makeFolders(dirname(path), 0o750);
     await writeNew(staged, parts, mustSync);
   });

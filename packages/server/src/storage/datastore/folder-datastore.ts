@@ -54,6 +54,8 @@ export interface FolderDatastoreOptions extends DatastoreKeys {
   readonly immutableDays?: number | undefined;
   /** Rejects if the file system hangs. Each read from it would take one of the process's few I/O threads for good. */
   readonly assertResponds?: (() => Promise<unknown>) | undefined;
+  /** Runs before each write of a backup, which would otherwise fill the system disk below a detached mount. */
+  readonly assertMounted?: (() => Promise<void>) | undefined;
 }
 
 export class FolderDatastore implements Datastore {
@@ -61,15 +63,17 @@ export class FolderDatastore implements Datastore {
   private readonly keys: DatastoreKeys;
   private readonly immutableDays: number | undefined;
   private readonly assertResponds: FolderDatastoreOptions['assertResponds'];
+  private readonly assertMounted: FolderDatastoreOptions['assertMounted'];
 
   constructor(
     readonly place: string,
-    { isTarget = false, immutableDays, assertResponds, ...keys }: FolderDatastoreOptions = {},
+    { isTarget = false, immutableDays, assertResponds, assertMounted, ...keys }: FolderDatastoreOptions = {},
   ) {
     this.isTarget = isTarget;
     this.keys = keys;
     this.immutableDays = immutableDays;
     this.assertResponds = assertResponds;
+    this.assertMounted = assertMounted;
   }
 
   async begin(
@@ -83,7 +87,10 @@ export class FolderDatastore implements Datastore {
     const earliest = { type, vmid, time: keepsTime ? time : Math.max(time, (last?.time ?? 0) + 1) };
     const taken = new Set(await snapshotFolders(root, vmid));
     for (;;) {
-      const store = new ChunkStore(root, this.keys.key, guard);
+      const store = new ChunkStore(root, this.keys.key, async (bytes, write) => {
+        await this.assertMounted?.();
+        return guard ? guard(bytes, write) : write();
+      });
       const backup = new NewFolderBackup(store, withFreeName(earliest, taken), last, this.immutableDays);
       onName?.(backup.name);
       if (await store.guard(0, () => backup.makeFolder())) return backup;

@@ -16,13 +16,13 @@ export async function collectStorageGarbage(
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
   { isForced = false } = {},
 ): Promise<void> {
-  const { datastore } = await storages.driver(storage);
-  if (!datastore?.collect) return;
   const notice = setTimeout(
     () => task.log(msg('backup.spaceFreeing')`freeing the space of removed backups on storage '${storage}'`),
     1000,
   );
   try {
+    const { datastore } = await storages.driver(storage);
+    if (!datastore?.collect) return;
     const {
       chunks,
       bytes,

@@ -114,6 +114,7 @@ class DirDriver implements StorageDriver {
       isTarget: isOn(config.properties.deduplicate),
       ...options.backupKeys,
       assertResponds: options.assertResponds,
+      assertMounted: () => this.assertRootMounted(),
       immutableDays: Number(config.properties['immutable-days'] ?? 0),
     });
     this.owner = options.owner ?? findUser(guestUser);
