@@ -34,6 +34,7 @@ export const suites: readonly Suite[] = [
     name: 'integration',
     include: [
       'test/integration/',
+      'test/journeys/',
       'test/browser/',
       'test/stress/',
       'packages/web/test/',
