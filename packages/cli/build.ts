@@ -16,6 +16,14 @@ export interface CliBuild {
   readonly version: string;
 }
 
+/**
+ * The first statement of every program. Node.js 20 abandons the connection attempt to each address of a name but the
+ * last after 250 ms, so a server on another continent is unreachable if its last address is IPv6 and the host has no
+ * IPv6 route. Two seconds cover a satellite link and one lost packet.
+ */
+export const networkDefaults =
+  "process.getBuiltinModule('node:net').setDefaultAutoSelectFamilyAttemptTimeout(2000);";
+
 const common = {
   bundle: true,
   platform: 'node',
@@ -50,7 +58,7 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
     // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
     supported: { 'dynamic-import': false },
     // The file must be executable because bin/ contains a symlink to it for each command name.
-    banner: { js: '#!/usr/bin/env node' },
+    banner: { js: `#!/usr/bin/env node\n${networkDefaults}` },
     plugins: [separateYaml],
   });
   return outputFiles;

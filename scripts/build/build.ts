@@ -21,7 +21,7 @@ import { errorCode, readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { installedVersion } from '@ryokan/server/host/version.ts';
 import type { BuildOptions } from 'esbuild';
-import { buildCli } from '../../packages/cli/build.ts';
+import { buildCli, networkDefaults } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { manualScript, manualSources, renderManual, type Site } from '../manual/render.ts';
 
@@ -287,7 +287,7 @@ export async function bundle(
     format: 'esm',
     external,
     ...more,
-    banner: { js: commonJsBanner },
+    banner: { js: `${commonJsBanner}\n${networkDefaults}` },
     legalComments: 'none',
     // Minify because V8 keeps the source text in memory. Limit the line length to keep positions in stack
     // traces useful.
