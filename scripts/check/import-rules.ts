@@ -96,6 +96,7 @@ const encapsulated = [
     importers: [
       ...composition,
       'backup/vm/',
+      'backup/restore/vm/',
       'migration/qemu/',
       'placement/qemu/',
       'replication/qemu/',

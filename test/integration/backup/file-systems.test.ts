@@ -2,8 +2,11 @@
 import { mkdir, mkdtemp, open, readFile, rm, stat, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { extract, listFolder } from '../../../packages/server/src/backup/files/file-system.ts';
-import { addExtractedTree, folderArchive } from '../../../packages/server/src/backup/files/folder-archive.ts';
+import { extract, listFolder } from '../../../packages/server/src/backup/core/files/file-system.ts';
+import {
+  addExtractedTree,
+  folderArchive,
+} from '../../../packages/server/src/backup/core/files/folder-archive.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { decodeName, encodeName } from '../../../packages/server/src/util/file-name.ts';
 import { encodeTarHeader, tarEnd } from '../../../packages/server/src/util/tar.ts';

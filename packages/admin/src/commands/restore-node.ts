@@ -9,7 +9,7 @@ import {
   hasHadGuests,
   isNodeFolder,
   restoreNodeCopy,
-} from '@ryokan/server/backup/node-config/restore-copy.ts';
+} from '@ryokan/server/backup/keep/node-config/restore-copy.ts';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { readDirOrEmpty } from '@ryokan/server/host/files.ts';
 import { clusterFiles, type DataPaths } from '@ryokan/server/host/paths.ts';

@@ -4,8 +4,8 @@
  */
 import type { GuestType } from '../guests/core/guest-store.ts';
 import { containerStrategy } from './container/strategy.ts';
-import { type BackupSource, guestTypeOf } from './restore/source.ts';
-import type { BackupStrategy } from './strategy.ts';
+import { type BackupSource, guestTypeOf } from './core/source.ts';
+import type { BackupStrategy } from './core/strategy.ts';
 import { vmStrategy } from './vm/strategy.ts';
 
 export const backupStrategies: Readonly<Record<GuestType, BackupStrategy>> = {

@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { expect, test } from 'vitest';
-import { backupState, backupsInUse, restoreRecords, updateBackupState } from '../backup/guest-state.ts';
+import { backupState, backupsInUse, restoreRecords, updateBackupState } from '../backup/core/guest-state.ts';
 import { documentsWhere, identifyDocument } from '../config-store/catalog/catalog.ts';
 import { sampleDocuments, storeWith } from '../config-store/catalog/samples.fixture.ts';
 import { removeGuest } from '../guests/core/guest-store.ts';

@@ -2,7 +2,7 @@
 
 import { fail2banCheck } from '../access/auth/fail2ban.ts';
 import { initialPasswordCheck } from '../access/health.ts';
-import { nodeDefaultsCheck } from '../backup/vzdump/node-defaults.ts';
+import { nodeDefaultsCheck } from '../backup/core/node-defaults.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
 import { configFilesCheck } from '../config-files/health.ts';

@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import type { DaemonServices } from '../api/daemon-services.ts';
-import { backupsCheck } from '../backup/health/backups.ts';
-import { bootTestsCheck } from '../backup/health/boot-tests.ts';
-import { jobsCheck } from '../backup/job-runs/health.ts';
-import { BackupInventory } from '../backup/retention/backup-inventory.ts';
+import { backupsCheck } from '../backup/check/health/backups.ts';
+import { bootTestsCheck } from '../backup/check/health/boot-tests.ts';
+import { BackupInventory } from '../backup/keep/backup-inventory.ts';
+import { jobsCheck } from '../backup/take/job-runs/health.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
 import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
 import { type Members, votersOf } from '../cluster/members-document.ts';

@@ -4,7 +4,7 @@
  */
 import { lstat, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { guestLogFolder } from '../backup/guest-log.ts';
+import { guestLogFolder } from '../backup/take/guest-log.ts';
 import { usedVmids } from '../guests/core/guest-store.ts';
 import { every } from '../host/every.ts';
 import { readDirOrEmpty } from '../host/files.ts';

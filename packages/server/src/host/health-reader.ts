@@ -1,6 +1,6 @@
 /**
  * How other modules read the results of the health checks. The daemon provides it as `services.health`.
- * For the age of a guest's backups, see `protectionOf` in backup/protection/protection.ts.
+ * For the age of a guest's backups, see `protectionOf` in backup/check/protection/protection.ts.
  */
 import type { Finding, Subject } from './health-check.ts';
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { markBackups } from '@ryokan/api/retention.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { adoptionOf, updateBackupState } from '../backup/guest-state.ts';
+import { adoptionOf, updateBackupState } from '../backup/core/guest-state.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { identityOf } from '../guests/core/identity.ts';

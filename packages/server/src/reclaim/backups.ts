@@ -4,11 +4,11 @@ import type { ReclaimableItem, ReclaimReport, UncheckedItem } from '@ryokan/api/
 import type { RetentionCandidate } from '@ryokan/api/retention.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
-import { adoptionOf, backupsInUse } from '../backup/guest-state.ts';
-import { ownerKey } from '../backup/retention/backup-identity.ts';
-import { BackupOwners } from '../backup/retention/backup-owner.ts';
-import { latestWithLostChunks } from '../backup/retention/lost-chunks.ts';
-import { backupOf } from '../backup/retention/prune.ts';
+import { adoptionOf, backupsInUse } from '../backup/core/guest-state.ts';
+import { ownerKey } from '../backup/keep/backup-identity.ts';
+import { BackupOwners } from '../backup/keep/backup-owner.ts';
+import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
+import { backupOf } from '../backup/keep/prune.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';

@@ -1,7 +1,7 @@
 /** Finds the unused and set-aside disks of a storage. */
 import type { ReclaimableItem } from '@ryokan/api/methods/storage/reclaim.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { inspectState } from '../backup/guest-state.ts';
+import { inspectState } from '../backup/core/guest-state.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
 import { isRecentOnShared, listKeptLeftovers } from '../storage/deletion/kept-leftovers.ts';

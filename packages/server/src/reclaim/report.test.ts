@@ -1,7 +1,7 @@
 import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
-import { updateBackupState } from '../backup/guest-state.ts';
+import { updateBackupState } from '../backup/core/guest-state.ts';
 import { ClusterClient, type Transport } from '../cluster/rpc/cluster-client.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';

@@ -9,7 +9,7 @@ import {
 } from '@ryokan/api/methods/storage/reclaim.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
-import { inspectState } from '../backup/guest-state.ts';
+import { inspectState } from '../backup/core/guest-state.ts';
 import type { ClusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';

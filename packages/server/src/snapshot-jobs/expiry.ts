@@ -1,7 +1,7 @@
 /** Removes manual snapshots whose expiry has passed. */
 import { nodeSnapshotExpire } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { BackupServices } from '../backup/services.ts';
+import type { BackupServices } from '../backup/core/services.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestPrefix, parseGuestPath, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';

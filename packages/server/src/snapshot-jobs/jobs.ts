@@ -6,7 +6,7 @@ import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
-import { type Candidate, selectionIn, selectionOf } from '../backup/job-selection.ts';
+import { type Candidate, selectionIn, selectionOf } from '../backup/core/job-selection.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';

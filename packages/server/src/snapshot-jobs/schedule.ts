@@ -2,15 +2,15 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { nodeSnapshotJobRun } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { withTexts } from '@ryokan/api/text.ts';
+import type { BackupServices } from '../backup/core/services.ts';
 import {
   completeRecords,
   missedRunTime,
   type NodeRecord,
   recordRun,
   resultOfTask,
-} from '../backup/job-runs/records.ts';
-import { startOnNodes } from '../backup/job-runs/run-now.ts';
-import type { BackupServices } from '../backup/services.ts';
+} from '../backup/take/job-runs/records.ts';
+import { startOnNodes } from '../backup/take/job-runs/run-now.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
 import type { JobType } from '../tasks/job-scheduler.ts';

@@ -3,8 +3,8 @@
  * prometheus-pve-exporter, so that its dashboards work. All inputs are in memory: a scrape asks no other node.
  */
 
-import type { BackupTimes } from '../backup/guest-state.ts';
-import type { Protection } from '../backup/protection/protection.ts';
+import type { Protection } from '../backup/check/protection/protection.ts';
+import type { BackupTimes } from '../backup/core/guest-state.ts';
 import type { Members } from '../cluster/members-document.ts';
 import type { ReportedFinding } from '../host/health-reader.ts';
 import { apiVersion, runningVersion } from '../host/version.ts';

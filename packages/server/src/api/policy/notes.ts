@@ -16,7 +16,7 @@ import { calendarEventProblem, nextEvent, parseCalendarEvent } from '@ryokan/api
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { startObstacles } from '@ryokan/api/start-obstacles.ts';
 import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
-import { selectionIn } from '../../backup/job-selection.ts';
+import { selectionIn } from '../../backup/core/job-selection.ts';
 import { type GuestType, guestOwner, tryReadGuest } from '../../guests/core/guest-store.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { isBridge } from '../../network/bridge.ts';

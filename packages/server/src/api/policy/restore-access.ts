@@ -6,14 +6,14 @@
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { guestTypeOf, withBackup } from '../../backup/core/source.ts';
 import {
   assertReplaceable,
   assertStoragesExist,
   configToRestore,
   targetStorages,
 } from '../../backup/restore/preflight.ts';
-import { guestTypeOf, withBackup } from '../../backup/restore/source.ts';
-import type { BackupGuest } from '../../backup/run.ts';
+import type { BackupGuest } from '../../backup/take/run.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';

@@ -1,8 +1,8 @@
 /** The destination and the options of a container archive. */
 
 import type { RateLimit } from '../../util/rate-limit.ts';
-import type { PauseHooks } from '../hook.ts';
-import type { BackupMode } from '../options.ts';
+import type { BackupMode } from '../core/options.ts';
+import type { PauseHooks } from '../take/hook.ts';
 
 /** Destination of the archive: a file or a datastore. */
 export interface ArchiveOutput {

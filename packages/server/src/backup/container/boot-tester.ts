@@ -6,9 +6,9 @@ import { msg } from '@ryokan/api/text.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
-import { waitForScript } from '../boot-test/check-script.ts';
-import type { BackupServices } from '../services.ts';
-import type { BootOptions, BootTester } from '../strategy.ts';
+import { waitForScript } from '../core/check-script.ts';
+import type { BackupServices } from '../core/services.ts';
+import type { BootOptions, BootTester } from '../core/strategy.ts';
 import { containerRestorer } from './restore-container.ts';
 
 export const containerBootTester: BootTester = {

@@ -6,7 +6,7 @@ import { posix } from 'node:path';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { encodeName, parentOf } from '../../util/file-name.ts';
-import type { BackupSource } from '../restore/source.ts';
+import type { BackupSource } from '../core/source.ts';
 import { excludeFileName } from './changes/pxar-exclude.ts';
 import { scanEntries } from './container-files.ts';
 

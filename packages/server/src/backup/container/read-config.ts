@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { compressionOf, tarDecompressOptions } from '../../host/archive-compression.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import type { BackupSource } from '../restore/source.ts';
+import type { BackupSource } from '../core/source.ts';
 import { configFolder } from './archived-config.ts';
 
 /** tar has one exit code for all errors, and also reports a missing member if the archive is damaged before it. */

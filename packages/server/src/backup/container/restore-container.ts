@@ -29,9 +29,9 @@ import {
 } from '../../guests/lxc/volumes/volume-value.ts';
 import { containerFormat } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { volumesIn } from '../restore/replaced-volumes.ts';
-import { noConfig } from '../restore/source.ts';
-import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../strategy.ts';
+import { volumesIn } from '../core/replaced-volumes.ts';
+import { noConfig } from '../core/source.ts';
+import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../core/strategy.ts';
 import { hiddenVolumes, volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';

@@ -1,7 +1,7 @@
 /** Backups of containers: file trees in a tar archive, or as pxar in a datastore. */
 
 import { lxcDriver } from '../../guests/lxc/driver.ts';
-import type { BackupStrategy } from '../strategy.ts';
+import type { BackupStrategy } from '../core/strategy.ts';
 import { containerBootTester } from './boot-tester.ts';
 import { containerFiles } from './container-files.ts';
 import { containerRestorer } from './restore-container.ts';

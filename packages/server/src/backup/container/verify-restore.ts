@@ -14,13 +14,13 @@ import type { IdRange } from '../../host/process/user-namespace.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { encodeName } from '../../util/file-name.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { BackupSource } from '../restore/source.ts';
-import type { PlannedVolume } from '../strategy.ts';
+import type { BackupSource } from '../core/source.ts';
+import type { PlannedVolume } from '../core/strategy.ts';
+import type { DataRange, FileEntry } from '../core/tar/file-entry.ts';
+import type { TarMember } from '../core/tar/tar-reader.ts';
 import { hostMountsIn } from './backed-up-volumes.ts';
 import { scan } from './container-files.ts';
 import { mountOf } from './mount-paths.ts';
-import type { DataRange, FileEntry } from './pxar/file-entry.ts';
-import type { TarMember } from './pxar/tar-reader.ts';
 import { readContainerConfig } from './read-config.ts';
 
 interface ContainerRestore {

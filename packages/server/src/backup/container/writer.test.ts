@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
-import { protectionOf } from '../protection/protection.ts';
-import { BackupSchedule } from '../protection/schedule.ts';
+import { protectionOf } from '../check/protection/protection.ts';
+import { BackupSchedule } from '../check/protection/schedule.ts';
 import { containerWriter } from './writer.ts';
 
 test('a directory or device of the node with backup=1 is reported as excluded', () => {

@@ -3,9 +3,9 @@
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import type { BackupSettings } from '../options.ts';
-import type { BackupWriter, WriteRequest } from '../strategy.ts';
-import { targetFolder } from '../vzdump/target-folder.ts';
+import type { BackupSettings } from '../core/options.ts';
+import type { BackupWriter, WriteRequest } from '../core/strategy.ts';
+import { targetFolder } from '../core/target-folder.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';
 import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';

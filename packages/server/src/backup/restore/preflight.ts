@@ -5,9 +5,9 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
 import { storagesIn } from '../../guests/core/owned-volumes.ts';
-import type { BackupServices } from '../services.ts';
+import type { BackupServices } from '../core/services.ts';
+import { type BackupSource, guestTypeOf, noConfig } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
-import { type BackupSource, guestTypeOf, noConfig } from './source.ts';
 
 /** Error messages, by backup type, for restoring a VM backup as a container or vice versa. */
 const wrongTypeTexts: Readonly<Record<GuestType, Text>> = {

@@ -16,11 +16,11 @@ import { run } from '../../host/process/exec.ts';
 import type { Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { restoreRecords, updateBackupState } from '../guest-state.ts';
+import { restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { classifyOldVolumes } from '../core/replaced-volumes.ts';
+import type { PlannedVolume, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
-import type { PlannedVolume, RestoreOptions, RestorePlan } from '../strategy.ts';
 import { isLost, planReplacement, removeOldVolumes } from './replaced-guest.ts';
-import { classifyOldVolumes } from './replaced-volumes.ts';
 import type { RestoreRequest } from './restore-guest.ts';
 import { findShortage } from './target-space.ts';
 

@@ -14,11 +14,11 @@ import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../guest-state.ts';
-import type { BackupServices } from '../services.ts';
-import type { BackupStrategy, RestoreOptions } from '../strategy.ts';
+import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
+import type { BackupServices } from '../core/services.ts';
+import type { BackupStrategy, RestoreOptions } from '../core/strategy.ts';
 import { warnIfDisksPileUp } from './leftover-warnings.ts';
-import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from './replaced-volumes.ts';
 
 /** Completes a replacement. The backup of another guest replaces no volume. */
 export function planReplacement(

@@ -7,9 +7,9 @@ import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { withIdentityOf } from '../../guests/core/identity.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { type BackupSource, noConfig } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
 import { assertReplaceable } from './preflight.ts';
-import { type BackupSource, noConfig } from './source.ts';
 
 /** Restores the config and leaves the disks unchanged. The guest must be stopped. */
 export async function restoreConfig(

@@ -21,15 +21,15 @@ import { reuseFreedMemory } from '../../host/native/allocator.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { backupState, restoreRecords, updateBackupState } from '../guest-state.ts';
+import { backupState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { volumesIn } from '../core/replaced-volumes.ts';
+import { withBackup } from '../core/source.ts';
+import type { BackupStrategy, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
-import type { BackupStrategy, RestoredGuest, RestoreOptions, RestorePlan } from '../strategy.ts';
 import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { removeReplacedFirst } from './remove-first.ts';
 import { keepOldVolumes, planReplacement, removeOldSnapshots, removeOldVolumes } from './replaced-guest.ts';
-import { volumesIn } from './replaced-volumes.ts';
-import { withBackup } from './source.ts';
 
 export interface RestoreRequest
   extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated' | 'identity' | 'beforeAllocate'> {

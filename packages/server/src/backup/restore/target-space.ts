@@ -7,7 +7,7 @@ import type { StorageManager, Volume } from '../../storage/manager.ts';
 import { canSkipZeros } from '../../storage/volumes.ts';
 import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { PlannedVolume } from '../strategy.ts';
+import type { PlannedVolume } from '../core/strategy.ts';
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 

@@ -8,8 +8,8 @@ import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { assertUnused } from '../../guests/core/undo-volume.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
+import type { BackupStrategy, RestoredGuest, TaskLog } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
-import type { BackupStrategy, RestoredGuest, TaskLog } from '../strategy.ts';
 import { commitRestore } from './restore-guest.ts';
 
 /** Undo step that stops a temporary guest and removes it with its disks. Arguments: `{ vmid }`. */

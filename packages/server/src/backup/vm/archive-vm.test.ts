@@ -9,7 +9,7 @@ import { run } from '../../host/process/exec.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { CompressedFile, type Compression } from '../compress.ts';
+import { CompressedFile, type Compression } from '../core/compress.ts';
 import { archiveVm } from './archive-vm.ts';
 import { withVmSource } from './vm-source.ts';
 

@@ -6,7 +6,7 @@ import { chunkSize } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { CompressedFile } from '../compress.ts';
+import type { CompressedFile } from '../core/compress.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';
 import { dataBytesByChunk, readChunks } from './read-chunks.ts';

@@ -14,12 +14,12 @@ import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { retryWhile, waitUntil } from '../../util/wait-until.ts';
-import { pollIntervalMs, waitForScript } from '../boot-test/check-script.ts';
-import { showsText, textInPicture } from '../boot-test/screen-text.ts';
-import type { BackupServices } from '../services.ts';
-import type { BootOptions, BootTester } from '../strategy.ts';
+import { pollIntervalMs, waitForScript } from '../core/check-script.ts';
+import type { BackupServices } from '../core/services.ts';
+import type { BootOptions, BootTester } from '../core/strategy.ts';
 import { withOverlays } from './overlays.ts';
 import { restoreVmDisks } from './restore-vm.ts';
+import { showsText, textInPicture } from './screen-text.ts';
 
 export const vmBootTester: BootTester = {
   canDetectBoot: hasAgent,

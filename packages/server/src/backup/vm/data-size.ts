@@ -2,7 +2,7 @@
 import { msg } from '@ryokan/api/text.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { BackupSource } from '../restore/source.ts';
+import type { BackupSource } from '../core/source.ts';
 import { disksIn, indexIn } from './stored-disks.ts';
 import { type DiskTarget, withVmSource } from './vm-source.ts';
 

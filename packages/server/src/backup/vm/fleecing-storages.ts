@@ -6,9 +6,9 @@ import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { isShared } from '../../storage/storage-config.ts';
-import { type BackupSettings, usesStorage } from '../options.ts';
-import type { TaskLog } from '../strategy.ts';
-import { targetFolder } from '../vzdump/target-folder.ts';
+import { type BackupSettings, usesStorage } from '../core/options.ts';
+import type { TaskLog } from '../core/strategy.ts';
+import { targetFolder } from '../core/target-folder.ts';
 
 /** With less free space, the image would soon fill the storage that the guest writes to. */
 const minFreeBytes = 1024 ** 3;

@@ -10,7 +10,7 @@ import type { StoredDisk } from '../../storage/datastore/stored-disk.ts';
 import { createImage } from '../../storage/images/qemu-img.ts';
 import { NbdServer } from '../../storage/nbd/server.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { RestoredGuest, RestoreOptions } from '../strategy.ts';
+import type { RestoredGuest, RestoreOptions } from '../core/strategy.ts';
 import { type NewDisk, restoreVmDisks } from './restore-vm.ts';
 import { diskIn, disksIn } from './stored-disks.ts';
 

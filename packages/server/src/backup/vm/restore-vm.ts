@@ -26,7 +26,7 @@ import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { BackupRestorer, RestoredGuest, RestoreOptions, RestorePlan } from '../strategy.ts';
+import type { BackupRestorer, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { estimateDataBytes, measureDataBytes } from './data-size.ts';
 import { configFromBackup, type MappedDisk } from './disk-map.ts';
 import { isolatedVmConfig } from './isolated-config.ts';

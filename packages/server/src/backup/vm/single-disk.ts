@@ -9,7 +9,7 @@ import { recordVolumeSize } from '../../guests/core/quota/reserve.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { StorageManager } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { withBackup } from '../restore/source.ts';
+import { withBackup } from '../core/source.ts';
 import { configFromBackup } from './disk-map.ts';
 import { fillDisks, type RestoreDisksOptions } from './restore-vm.ts';
 import { readVmConfig, withVmSource } from './vm-source.ts';

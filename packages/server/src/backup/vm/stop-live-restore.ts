@@ -2,8 +2,8 @@
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { killVm } from '../../guests/qemu/lifecycle/power.ts';
-import { restoreRecords } from '../guest-state.ts';
-import type { TaskLog } from '../strategy.ts';
+import { restoreRecords } from '../core/guest-state.ts';
+import type { TaskLog } from '../core/strategy.ts';
 
 /** Undo step of a live restore. Arguments: `{ vmid }`. */
 export const stopLiveRestoreUndo = 'backup.stop-live-restore';

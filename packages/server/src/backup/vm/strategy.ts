@@ -3,7 +3,7 @@
 import { withGuestLockForUndo } from '../../guests/core/guest-lock.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { stopFleecing, stopFleecingUndo } from '../../guests/qemu/point-in-time/fleecing.ts';
-import type { BackupStrategy } from '../strategy.ts';
+import type { BackupStrategy } from '../core/strategy.ts';
 import { vmBootTester } from './boot-tester.ts';
 import { vmRestorer } from './restore-vm.ts';
 import { stopLiveRestore, stopLiveRestoreUndo } from './stop-live-restore.ts';

@@ -4,8 +4,8 @@ import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../storage/datastore/index-file.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
-import { withDecompressed } from '../restore/decompress.ts';
-import { type BackupSource, noConfig } from '../restore/source.ts';
+import { withDecompressed } from '../core/decompress.ts';
+import { type BackupSource, noConfig } from '../core/source.ts';
 import { disksIn, indexIn } from './stored-disks.ts';
 import { readVmaHeader, readVmaPieces } from './vma/reader.ts';
 

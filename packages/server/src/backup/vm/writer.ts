@@ -13,8 +13,8 @@ import { type ReadVmOptions, readVm, type VmContent } from '../../guests/qemu/po
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
-import type { BackupSettings } from '../options.ts';
-import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../strategy.ts';
+import type { BackupSettings } from '../core/options.ts';
+import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../core/strategy.ts';
 import { archiveVm } from './archive-vm.ts';
 import { configForBackup, deviceOf } from './disk-map.ts';
 import { fleecingStorages } from './fleecing-storages.ts';

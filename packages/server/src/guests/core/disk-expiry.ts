@@ -1,4 +1,4 @@
-/** Cancels the expiry of disks that a restore has replaced. See `replaced` in backup/guest-state.ts. */
+/** Cancels the expiry of disks that a restore has replaced. See `replaced` in backup/core/guest-state.ts. */
 
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';

@@ -67,7 +67,7 @@ export interface StoredGuest {
 /** Exists if the guest's latest migration went to another cluster. See ha/failover-locks.ts. */
 export const remoteMigrationPath = (vmid: number): string => catalog.remoteMigration.path(vmid);
 
-/** Path of the guest's backup state. See backup/guest-state.ts. */
+/** Path of the guest's backup state. See backup/core/guest-state.ts. */
 export const backupStatePath = (vmid: number): string => catalog.backupState.path(vmid);
 
 /**

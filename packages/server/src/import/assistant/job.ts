@@ -2,7 +2,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
-import type { BackupServices } from '../../backup/services.ts';
+import type { BackupServices } from '../../backup/core/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { GuestControl } from './guest-control.ts';
 import { assertNoBlocker, assertRisksAccepted, checkGuest, noteText, type PlanContext, sum } from './plan.ts';

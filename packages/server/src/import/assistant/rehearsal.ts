@@ -2,7 +2,7 @@
 import { rename, rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withTemporaryGuest } from '../../backup/boot-test/boot-test.ts';
+import { withTemporaryGuest } from '../../backup/check/boot-test.ts';
 import { isolatedContainerConfig } from '../../backup/container/isolated-config.ts';
 import { commitTemporaryGuest } from '../../backup/restore/temporary-guest.ts';
 import { backupStrategies } from '../../backup/strategies.ts';

@@ -5,7 +5,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ImportQueueEntry } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
-import type { BackupServices } from '../../backup/services.ts';
+import type { BackupServices } from '../../backup/core/services.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { importedVmid, readClaim } from './claim.ts';
 import { needsManualShutdown } from './cutover.ts';

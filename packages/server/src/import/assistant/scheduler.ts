@@ -1,7 +1,7 @@
 /** Starts the tasks of the queue in the daemon, one at a time for each source, and continues interrupted ones. */
 import { importRun } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { withTexts } from '@ryokan/api/text.ts';
-import type { BackupServices } from '../../backup/services.ts';
+import type { BackupServices } from '../../backup/core/services.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
 import { every } from '../../host/every.ts';
 import { interrupted } from '../../tasks/run-task.ts';

@@ -5,7 +5,7 @@ import { keepsAll } from '@ryokan/api/retention.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { BackupRecord, BackupState } from '../../backup/guest-state.ts';
+import type { BackupRecord, BackupState } from '../../backup/core/guest-state.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { systemFile } from '../../host/system-files.ts';

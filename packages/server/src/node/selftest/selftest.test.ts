@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { firstSelftestVmid, selectionOf, selftestTag } from '../../backup/job-selection.ts';
+import { firstSelftestVmid, selectionOf, selftestTag } from '../../backup/core/job-selection.ts';
 import * as members from '../../cluster/members-document.ts';
 import { pendingReason } from '../accelerator.ts';
 import { testServices } from '../testing/services.ts';

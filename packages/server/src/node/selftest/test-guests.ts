@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { selftestFileCreate } from '@ryokan/api/methods/cluster/selftest.ts';
 import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
-import { firstSelftestVmid, selftestTag } from '../../backup/job-selection.ts';
+import { firstSelftestVmid, selftestTag } from '../../backup/core/job-selection.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import type { SelftestClient } from './client.ts';

@@ -5,7 +5,7 @@
 import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { reserveOf } from '../../backup/space/target-space.ts';
+import { reserveOf } from '../../backup/core/space/target-space.ts';
 import { syncFolder } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { bytesOf, type IncrementRecord, maxRecordBytes } from '../increment.ts';

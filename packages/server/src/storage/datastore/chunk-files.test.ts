@@ -8,8 +8,8 @@ import { type FileHandle, mkdtemp, open, rm, utimes, writeFile } from 'node:fs/p
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { CompressedFile } from '../../backup/compress.ts';
-import { newRecoveryKey, sealFile } from '../../backup/node-config/sealed-file.ts';
+import { CompressedFile } from '../../backup/core/compress.ts';
+import { newRecoveryKey, sealFile } from '../../backup/keep/node-config/sealed-file.ts';
 import { copyFile } from '../uploads/staging.ts';
 import { isLocalFileSystem } from './chunk-files.ts';
 import { ChunkStore } from './chunk-store.ts';

@@ -3,7 +3,7 @@ import { backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it } from 'vitest';
-import { bootTestFinder, updateBackupState } from '../../../backup/guest-state.ts';
+import { bootTestFinder, updateBackupState } from '../../../backup/core/guest-state.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { GuestSummary } from '../../../guests/core/summary.ts';
 import { testServices } from '../../../node/testing/services.ts';

@@ -17,24 +17,19 @@ import {
 } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { bootTest } from '../../../backup/boot-test/boot-test.ts';
-import { assertTesseractInstalled } from '../../../backup/boot-test/screen-text.ts';
-import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/copy-backups.ts';
-import { pruneRecords } from '../../../backup/guest-state.ts';
-import { isEmptySelection, type Selection, vmidsIn } from '../../../backup/job-selection.ts';
-import { retentionOf } from '../../../backup/options.ts';
+import { bootTest } from '../../../backup/check/boot-test.ts';
+import { pruneRecords } from '../../../backup/core/guest-state.ts';
+import { isEmptySelection, type Selection, vmidsIn } from '../../../backup/core/job-selection.ts';
+import { retentionOf } from '../../../backup/core/options.ts';
+import { guestTypeOf, notBackupError, parseBackupVolume, withBackup } from '../../../backup/core/source.ts';
+import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/keep/copy-backups.ts';
+import { knownDamage } from '../../../backup/keep/known-damage.ts';
+import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/keep/prune.ts';
+import { assertBackupIntact } from '../../../backup/keep/verify.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
-import {
-  guestTypeOf,
-  notBackupError,
-  parseBackupVolume,
-  withBackup,
-} from '../../../backup/restore/source.ts';
-import { knownDamage } from '../../../backup/retention/known-damage.ts';
-import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/retention/prune.ts';
-import { guestsToBackUp, runBackup } from '../../../backup/run.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
-import { assertBackupIntact } from '../../../backup/verify.ts';
+import { guestsToBackUp, runBackup } from '../../../backup/take/run.ts';
+import { assertTesseractInstalled } from '../../../backup/vm/screen-text.ts';
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
 import { currentIdentity } from '../../../guests/core/identity.ts';

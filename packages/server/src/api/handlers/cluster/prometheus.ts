@@ -1,9 +1,9 @@
 /** Handler of the endpoint that Prometheus scrapes. */
 import { prometheusMetrics } from '@ryokan/api/methods/cluster/metric-servers.ts';
-import { CachedBackupStates } from '../../../backup/protection/cached-states.ts';
-import { protectionOf } from '../../../backup/protection/protection.ts';
-import { BackupSchedule } from '../../../backup/protection/schedule.ts';
-import { BackupInventory } from '../../../backup/retention/backup-inventory.ts';
+import { CachedBackupStates } from '../../../backup/check/protection/cached-states.ts';
+import { protectionOf } from '../../../backup/check/protection/protection.ts';
+import { BackupSchedule } from '../../../backup/check/protection/schedule.ts';
+import { BackupInventory } from '../../../backup/keep/backup-inventory.ts';
 import { prometheusText } from '../../../status/prometheus.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { TextReply } from '../../dispatcher.ts';

@@ -3,7 +3,7 @@
 import { lxcDestroy } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuDestroy } from '@ryokan/api/methods/qemu/qemu.ts';
 import { forgetGuest } from '../../../access/acl.ts';
-import { purgeFromJobs } from '../../../backup/job-changes.ts';
+import { purgeFromJobs } from '../../../backup/take/job-changes.ts';
 import { planDestroy } from '../../../guests/core/destroy.ts';
 import type { DestroyOptions, GuestDriver } from '../../../guests/core/driver.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';

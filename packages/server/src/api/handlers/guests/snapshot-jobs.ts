@@ -14,9 +14,9 @@ import {
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { createGuestJob, updateGuestJob } from '../../../backup/job-changes.ts';
-import { jobRuns } from '../../../backup/job-runs/records.ts';
-import { isEmptySelection, selectionIn, selectionOf, vmidsIn } from '../../../backup/job-selection.ts';
+import { isEmptySelection, selectionIn, selectionOf, vmidsIn } from '../../../backup/core/job-selection.ts';
+import { createGuestJob, updateGuestJob } from '../../../backup/take/job-changes.ts';
+import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { configDigest } from '../../../config-store/digest.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';

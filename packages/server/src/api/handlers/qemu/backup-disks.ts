@@ -5,7 +5,7 @@ import { backupRestoreDisk } from '@ryokan/api/methods/backup/backup-restore.ts'
 import { backupUnpackDisk } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withBackup } from '../../../backup/restore/source.ts';
+import { withBackup } from '../../../backup/core/source.ts';
 import { originalStorageOf, restoreDisk } from '../../../backup/vm/single-disk.ts';
 import { unpackDisk } from '../../../backup/vm/unpacked-disk.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';

@@ -6,7 +6,11 @@ import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
 import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
-import { assertLiveRestorable, canResumeLiveRestore, restoreLive } from '../../../backup/vm/live-restore.ts';
+import {
+  assertLiveRestorable,
+  canResumeLiveRestore,
+  restoreLive,
+} from '../../../backup/restore/vm/live-restore.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';

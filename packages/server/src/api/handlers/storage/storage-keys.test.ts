@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { withStoredBackup } from '../../../backup/restore/source.ts';
+import { withStoredBackup } from '../../../backup/core/source.ts';
 import { DataKey, formatKeyFile } from '../../../storage/datastore/data-key.ts';
 import { driverHost, withProbeHost } from '../../../storage/driver-host.ts';
 import { Testbed } from './storage-testbed.ts';

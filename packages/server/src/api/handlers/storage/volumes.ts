@@ -17,8 +17,8 @@ import {
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { backupsInUse, bootTestFinder } from '../../../backup/guest-state.ts';
-import { latestWithLostChunks } from '../../../backup/retention/lost-chunks.ts';
+import { backupsInUse, bootTestFinder } from '../../../backup/core/guest-state.ts';
+import { latestWithLostChunks } from '../../../backup/keep/lost-chunks.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';

@@ -2,7 +2,7 @@
  * Finds the holes of a file, which pxar stores as zeros. tar needs them before the data, so a file is either held in
  * memory or read twice.
  */
-import type { DataRange } from './file-entry.ts';
+import type { DataRange } from '../../core/tar/file-entry.ts';
 import type { Payload } from './reader.ts';
 
 export const holeBlockBytes = 4096;

@@ -15,14 +15,14 @@ import { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { tarEnd, tarPadding } from '../../../util/tar.ts';
+import type { FileEntry } from '../../core/tar/file-entry.ts';
+import { tarHeader } from '../../core/tar/tar-writer.ts';
+import { xattrKeywordOf } from '../../core/tar/xattr-name.ts';
 import { AclReader } from './acl.ts';
 import { Catalog } from './catalog.ts';
-import type { FileEntry } from './file-entry.ts';
 import { asTree, modeTypes, nameHash, numbers, record, unset } from './format.ts';
 import { pxarAsTar, readPxar } from './reader.ts';
-import { tarHeader } from './tar-writer.ts';
 import { writePxar } from './writer.ts';
-import { xattrKeywordOf } from './xattr-name.ts';
 
 let folder: string;
 beforeEach(async () => {

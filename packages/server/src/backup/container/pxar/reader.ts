@@ -6,11 +6,11 @@ import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { decodeName } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import { tarBlockBytes, tarEnd, tarPadding } from '../../../util/tar.ts';
+import type { DataRange, FileEntry, FileType } from '../../core/tar/file-entry.ts';
+import { tarHeader } from '../../core/tar/tar-writer.ts';
 import { AclReader } from './acl.ts';
-import type { DataRange, FileEntry, FileType } from './file-entry.ts';
 import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.ts';
 import { type FileLayout, findHoles, holeBlockBytes } from './holes.ts';
-import { tarHeader } from './tar-writer.ts';
 
 /** Maximum size of a record that is read into memory. File payloads and lookup tables can have any size. */
 const maxRecordBytes = 16 * 1024 ** 2;

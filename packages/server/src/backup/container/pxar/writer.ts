@@ -2,11 +2,12 @@
 import type { ByteReader } from '../../../util/byte-reader.ts';
 import { encodeName, parentOf } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
+import type { FileEntry } from '../../core/tar/file-entry.ts';
+import { readTar, type TarMember } from '../../core/tar/tar-reader.ts';
 import { type JournalItemWithOffset, parseFingerprint } from '../changes/journal.ts';
 import type { UnchangedPart } from '../changes/unchanged.ts';
 import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
-import type { FileEntry } from './file-entry.ts';
 import {
   asTree,
   modeTypes,
@@ -18,7 +19,6 @@ import {
   tailMarker,
   writeNumber,
 } from './format.ts';
-import { readTar, type TarMember } from './tar-reader.ts';
 
 export interface PxarOutput {
   /** Number of bytes written so far. */

@@ -21,7 +21,7 @@ import type { VolumeOwner } from '../../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
-import { spareInodes } from '../../space/target-space.ts';
+import { spareInodes } from '../../core/space/target-space.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
 import { withCopiedTree } from '../copied-tree.ts';
 import type { TreeSteps } from '../read-volumes.ts';

@@ -2,7 +2,7 @@
 import { stat, statfs } from 'node:fs/promises';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { isShared } from '../../../storage/storage-config.ts';
-import { reserveOf } from '../../space/target-space.ts';
+import { reserveOf } from '../../core/space/target-space.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
 
 /** The statfs(2) types of NFS, SMB, CIFS, SMB2, CephFS, 9P and FUSE, which GlusterFS and SSHFS use. */

@@ -1,4 +1,4 @@
-/** Protects the disks of an unfinished live restore. See `liveRestore` in backup/guest-state.ts. */
+/** Protects the disks of an unfinished live restore. See `liveRestore` in backup/core/guest-state.ts. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -1,7 +1,7 @@
 /** @module-tag safety */
 import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
-import { updateBackupState } from '../../../backup/guest-state.ts';
+import { updateBackupState } from '../../../backup/core/guest-state.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import { qemuDriver } from '../../qemu/driver.ts';

@@ -1,0 +1,80 @@
+/** Reports backup jobs whose next run will fail because of their storage. */
+import { msg } from '@ryokan/api/text.ts';
+import { sectionValue } from '../../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { type Finding, finding } from '../../../host/health-check.ts';
+import {
+  contentOf,
+  isForNode,
+  isOn,
+  parseStorageConfig,
+  storageConfigPath,
+} from '../../../storage/storage-config.ts';
+import type { Protection } from '../protection/protection.ts';
+
+export function jobStorageFindings(store: ConfigStore, covered: readonly Protection[]): Finding[] {
+  const document = store.get(storageConfigPath);
+  if (!document) return [];
+  const { storages } = parseStorageConfig(document.text);
+  return [...nodesByStorage(covered)].flatMap(([name, nodes]) => {
+    const config = storages.find(({ storage }) => storage === name);
+    if (!config || !contentOf(config, ['backup']).includes('backup')) return unusableFinding(name);
+    if (isOn(config.properties.disable)) return disabledFinding(name);
+    const excluded = [...nodes].filter((node) => !isForNode(config, node));
+    return excluded.length > 0 ? restrictedFinding(name, excluded.sort()) : [];
+  });
+}
+
+/** Returns the nodes on which the jobs use each storage. */
+function nodesByStorage(covered: readonly Protection[]): Map<string, Set<string>> {
+  const used = new Map<string, Set<string>>();
+  for (const { guest, jobs } of covered) {
+    // A hook script may enable the storage for each run, which is usual for removable disks.
+    const names = jobs
+      .filter((job) => sectionValue(job, 'script') === undefined)
+      .flatMap((job) => ['storage', 'copy-to'].flatMap((key) => sectionValue(job, key) ?? []));
+    for (const name of names) used.set(name, (used.get(name) ?? new Set<string>()).add(guest.node));
+  }
+  return used;
+}
+
+const restrictedFinding = (storage: string, nodes: readonly string[]): Finding =>
+  finding(
+    `backups-storage-restricted-${storage}`,
+    'warning',
+    msg(
+      'health.jobStorageRestricted',
+    )`A backup job uses the storage '${storage}' for guests on nodes that do not have it: ${nodes.join(', ')}.`,
+    {
+      subject: `storage/${storage}`,
+      remedy: msg(
+        'health.jobStorageRestrictedRemedy',
+      )`Add the nodes to the storage, or back up their guests with another job.`,
+    },
+  );
+
+const disabledFinding = (storage: string): Finding =>
+  finding(
+    `backups-storage-disabled-${storage}`,
+    'warning',
+    msg('health.jobStorageDisabled')`A backup job uses the storage '${storage}', which is disabled.`,
+    {
+      subject: `storage/${storage}`,
+      remedy: msg('health.jobStorageRemedy')`Enable the storage, or select another one in the job.`,
+    },
+  );
+
+const unusableFinding = (storage: string): Finding =>
+  finding(
+    `backups-storage-unusable-${storage}`,
+    'warning',
+    msg(
+      'health.jobStorageUnusable',
+    )`A backup job uses the storage '${storage}', which does not exist or does not allow backups.`,
+    {
+      subject: `storage/${storage}`,
+      remedy: msg(
+        'health.jobStorageUnusableRemedy',
+      )`Select a storage with the content type 'backup' in the job.`,
+    },
+  );

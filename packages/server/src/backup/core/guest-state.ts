@@ -1,0 +1,229 @@
+/**
+ * Records the last backup of a guest and the last boot test, which verifies that a backup can be restored.
+ * The state is stored in `backup-state/<vmid>.json`, so that every node in the cluster can read it.
+ */
+import {
+  isDeduplicated,
+  isVmBackup,
+  parseVolumeId,
+  tryParseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
+import type { TextsByProperty } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { guestOwner, usedVmids } from '../../guests/core/guest-store.ts';
+import { currentIdentity, type GuestIdentity, isSameGuest } from '../../guests/core/identity.ts';
+
+export interface BackupRecord {
+  /** Seconds since the epoch. */
+  readonly time: number;
+  /** Volume ID of the backup. Absent if the backup failed. */
+  readonly volume?: string;
+  /** Reason for the failure. */
+  readonly problem?: string;
+  /** Translatable form of `problem`, for clients that localize messages. */
+  readonly texts?: TextsByProperty;
+}
+
+export interface BootTestRecord extends BackupRecord {
+  /** Time the guest took to boot. */
+  readonly seconds?: number;
+}
+
+/** Backups of earlier guests with the same VMID, which the user has put under the retention of `guest`. */
+export interface Adoption {
+  readonly guest: GuestIdentity;
+  readonly volumes: readonly string[];
+}
+
+export interface BackupState {
+  readonly backup?: BackupRecord | undefined;
+  /** Time of the last successful backup, if `backup` failed. */
+  readonly lastGood?: number | undefined;
+  /** The storages on which the last backup or copy failed. A backup to another storage does not hide them. */
+  readonly failedOn?: Readonly<Record<string, BackupRecord | undefined>> | undefined;
+  /** Time of the last successful backup or copy to each storage. */
+  readonly storedOn?: Readonly<Record<string, number>> | undefined;
+  /** The default storage of the node that made the last attempt. Each node has its own /etc/vzdump.conf. */
+  readonly defaultStorage?: string;
+  readonly test?: BootTestRecord | undefined;
+  /** When `test` ended, in seconds since the epoch. A later screenshot is from the backup of another guest. */
+  readonly testEnd?: number;
+  /** The node that ran `test`, and so has its screenshot. */
+  readonly testNode?: string;
+  /** The last test of each of the other recently tested backups, the newest first. */
+  readonly earlierTests?: readonly BootTestRecord[];
+  /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
+  readonly sameDisk?: boolean;
+  /** Like `sameDisk`, for the last backup or copy to each storage. Lacks those for which it is not known. */
+  readonly sameDiskOn?: Readonly<Record<string, boolean | undefined>> | undefined;
+  /** Config keys of the volumes whose files are all excluded from the backup with the ID `volume`. */
+  readonly excluded?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
+  /** Config keys of the disks that the backup with the ID `volume` has covered. Absent for those of older releases. */
+  readonly included?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
+  readonly adopted?: Adoption;
+  /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
+  readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
+  /** Volume IDs of the backups for which an unfinished restore may have removed the guest's disks. */
+  readonly restoringFrom?: readonly string[] | undefined;
+  /** Set while the guest's disks depend on a backup: its volume ID, its `disksDigest`, and the overlays that it backs. */
+  readonly liveRestore?:
+    | { readonly archive: string; readonly digest: string; readonly volumes: readonly string[] }
+    | undefined;
+}
+
+const stateDocument = catalog.backupState.as<BackupState>();
+
+type RestoreRecords = Pick<BackupState, 'liveRestore' | 'replaced' | 'restoringFrom'>;
+
+/** Returns the history of backups and tests. A damaged document has none, so that the guest is still backed up. */
+export const backupState = (
+  store: Pick<ConfigStore, 'get'>,
+  vmid: number,
+): Omit<BackupState, keyof RestoreRecords> => inspectState(store, vmid).value ?? {};
+
+/** Returns the records that protect data. Throws 'state' if the document is damaged. */
+export const restoreRecords = (store: Pick<ConfigStore, 'get'>, vmid: number): RestoreRecords =>
+  stateDocument.read(store, vmid) ?? {};
+
+export const inspectState = (store: Pick<ConfigStore, 'get'>, vmid: number) =>
+  stateDocument.inspect(store.get(stateDocument.path(vmid))?.text ?? '{}');
+
+export const lastGoodTime = ({ backup, lastGood }: BackupState): number | undefined =>
+  backup?.problem === undefined ? backup?.time : lastGood;
+
+/** Returns the storage of the last successful backup. Its copies to other storages have later times. */
+export function lastGoodStorage({ backup, lastGood, storedOn = {} }: BackupState): string | undefined {
+  if (backup?.volume !== undefined) return parseVolumeId(backup.volume).storage;
+  if (backup === undefined || lastGood === undefined) return undefined;
+  return Object.entries(storedOn)
+    .filter(([, time]) => time >= lastGood)
+    .sort((a, b) => a[1] - b[1])[0]?.[0];
+}
+
+/** Returns the last boot test, or that of the newest tested backup if it failed. An older backup cannot make up for it. */
+export function decisiveTest({ test, earlierTests = [] }: BackupState): BootTestRecord | undefined {
+  if (!test || test.problem !== undefined || earlierTests.every(({ problem }) => problem === undefined))
+    return test;
+  const newest = earlierTests.reduce((a, b) => (creationTime(b) > creationTime(a) ? b : a), test);
+  return newest.problem === undefined ? test : newest;
+}
+
+/** Returns 0 for a backup whose name has no time. */
+function creationTime({ volume = '' }: BackupRecord): number {
+  const name = tryParseVolumeName(volume.slice(volume.indexOf(':') + 1));
+  return (name?.kind === 'file' && name.ctime) || 0;
+}
+
+/** Times in seconds since the epoch. A time is undefined if no such event is on record. */
+export interface BackupTimes {
+  readonly lastGood: number | undefined;
+  readonly lastAttempt: number | undefined;
+  readonly lastAttemptFailed: boolean;
+  /** Undefined if the `decisiveTest` failed. */
+  readonly lastGoodTest: number | undefined;
+}
+
+export function timesOf(state: BackupState): BackupTimes {
+  const test = decisiveTest(state);
+  return {
+    lastGood: lastGoodTime(state),
+    lastAttempt: state.backup?.time,
+    lastAttemptFailed: state.backup?.problem !== undefined,
+    lastGoodTest: test?.problem === undefined ? test?.time : undefined,
+  };
+}
+
+/**
+ * Returns the backups that unfinished restores on any node depend on. A guest with a damaged record may depend on
+ * its own backups. If it has a qcow2 disk, which could be an overlay, it may depend on any deduplicated VM backup.
+ */
+export function backupsInUse(store: ConfigStore) {
+  const states = [...usedVmids(store)].map((vmid) => ({ vmid, ...inspectState(store, vmid) }));
+  const damaged = states.flatMap(({ vmid, damage }) => (damage ? vmid : []));
+  const mayHaveOverlay = damaged.some((vmid) =>
+    store.get(catalog.vmConfig.path(guestOwner(store, vmid)?.node ?? '', vmid))?.text.includes('qcow2'),
+  );
+  return {
+    inUse: states.flatMap(({ value }) =>
+      [value?.liveRestore?.archive ?? [], value?.restoringFrom ?? []].flat(),
+    ),
+    mayBeInUse: ({ vmid, volid }: { readonly vmid?: number | undefined; readonly volid: string }) =>
+      damaged.some((other) => other === vmid) ||
+      (mayHaveOverlay && isDeduplicated(volid) && isVmBackup(volid)),
+  };
+}
+
+/** An adoption ends when another guest takes the VMID. */
+export function adoptionOf(store: ConfigStore, vmid: number): Adoption | undefined {
+  const { adopted } = backupState(store, vmid);
+  const guest = adopted && currentIdentity(store, vmid);
+  return adopted && guest && isSameGuest(adopted.guest, guest) ? { ...adopted, guest } : undefined;
+}
+
+/** Returns the records that every prune has to respect. */
+export const pruneRecords = (store: ConfigStore) => ({
+  ...backupsInUse(store),
+  adoptionOf: (vmid: number) => adoptionOf(store, vmid),
+});
+
+export async function updateBackupState(
+  store: ConfigStore,
+  vmid: number,
+  change: BackupState,
+): Promise<void> {
+  await stateDocument.update(
+    store,
+    [vmid],
+    (present = {}) => {
+      const lastGood = change.backup?.problem === undefined ? undefined : lastGoodTime(present);
+      return {
+        ...present,
+        ...('backup' in change ? { lastGood } : {}),
+        ...testHistory(present, change),
+        ...change,
+      };
+    },
+    { author: 'backup' },
+  );
+}
+
+const keptTests = 30;
+
+function testHistory({ test, earlierTests = [] }: BackupState, change: BackupState): BackupState {
+  if (!test || !change.test) return {};
+  const others = [test, ...earlierTests].filter(({ volume }) => volume !== change.test?.volume);
+  return { earlierTests: others.slice(0, keptTests) };
+}
+
+/** Returns a function that looks up the last boot test of a backup. It reads the state of each guest once. */
+export function bootTestFinder(store: ConfigStore) {
+  const states = new Map<number, BackupState>();
+  return (vmid: number, volid: string): (Omit<BootTestRecord, 'volume'> & { node?: string }) | undefined => {
+    const state = states.get(vmid) ?? backupState(store, vmid);
+    states.set(vmid, state);
+    const { test, testNode: node, earlierTests = [] } = state;
+    const found = [test, ...earlierTests].find((candidate) => candidate?.volume === volid);
+    if (!found) return undefined;
+    const { volume: _volume, ...result } = found;
+    return found === test && node !== undefined ? { ...result, node } : result;
+  };
+}
+
+/**
+ * Returns the change of the state after a backup or copy to `storage`. `failure` is undefined after a success.
+ * `defaultStorage` is that of the node that made the backup.
+ */
+export function resultOn(
+  { failedOn, storedOn }: BackupState,
+  storage: string | undefined,
+  failure: BackupRecord | undefined,
+  defaultStorage?: string,
+): BackupState {
+  if (storage === undefined) return {};
+  return {
+    ...(failure || failedOn?.[storage] ? { failedOn: { ...failedOn, [storage]: failure } } : {}),
+    ...(failure ? {} : { storedOn: { ...storedOn, [storage]: Math.floor(Date.now() / 1000) } }),
+    ...(defaultStorage === undefined ? {} : { defaultStorage }),
+  };
+}

@@ -1,0 +1,58 @@
+/** Determines whether a backup directory takes its space from the node or from guests. */
+
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { GuestServices } from '../../../guests/core/guest-services.ts';
+import { type Mount, readMounts } from '../../../host/mount-table.ts';
+import { realPathWithoutBlocking } from '../../../storage/activation/network-paths.ts';
+import type { StorageConfig } from '../../../storage/driver.ts';
+import { isForNode, isOn, mountPointOf, mountsItself } from '../../../storage/storage-config.ts';
+
+/** Another storage may be on a server that does not respond, which must not hold up the backup. */
+const resolveTimeoutMs = 2000;
+
+export type SpaceServices = Pick<GuestServices, 'storage' | 'paths' | 'settings'>;
+
+/** A storage that allows disks but has none does not count, so that a dedicated backup disk can be used completely. */
+export async function isSharedFileSystem(
+  { storage: storages, paths, settings }: SpaceServices,
+  folder: string,
+): Promise<boolean> {
+  const mounts = await readMounts();
+  const own = poolOf(mounts, await realPathOf(folder));
+  for (const path of ['/', '/var/log', paths.root])
+    if (poolOf(mounts, await realPathOf(path)) === own) return true;
+  for (const config of storages.configs()) {
+    if (isOn(config.properties.disable) || !isForNode(config, settings.node)) continue;
+    if ((await poolOfStorage(mounts, config)) !== own) continue;
+    for (const content of ['images', 'rootdir'] as const) {
+      const disks = await storages.list(config.storage, { content }).catch(() => undefined);
+      if (disks?.length !== 0) return true;
+    }
+  }
+  return false;
+}
+
+async function poolOfStorage(mounts: readonly Mount[], config: StorageConfig): Promise<string | undefined> {
+  const { path, pool = '' } = config.properties;
+  if (config.type === 'zfspool') return zfsPoolOf(pool);
+  if (mountsItself(config)) return poolOf(mounts, mountPointOf(config));
+  return path === undefined ? undefined : poolOf(mounts, await realPathOf(path));
+}
+
+/** Identifies the free space that `path` draws on. Subvolumes of btrfs and datasets of ZFS share that of their pool. */
+function poolOf(mounts: readonly Mount[], path: string): string {
+  const mount = mounts
+    .filter(({ point }) => point === '/' || `${path}/`.startsWith(`${point}/`))
+    .sort((a, b) => a.point.length - b.point.length)
+    .at(-1);
+  return mount?.type === 'zfs' ? zfsPoolOf(mount.source) : (mount?.device ?? '');
+}
+
+const zfsPoolOf = (dataset: string): string => `zfs:${dataset.split('/')[0]}`;
+
+const realPathOf = (path: string): Promise<string> =>
+  Promise.race([
+    realPathWithoutBlocking(path).catch(() => resolve(path)),
+    sleep(resolveTimeoutMs, path, { ref: false }),
+  ]);

@@ -1,0 +1,85 @@
+/**
+ * Stops a backup before it fills a file system that guests or the node need, and names the storage that is full. The
+ * size of a backup is not estimated, so every backup that fits succeeds.
+ */
+import { statfs } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { isNoSpace } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
+import { ignoreMissing } from '../../../storage/datastore/damage.ts';
+import type { WriteGuard } from '../../../storage/datastore/datastore.ts';
+import { readableSize } from '../../../util/readable-size.ts';
+import { isSharedFileSystem, type SpaceServices } from './shared-file-system.ts';
+
+const reserveFraction = 0.05;
+const maxReserveBytes = 2 * 1024 ** 3;
+const maxReserveInodes = 1000;
+
+export class TargetSpace {
+  private pendingBytes = 0;
+  private isShared: Promise<boolean> | undefined;
+
+  /** `name` is the storage ID, or the directory of `vzdump --dumpdir`. */
+  constructor(
+    private readonly services: SpaceServices,
+    readonly name: string,
+    private readonly folder: string,
+  ) {}
+
+  readonly guard: WriteGuard = async (bytes, write) => {
+    this.pendingBytes += bytes;
+    try {
+      // A backup without new data is worth its few small files even inside the reserve.
+      if (bytes > 0) await this.assertFits(this.pendingBytes);
+      return await write();
+    } catch (error) {
+      throw isNoSpace(error) ? storageFull(this.name, error) : error;
+    } finally {
+      this.pendingBytes -= bytes;
+    }
+  };
+
+  /** Returns true if writing `bytes` leaves the reserve untouched, or if the file system needs none. */
+  async fits(bytes: number): Promise<boolean> {
+    const usage = await statfs(this.folder).catch(ignoreMissing);
+    // Some FUSE file systems report no size.
+    if (!usage || usage.blocks === 0) return true;
+    const { bavail, bsize } = usage;
+    // QEMU is unprivileged, so the blocks that are reserved for root are of no use to it.
+    if (spareInodes(usage) >= 0 && bavail * bsize - bytes >= reserveOf(usage)) return true;
+    this.isShared ??= isSharedFileSystem(this.services, this.folder);
+    return !(await this.isShared);
+  }
+
+  async assertFits(bytes: number): Promise<void> {
+    if (await this.fits(bytes)) return;
+    // btrfs and XFS report the space of deleted files with a delay.
+    await run('sync', ['--file-system', this.folder]).catch(() => {});
+    if (await this.fits(Math.min(bytes, this.pendingBytes))) return;
+    const reserve = readableSize(reserveOf(await statfs(this.folder)));
+    throw new RyokanError(
+      'no-space',
+      msg(
+        'backup.storageReserve',
+      )`The backup storage '${this.name}' is almost full. The backup was stopped to leave ${reserve} of space and some inodes to the guests or the node on the same file system. Remove old backups or choose another storage`,
+    );
+  }
+}
+
+/** Returns the bytes of a file system that a backup leaves to the guests and the node. */
+export const reserveOf = ({ blocks, bsize }: { readonly blocks: number; readonly bsize: number }): number =>
+  Math.min(Math.floor(blocks * bsize * reserveFraction), maxReserveBytes);
+
+/** Returns the free inodes beyond the reserve. A file system without a limit, such as btrfs, reports no inodes. */
+export const spareInodes = ({ files, ffree }: { readonly files: number; readonly ffree: number }): number =>
+  files === 0 ? Infinity : ffree - Math.min(files * reserveFraction, maxReserveInodes);
+
+export const storageFull = (name: string, cause: unknown): RyokanError =>
+  new RyokanError(
+    'no-space',
+    msg(
+      'backup.namedStorageFull',
+    )`The backup storage '${name}' is full. Remove old backups or choose another storage`,
+    { cause },
+  );

@@ -1,0 +1,261 @@
+/** Finds the newest usable backup of each guest on the storages of all nodes, for the coverage report. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backupConfig } from '@ryokan/api/methods/backup/backup.ts';
+import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { usedVmids } from '../../guests/core/guest-store.ts';
+import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
+import type { Volume } from '../../storage/manager.ts';
+import { readStorageConfig } from '../../storage/relative-paths.ts';
+import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
+import { type BackupState, backupState } from '../core/guest-state.ts';
+import { backupStrategies } from '../strategies.ts';
+import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
+import { latestWithLostChunks } from './lost-chunks.ts';
+
+export interface CheckedBackupState extends BackupState {
+  /** Why there is no `backup` although the guest has had one or may have one. */
+  readonly lack?: 'backup-missing' | 'backup-unreadable';
+  /** Set with `backup-unreadable` if the remaining backups are known to be damaged, and not just out of reach. */
+  readonly isDamaged?: true;
+  /** Time of the newest usable backup on each storage of `storedOn` that could be listed, or 0 if none is left. */
+  readonly newestOn?: Readonly<Record<string, number>>;
+  /** By storage of `newestOn`, the volume ID of a damaged backup that is newer than all usable ones. */
+  readonly damagedOn?: Readonly<Record<string, string>>;
+  /** The enabled storages of `storedOn` whose listing has failed on at least one node. */
+  readonly unlisted?: readonly string[];
+}
+
+interface ListedBackup extends OwnedBackup {
+  readonly isUsable: boolean;
+  readonly unreadable?: string | undefined;
+}
+
+/** The backups of one storage by VMID. Undefined if the storage could not be listed. */
+type Listing = ReadonlyMap<number | undefined, readonly ListedBackup[]> | undefined;
+
+interface CachedListing {
+  readonly listing: Promise<Listing>;
+  /** The last backups on record when the listing began, as volume IDs and `storedKey`s. It may lack later ones. */
+  readonly recorded: ReadonlySet<string | undefined>;
+  /** On the monotonic clock, like `expires`, which is infinite while the listing runs. */
+  readonly startMs: number;
+  expires: number;
+}
+
+interface ListingOptions {
+  /** No request waits for the result, so a slow storage gets more time. */
+  readonly isBackground?: boolean;
+  /** A finished listing that began before this time on the monotonic clock is not reused. */
+  readonly notBeforeMs?: number;
+}
+
+const listTimeoutMs = 5000;
+/** Counts from the start of a listing, so that a storage that hangs causes this delay only once. */
+const backgroundTimeoutMs = 60_000;
+/** A listing that took at least this long is reused for `reuseFactor` times as long, to bound the load of polling. */
+const slowListingMs = 1000;
+const reuseFactor = 30;
+
+export class BackupInventory {
+  private readonly listings = new Map<string, CachedListing>();
+
+  constructor(private readonly services: GuestServices) {}
+
+  /** Returns the recorded state of each guest, corrected by the backups that exist. */
+  async statesOf(
+    vmids: readonly number[],
+    signal: AbortSignal,
+    { isBackground = false, notBeforeMs = 0 }: ListingOptions = {},
+  ): Promise<Map<number, CheckedBackupState>> {
+    const { store } = this.services;
+    const lastBackups = new Set(
+      [...usedVmids(store)].flatMap((vmid) => {
+        const { backup, storedOn = {} } = backupState(store, vmid);
+        return [backup?.volume, ...Object.entries(storedOn).map((entry) => storedKey(vmid, ...entry))];
+      }),
+    );
+    const places = await Promise.all(
+      this.places().map(async ({ node, storage }) => {
+        const { listing, recorded, startMs } = this.listing(node, storage, lastBackups, notBeforeMs);
+        const remainingMs = isBackground ? startMs + backgroundTimeoutMs - performance.now() : 0;
+        const timeout = sleep(Math.max(listTimeoutMs, remainingMs), undefined, { ref: false });
+        return { storage, recorded, listing: await Promise.race([listing, timeout]) };
+      }),
+    );
+    const disabled = this.backupStorages()
+      .filter(({ properties }) => isOn(properties.disable))
+      .map(({ storage }) => storage);
+    const isAllListed = disabled.length === 0 && places.every(({ listing }) => listing);
+    const owners = new BackupOwners(this.services, signal);
+    const states = new Map<number, CheckedBackupState>();
+    for (const vmid of vmids) {
+      const {
+        backup: recorded,
+        sameDisk,
+        ...rest
+      } = withNewestBackups(vmid, backupState(store, vmid), places);
+      const backups = places.flatMap(({ listing }) => listing?.get(vmid) ?? []);
+      const usable = backups
+        .filter(({ isUsable }) => isUsable)
+        .sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
+      const recordedStorage = recorded?.volume && parseVolumeId(recorded.volume).storage;
+      const isNewerThanListing = places.some(
+        (place) => place.storage === recordedStorage && !place.recorded.has(recorded?.volume),
+      );
+      if (
+        recorded &&
+        (recorded.problem !== undefined ||
+          isNewerThanListing ||
+          usable.some(({ volid }) => volid === recorded.volume))
+      ) {
+        const isCheckable = recorded.problem !== undefined && isAllListed;
+        const lastGood = isCheckable ? { lastGood: existingLastGood(rest.lastGood, usable[0]) } : {};
+        states.set(vmid, { ...rest, ...lastGood, backup: recorded, sameDisk: sameDisk === true });
+        continue;
+      }
+      const isOutOfReach =
+        backups.some(({ unreadable }) => unreadable !== undefined) ||
+        disabled.some((storage) => storage === recordedStorage) ||
+        places.some(({ storage, listing }) => storage === recordedStorage && !listing);
+      const hasUnusable = usable.length < backups.length;
+      const lack = isOutOfReach || hasUnusable ? 'backup-unreadable' : recorded && 'backup-missing';
+      const damage = recorded && hasUnusable && !isOutOfReach ? { isDamaged: true as const } : {};
+      states.set(vmid, lack ? { ...rest, lack, ...damage } : rest);
+      for (const backup of usable) {
+        if (await owners.isOfOtherGuest(backup)) continue;
+        const isOnSameDisk = sameDisk === true && parseVolumeId(backup.volid).storage === recordedStorage;
+        states.set(vmid, {
+          ...rest,
+          backup: { time: backup.ctime ?? 0, volume: backup.volid },
+          sameDisk: isOnSameDisk,
+        });
+        break;
+      }
+    }
+    return states;
+  }
+
+  private backupStorages() {
+    const { storages } = readStorageConfig(this.services.store, this.services.paths);
+    return storages.filter((config) => contentOf(config, ['backup']).includes('backup'));
+  }
+
+  /** Returns each enabled backup storage once if it is shared, and otherwise once per node. */
+  private places(): { node: string; storage: string }[] {
+    const { store, settings } = this.services;
+    const nodes = [...new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})])];
+    return this.backupStorages()
+      .filter((config) => !isOn(config.properties.disable))
+      .flatMap((config) =>
+        nodes
+          .filter((node) => isForNode(config, node))
+          .slice(0, isShared(config) ? 1 : undefined)
+          .map((node) => ({ node, storage: config.storage })),
+      );
+  }
+
+  private listing(
+    node: string,
+    storage: string,
+    recorded: CachedListing['recorded'],
+    notBeforeMs: number,
+  ): CachedListing {
+    const key = `${node}/${storage}`;
+    const cached = this.listings.get(key);
+    if (cached?.expires === Number.POSITIVE_INFINITY) return cached;
+    if (cached && cached.expires > performance.now() && cached.startMs >= notBeforeMs) return cached;
+    const start = performance.now();
+    const listing = this.list(node, storage).then(groupByVmid, () => undefined);
+    const entry = { listing, recorded, startMs: start, expires: Number.POSITIVE_INFINITY };
+    this.listings.set(key, entry);
+    void listing.then((result) => {
+      const elapsedMs = performance.now() - start;
+      entry.expires = result && elapsedMs >= slowListingMs ? start + elapsedMs * reuseFactor : 0;
+    });
+    return entry;
+  }
+
+  private async list(node: string, storage: string): Promise<ListedBackup[]> {
+    const { services } = this;
+    if (node === services.settings.node) {
+      const volumes = await services.storage.list(storage, { content: 'backup' });
+      const isCandidate = (volume: Volume) => isUsable(volume, volume.verified);
+      const damaged = await latestWithLostChunks(services.storage, storage, volumes.filter(isCandidate));
+      return volumes.map((volume) => ({
+        ...volume,
+        isUsable: isCandidate(volume) && !damaged.has(volume.volid),
+      }));
+    }
+    const rows = await clusterClient(services).getOnce(node, volumeList, {
+      node,
+      storage,
+      content: 'backup',
+    });
+    return rows.map((row) => ({
+      ...row,
+      isUsable: isUsable(row, row.verification?.state) && !row.damaged,
+      remote: { node, readIdentity: () => this.readIdentityOn(node, row.volid) },
+    }));
+  }
+
+  private async readIdentityOn(node: string, volid: string): Promise<GuestIdentity> {
+    const client = clusterClient(this.services, { signal: AbortSignal.timeout(listTimeoutMs) });
+    const text = await client.getOnce(node, backupConfig, { node, volume: volid });
+    return identityOf(backupStrategies[isVmBackup(volid) ? 'qemu' : 'lxc'].restorer.parseConfig(text));
+  }
+}
+
+/** The record of a failed run has only the time of the last good backup, which may since be gone or damaged. */
+const existingLastGood = (recorded: number | undefined, newest: ListedBackup | undefined) =>
+  recorded === undefined || !newest ? undefined : Math.min(recorded, newest.ctime || recorded);
+
+const storedKey = (vmid: number, storage: string, time: number): string => `${vmid} ${storage} ${time}`;
+
+function withNewestBackups(
+  vmid: number,
+  state: BackupState,
+  places: readonly { storage: string; recorded: CachedListing['recorded']; listing: Listing }[],
+): CheckedBackupState {
+  if (!state.storedOn) return state;
+  const entries = Object.entries(state.storedOn).flatMap(([storage, time]) => {
+    const own = places.filter((place) => place.storage === storage);
+    const key = storedKey(vmid, storage, time);
+    if (own.length === 0 || !own.every(({ listing, recorded }) => listing && recorded.has(key))) return [];
+    const usable = own.flatMap(({ listing }) => listing?.get(vmid) ?? []).filter(({ isUsable }) => isUsable);
+    return [[storage, Math.max(0, ...usable.map(({ ctime }) => ctime || time))] as const];
+  });
+  const damaged = entries.flatMap(([storage, newestUsable]) => {
+    const newer = places
+      .flatMap((place) => (place.storage === storage && place.listing?.get(vmid)) || [])
+      .find(
+        ({ isUsable, unreadable, ctime = 0 }) =>
+          !isUsable && unreadable === undefined && ctime > newestUsable,
+      );
+    return newer ? [[storage, newer.volid] as const] : [];
+  });
+  const unlisted = Object.keys(state.storedOn).filter((storage) =>
+    places.some((place) => place.storage === storage && !place.listing),
+  );
+  return {
+    ...state,
+    newestOn: Object.fromEntries(entries),
+    damagedOn: Object.fromEntries(damaged),
+    unlisted,
+  };
+}
+
+const isUsable = (
+  backup: { size: number; unreadable?: string | undefined },
+  verified: string | undefined,
+): boolean => backup.size > 0 && backup.unreadable === undefined && verified !== 'failed';
+
+function groupByVmid(backups: readonly ListedBackup[]): Listing {
+  const groups = new Map<number | undefined, ListedBackup[]>();
+  for (const backup of backups) groups.set(backup.vmid, [...(groups.get(backup.vmid) ?? []), backup]);
+  return groups;
+}

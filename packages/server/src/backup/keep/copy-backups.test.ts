@@ -1,0 +1,208 @@
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { registerGuest } from '../../guests/core/guest-store.ts';
+import { testTask } from '../../node/testing/services.ts';
+import { DataKey, formatKeyFile } from '../../storage/datastore/data-key.ts';
+import type { Datastore } from '../../storage/datastore/datastore.ts';
+import { digestsIn } from '../../storage/datastore/index-file.ts';
+import { StreamWriter } from '../../storage/datastore/stream.ts';
+import { updateBackupState } from '../core/guest-state.ts';
+import { BackupInventory } from './backup-inventory.ts';
+import { copyBackups } from './copy-backups.ts';
+import { copyName, createRecoveryKey } from './node-config/node-copy.ts';
+import { unsealFile } from './node-config/sealed-file.ts';
+
+// Each backup syncs many files, which is slow on a busy disk.
+vi.setConfig({ testTimeout: 60_000 });
+
+let bed: Testbed;
+let root: string;
+beforeEach(async () => {
+  bed = await Testbed.make();
+  root = await mkdtemp(join(tmpdir(), 'ryokan-copy-'));
+  for (const storage of ['near', 'far']) {
+    const definition = { storage, type: 'dir', path: join(root, storage), content: 'backup', deduplicate: 1 };
+    await mkdir(definition.path);
+    expect((await bed.call('POST', '/storage', definition)).status).toBe(200);
+  }
+});
+afterEach(async () => {
+  await bed.cleanup();
+  await rm(root, { recursive: true });
+});
+
+/** Copies to 'far' and returns the warnings. */
+async function copy(from = 'near', lines: string[] = [], vmids?: Set<number>): Promise<string[]> {
+  const warnings: string[] = [];
+  const task = testTask({
+    log: (line: unknown) => lines.push(String(line)),
+    warn: (line: unknown) => warnings.push(String(line)),
+  });
+  await copyBackups(bed.services, { from, to: 'far', vmids }, task);
+  return warnings;
+}
+
+const datastoreOf = async (storage: string) =>
+  (await bed.services.storage.driver(storage)).datastore as Datastore;
+
+async function backUp(storage: string, time: number, uid = 'aaa'): Promise<string> {
+  const backup = await (await datastoreOf(storage)).begin({ type: 'ct', vmid: 100, time });
+  await backup.addBlob('pct.conf', Buffer.from(`hostname: web\nmeta: uid=${uid}\n`));
+  await backup.finish();
+  return backup.name;
+}
+
+test('stores the configuration of the node next to the copies', async () => {
+  const { store, settings, paths } = bed.services;
+  await writeFile(join(paths.root, 'node.json'), '{}');
+  const key = await createRecoveryKey(store, 'test');
+  await backUp('near', 1_800_000_000);
+  expect(await copy()).toEqual([]);
+  const sealed = join(root, 'far/dump', copyName(settings.node));
+  await expect(unsealFile(sealed, join(root, 'node.tar.gz'), key)).resolves.toBeUndefined();
+});
+
+test('warns that the archives of a storage without deduplication are not copied', async () => {
+  expect(await copy('local')).toEqual([expect.stringContaining('archives')]);
+});
+
+test('warns if the selected guest has no backup', async () => {
+  await backUp('near', 1000);
+  expect(await copy('near', [], new Set([101]))).toEqual([expect.stringContaining('no deduplicated backup')]);
+});
+
+test('copies a backup once more if its copy has failed verification', async () => {
+  const name = await backUp('near', 1000);
+  await copy();
+  await (await (await datastoreOf('far')).open(name)).noteVerification?.('failed', 'UPID:test');
+  expect([await copy(), await copy()]).toEqual([[], []]);
+  const copies = await bed.services.storage.list('far', { content: 'backup' });
+  expect(copies.map(({ verified }) => verified)).toEqual(['failed', undefined]);
+});
+
+/** Creates a backup on 'near' whose only chunk is the same every time. */
+async function backUpFiles(time: number): Promise<string> {
+  const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time });
+  await backup.addBlob('pct.conf', Buffer.from('hostname: web\n'));
+  const index = await backup.beginIndex('root.pxar');
+  const stream = new StreamWriter(index);
+  await stream.write(Buffer.from('files'));
+  await stream.finish();
+  await index.finish(stream.index);
+  await backup.finish();
+  return backup.name;
+}
+
+/** Does what a verification does when it finds the chunks of a backup damaged. */
+async function failVerification(storage: string, name: string): Promise<void> {
+  const backup = await (await datastoreOf(storage)).open(name);
+  for (const digest of digestsIn(await backup.index('root.pxar.didx')))
+    await backup.condemn?.(digest.toString('hex'));
+  await backup.noteVerification?.('failed', 'UPID:test');
+}
+
+test('repairs the latest copy if it shares a damaged chunk with an earlier one', async () => {
+  const [first, second] = [await backUpFiles(1000), await backUpFiles(2000)];
+  await copy();
+  await failVerification('far', first);
+  expect([await copy(), await copy()]).toEqual([[], []]);
+  expect(await (await (await datastoreOf('far')).open(second)).hasLostChunk?.()).toBe(false);
+  expect(await bed.services.storage.list('far', { content: 'backup' })).toHaveLength(3);
+});
+
+test('a backup that shares a damaged chunk covers its guest only once the chunk is stored again', async () => {
+  const stateOf = async () =>
+    (await new BackupInventory(bed.services).statesOf([100], new AbortController().signal)).get(100);
+  await backUpFiles(1000);
+  await failVerification('near', await backUpFiles(2000));
+  expect(await stateOf()).toEqual({ lack: 'backup-unreadable' });
+  await backUpFiles(3000);
+  expect(await (await datastoreOf('near')).mayLackChunks?.()).toBe(false);
+});
+
+test('the listing tells other nodes which backups share a damaged chunk', async () => {
+  await backUpFiles(1000);
+  await failVerification('near', await backUpFiles(2000));
+  const { data } = await bed.call('GET', '/nodes/pve1/storage/near/content');
+  expect(data).toContainEqual(expect.objectContaining({ ctime: 1000, damaged: 1 }));
+});
+
+test('refuses to remove the backup of an unfinished live restore until it is found damaged', async () => {
+  const name = await backUpFiles(1000);
+  const [{ volid = '' } = {}] = await bed.services.storage.list('near', { content: 'backup' });
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, '', 'test');
+  await updateBackupState(bed.services.store, 100, {
+    liveRestore: { archive: volid, digest: '', volumes: [] },
+  });
+  const remove = () => bed.call('DELETE', `/nodes/pve1/storage/near/content/${encodeURIComponent(volid)}`);
+  expect((await remove()).reason).toContain('unfinished live restore');
+  await bed.services.store.commit([], [{ path: 'backup-state/100.json', text: '{' }]);
+  expect((await remove()).reason).toContain('may depend on it');
+  await failVerification('near', name);
+  expect((await remove()).status).toBe(200);
+  await bed.tasks.at(-1)?.ended;
+});
+
+test.each([
+  ['is dated in the future', 32_000_000_000, 'aaa', 1],
+  ['belongs to another guest', 5000, 'bbb', 1],
+  ['belongs to another guest and has the same time', 1000, 'bbb', 1],
+  ['belongs to another guest and is seconds later', 1005, 'bbb', 1],
+  ['is of the same guest', 5000, 'aaa', 0],
+])('if a later backup on the target %s (%i, %s), warns %i times', async (_kind, time, uid, count) => {
+  await backUp('near', 1000);
+  await backUp('far', time, uid);
+  expect(await copy()).toEqual(Array(count).fill(expect.stringContaining('was not copied')));
+});
+
+test("fails if a guest's directory on the source cannot be listed", async () => {
+  await backUp('near', 1000);
+  await symlink('101', join((await datastoreOf('near')).place, 'ct/101'));
+  await expect(copy()).rejects.toThrow(/1 backups could not be copied/);
+});
+
+test.each([
+  [['near'], 1],
+  [['near', 'far'], 0],
+  [[], 0],
+])('with keys on %j, logs %i times that the copy is not encrypted', async (storages, count) => {
+  for (const storage of storages)
+    await bed.call('PUT', `/storage/${storage}`, { 'encryption-key': 'autogen' });
+  const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time: 1000 });
+  const index = await backup.beginIndex('root.pxar');
+  const stream = new StreamWriter(index);
+  await stream.write(Buffer.from('secret'));
+  await stream.finish();
+  await index.finish(stream.index);
+  await backup.finish();
+  const lines: string[] = [];
+  expect(await copy('near', lines)).toEqual([]);
+  expect(lines.filter((line) => line.includes('not encrypted'))).toHaveLength(count);
+});
+
+const writeKeyFile = (text: string | null) =>
+  bed.services.store.commit([], [{ path: 'priv/storage/far.enc', text }]);
+
+test('writes nothing to an encrypted storage whose key file is missing', async () => {
+  await bed.call('PUT', '/storage/far', { 'encryption-key': 'autogen' });
+  await writeKeyFile(null);
+  await backUp('near', 1000);
+  await expect(copy()).rejects.toThrow(/key file 'priv\/storage\/far.enc' is missing/);
+  expect(await bed.services.storage.list('far', { content: 'backup' })).toEqual([]);
+  await bed.call('PUT', '/storage/far', { delete: 'encryption-key' });
+  expect(await copy()).toEqual([]);
+});
+
+test('can read a backup after the key file that it was written with has been overwritten', async () => {
+  const key = DataKey.create();
+  await writeKeyFile(formatKeyFile(key));
+  const name = await backUp('near', 1000);
+  await copy();
+  await writeKeyFile(formatKeyFile(DataKey.create()));
+  const stored = await (await datastoreOf('far')).open(name);
+  expect(stored.key?.fingerprint).toBe(key.fingerprint);
+  expect(String(await stored.blob('pct.conf'))).toContain('hostname: web');
+});

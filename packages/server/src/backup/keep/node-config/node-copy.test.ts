@@ -1,0 +1,65 @@
+/**
+ * Tests that a reinstalled node does not overwrite the config backup of its predecessor.
+ *
+ * @module-tag safety
+ */
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { testServices, testTask } from '../../../node/testing/services.ts';
+import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
+import type { ObjectStore } from '../../../storage/datastore/s3/client.ts';
+import { createRecoveryKey, storeNodeCopy } from './node-copy.ts';
+import { unsealFile } from './sealed-file.ts';
+
+// Each copy syncs several files, which is slow on a busy disk.
+vi.setConfig({ testTimeout: 60_000 });
+
+const drivers = {
+  folder: (folder: string) => ({
+    capabilities: { localPath: true, content: ['backup'] as const },
+    path: (name: string) => join(folder, name.replace('backup/', '')),
+  }),
+  bucket(folder: string) {
+    const client = {
+      get: (key: string) => readFile(join(folder, key)).catch(() => undefined),
+      put: (key: string, data: Buffer) => writeFile(join(folder, key), data),
+    } as ObjectStore;
+    const datastore = new BucketDatastore(client, 'bucket', { prefix: '', exclusive: (work) => work() });
+    return { datastore, capabilities: { localPath: false } };
+  },
+};
+
+test.each(['folder', 'bucket'] as const)('keeps the last copy of each recovery key in a %s', async (kind) => {
+  const root = await mkdtemp(join(tmpdir(), 'ryokan-node-copy-'));
+  onTestFinished(() => rm(root, { recursive: true }));
+  const folder = join(root, 'dump');
+  await mkdir(folder);
+  await writeFile(join(root, 'node.json'), '{}');
+  const warnings: string[] = [];
+  const warn = (line: unknown) => warnings.push(String(line));
+  const task = testTask({ warn });
+  const install = async () => {
+    const store = new MemoryStore();
+    const services = testServices({
+      store,
+      paths: { root, configDb: join(root, 'config.db') },
+      storage: { driver: async () => drivers[kind](folder) },
+    });
+    const key = await createRecoveryKey(store, 'test');
+    return { key, backUp: () => storeNodeCopy(services, 'backup', task) };
+  };
+  const [lost, reinstalled] = [await install(), await install()];
+  for (const node of [lost, lost, reinstalled, reinstalled]) await node.backUp();
+
+  expect(warnings).toEqual([]);
+  const names = (await readdir(folder)).sort();
+  expect(names).toEqual([
+    expect.stringMatching(/^ryokan-node-pve1\.[0-9a-f]{8}\.sealed$/),
+    'ryokan-node-pve1.sealed',
+  ]);
+  await unsealFile(join(folder, names[0] ?? ''), join(root, 'lost'), lost.key);
+  await unsealFile(join(folder, names[1] ?? ''), join(root, 'reinstalled'), reinstalled.key);
+});

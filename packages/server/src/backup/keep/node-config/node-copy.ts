@@ -1,0 +1,166 @@
+/**
+ * Stores the node's config and all its keys next to its backups, so that a single backup target is enough to
+ * rebuild the node. The copy can only be decrypted with the recovery key, which the node does not have.
+ */
+
+import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { catalog } from '../../../config-store/catalog/catalog.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
+import { update } from '../../../config-store/store.ts';
+import { syncFolder, writeFileAtomic } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
+import { openSqlite } from '../../../host/sqlite.ts';
+import { backupFolder } from '../../../storage/backup-folder.ts';
+import { ignoreMissing } from '../../../storage/datastore/damage.ts';
+import type { Datastore } from '../../../storage/datastore/datastore.ts';
+import { stagingPath } from '../../../storage/uploads/staging.ts';
+import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import type { BackupServices } from '../../core/services.ts';
+import { newRecoveryKey, recoveryKeyIdOf, sealFile } from './sealed-file.ts';
+
+type NodeCopyServices = Pick<BackupServices, 'store' | 'storage' | 'settings' | 'paths'>;
+
+export const knownKey = catalog.recoveryKey.read;
+
+/** Also true for a damaged record, which `storeNodeCopy` reports. */
+export const hasRecoveryKey = (store: Pick<ConfigStore, 'get'>): boolean =>
+  store.get(catalog.recoveryKey.path()) !== undefined;
+
+export const copyName = (node: string): string => `ryokan-node-${node}.sealed`;
+
+/** Files and directories in the data directory that are backed up in addition to `config.db`. */
+const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
+/** Host files that are included for reference only and are not meant to be restored. */
+const machineFiles = ['/etc/network/interfaces', '/etc/network/interfaces.d/sdn', '/etc/hosts', '/etc/fstab'];
+
+/**
+ * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are
+ * unaffected.
+ */
+export async function storeNodeCopy(
+  services: NodeCopyServices,
+  storage: string,
+  task: TaskContext,
+): Promise<void> {
+  try {
+    const key = knownKey(services.store);
+    if (!key) {
+      task.log(
+        msg(
+          'backup.noRecoveryKey',
+        )`INFO: the node's own configuration is not backed up: there is no node recovery key. Create one as root on the node: vzdump recovery-key`,
+      );
+      return;
+    }
+    const driver = await services.storage.driver(storage);
+    const folder = backupFolder(driver);
+    const name = copyName(services.settings.node);
+    if (folder !== undefined) await writeCopy(services, join(folder, name), key.publicKey, task);
+    else if (driver.datastore?.keepFile)
+      await sendCopy(services, driver.datastore, name, key.publicKey, task);
+    else return;
+    task.log(
+      msg('backup.nodeCopied')`INFO: stored the encrypted configuration of node '${services.settings.node}'`,
+    );
+  } catch (error) {
+    task.signal.throwIfAborted();
+    task.warn(
+      msg('backup.nodeNotCopied')`the node's own configuration could not be backed up: ${textOf(error)}`,
+    );
+  }
+}
+
+/** Stages the copy on this node and uploads it to a backup server or bucket. */
+async function sendCopy(
+  services: NodeCopyServices,
+  datastore: Datastore,
+  name: string,
+  publicKey: string,
+  task: TaskContext,
+): Promise<void> {
+  const path = stagingPath(services.paths.root);
+  task.undo(stagedFileUndo, { path });
+  try {
+    await writeCopy(services, path, publicKey, task);
+    const sealed = await readFile(path);
+    const other = copyToPreserve(name, await datastore.keptFile?.(name), sealed);
+    if (other) await datastore.keepFile?.(other.name, other.data, recoveryKeyIdOf(other.data));
+    await datastore.keepFile?.(name, sealed, recoveryKeyIdOf(sealed));
+  } finally {
+    await rm(path, { force: true });
+  }
+}
+
+async function writeCopy(
+  { paths }: NodeCopyServices,
+  target: string,
+  publicKey: string,
+  task: TaskContext,
+): Promise<void> {
+  const scratch = stagingPath(paths.root);
+  task.undo(stagedFileUndo, { path: scratch });
+  const staged = stagingPath(dirname(target));
+  task.undo(stagedFileUndo, { path: staged });
+  await mkdir(join(scratch, 'node/machine'), { recursive: true, mode: 0o700 });
+  try {
+    const database = openSqlite(paths.configDb);
+    try {
+      await database.backup(join(scratch, 'node/config.db'));
+    } finally {
+      database.close();
+    }
+    for (const file of machineFiles)
+      await copyFile(file, join(scratch, 'node/machine', file.replaceAll('/', '_'))).catch(() => {});
+    const present: string[] = [];
+    for (const part of parts) if (await exists(join(paths.root, part))) present.push(part);
+    const archive = join(scratch, 'node.tar.gz');
+    const own = [`--directory=${join(scratch, 'node')}`, 'config.db', 'machine'];
+    await run('tar', [
+      '--create',
+      '--gzip',
+      `--file=${archive}`,
+      ...own,
+      `--directory=${paths.root}`,
+      ...present,
+    ]);
+    await sealFile(archive, staged, publicKey);
+    const other = copyToPreserve(target, await readFile(target).catch(ignoreMissing), await readFile(staged));
+    if (other) await writeFileAtomic(other.name, other.data, { mode: 0o600 });
+    await rename(staged, target);
+    await syncFolder(dirname(target));
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+    await rm(staged, { force: true });
+  }
+}
+
+/**
+ * Returns the present copy with a new name if it was sealed for another recovery key. It may be from a lost node
+ * with the same name, and hold the only copy of the keys to that node's backups.
+ */
+function copyToPreserve(
+  name: string,
+  present: Buffer | undefined,
+  sealed: Buffer,
+): { readonly name: string; readonly data: Buffer } | undefined {
+  if (!present || recoveryKeyIdOf(present) === recoveryKeyIdOf(sealed)) return undefined;
+  return { name: name.replace(/\.sealed$/, `.${recoveryKeyIdOf(present)}.sealed`), data: present };
+}
+
+const exists = (path: string): Promise<boolean> =>
+  access(path).then(
+    () => true,
+    () => false,
+  );
+
+/** Creates a recovery key and returns it. Only its public part is stored. */
+export async function createRecoveryKey(store: ConfigStore, author: string): Promise<string> {
+  const { text, publicKey } = newRecoveryKey();
+  const known = { publicKey, created: Math.floor(Date.now() / 1000) };
+  await update(store, catalog.recoveryKey.path(), () => catalog.recoveryKey.format(known), { author });
+  return text;
+}

@@ -1,0 +1,59 @@
+/**
+ * Locks a guest during a backup. The lock is recorded in the config and keeps other tasks from changing the
+ * guest or its disks.
+ */
+
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import {
+  assertGuestUnlocked,
+  updateGuestConfigFile,
+  withoutConfigLock,
+} from '../../guests/core/guest-store.ts';
+import { withUid } from '../../guests/core/identity.ts';
+import type { LockedGuest } from '../../guests/guest.ts';
+import { loadLocalGuest, withLockedGuest } from '../../guests/guest.ts';
+import { guestLockName } from '../../tasks/locks.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import type { BackupGuest } from './run.ts';
+
+/** Undo step that removes the `backup` lock from a guest's config. Arguments: `{ vmid }`. */
+export const unlockUndo = 'backup.unlock';
+
+/**
+ * Runs `work` with the guest locked for backup. `lockTimeoutMs` is how long to wait for another task on the
+ * guest, such as a snapshot.
+ */
+export async function whileLocked<T>(
+  services: GuestServices,
+  { type, vmid }: BackupGuest,
+  lockTimeoutMs: number,
+  task: TaskContext,
+  work: (guest: LockedGuest) => Promise<T>,
+): Promise<T> {
+  assertGuestUnlocked(loadLocalGuest(services, type, vmid).config.properties, type);
+  const holder = services.locks.holder(guestLockName(type, vmid));
+  if (holder !== undefined)
+    task.log(msg('backup.waitsForTask')`waiting for another task of the guest to end (${holder})`);
+  const withConfigLock = async (guest: LockedGuest) => {
+    task.undo(unlockUndo, { vmid });
+    await updateGuestConfigFile(services, vmid, task.user, (present) => {
+      assertGuestUnlocked(present.properties, type);
+      // A guest from an earlier release gets its uid here, in time for the backup to contain it.
+      return { ...present, properties: { ...withUid(services.store, present.properties), lock: 'backup' } };
+    });
+    try {
+      return await work(guest);
+    } finally {
+      await releaseGuest(services, vmid);
+    }
+  };
+  return withLockedGuest(services, vmid, task, withConfigLock, { lockTimeoutMs });
+}
+
+/** Removes the `backup` lock. Does nothing if the guest is unlocked or has a different lock. */
+export async function releaseGuest(services: GuestServices, vmid: number): Promise<void> {
+  await updateGuestConfigFile(services, vmid, 'backup', (file) =>
+    file.properties.lock === 'backup' ? withoutConfigLock(file) : file,
+  );
+}

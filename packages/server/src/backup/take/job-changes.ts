@@ -1,0 +1,142 @@
+/** Creates and changes the jobs that select guests: backup jobs and snapshot jobs. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { splitList } from '@ryokan/api/schema/formats.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { type Section, sectionValue, withValues } from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import {
+  changeJob,
+  claimRun,
+  createJob,
+  isEnabled,
+  jobs,
+  nodesWithLastRun,
+  removeJob,
+  requireJob,
+} from '../../tasks/jobs.ts';
+import { conflictIn, hasSelection, vmidsIn } from '../core/job-selection.ts';
+import type { BackupServices } from '../core/services.ts';
+
+interface JobChange {
+  readonly type: string;
+  readonly id: string;
+  readonly author: string;
+  /** Throws to refuse the job that would be saved. */
+  readonly check?: (job: Section, before?: Section) => void;
+}
+
+export type JobSettings = Omit<ParamsOf<typeof backupJobCreate>, 'id'>;
+
+export async function createGuestJob(
+  services: BackupServices,
+  { type, id, author, check }: JobChange,
+  settings: JobSettings,
+): Promise<void> {
+  const { store } = services;
+  const job = withSettings({ type, id, lines: [] }, settings);
+  check?.(job);
+  assertJobComplete(job);
+  await createJob(store, job, author);
+  // Record the job's creation time as its last run on every node. This is the starting point for detecting
+  // runs that a node missed while it was down.
+  const nodes = Object.keys(services.membership.members?.nodes ?? { [services.settings.node]: true });
+  for (const node of nodes) await claimRun(store, job, Date.now(), node);
+}
+
+/** Removes the options in `removedKeys` from a job, and then applies `settings`. */
+export async function updateGuestJob(
+  store: ConfigStore,
+  { type, id, author, check }: JobChange,
+  settings: JobSettings,
+  removedKeys: readonly string[],
+): Promise<void> {
+  const removed = Object.fromEntries(removedKeys.map((key) => [key, undefined]));
+  const edit = (job: Section) => {
+    const changed = withSettings(withValues(job, removed), settings);
+    check?.(changed, job);
+    assertJobComplete(changed);
+    return changed;
+  };
+  const wasEnabled = isEnabled(requireJob(store, type, id));
+  const now = Date.now();
+  await changeJob(store, type, id, edit, author);
+  // The runs that were due while the job was disabled must not count as missed at the next start of a node.
+  const job = requireJob(store, type, id);
+  if (!wasEnabled && isEnabled(job))
+    for (const node of nodesWithLastRun(store, job)) await claimRun(store, job, now, node);
+}
+
+/** Removes a destroyed guest from the `vmid` and `exclude` lists of all jobs. Removes a job that listed only this guest. */
+export async function purgeFromJobs(store: ConfigStore, vmid: number, author: string): Promise<void> {
+  const lists = (job: Section, key: string) => vmidsIn(sectionValue(job, key)).has(vmid);
+  const others = (job: Section, key: string) =>
+    [...vmidsIn(sectionValue(job, key))].filter((id) => id !== vmid);
+  const without = (job: Section, key: string) => {
+    if (!lists(job, key)) return job;
+    const rest = others(job, key);
+    return withValues(job, { [key]: rest.length > 0 ? [rest.join(',')] : undefined });
+  };
+  const edit = (job: Section) => {
+    const changed = without(without(job, 'vmid'), 'exclude');
+    // `exclude` alone selects all other guests, which must continue when the list becomes empty.
+    return hasSelection(changed) ? changed : withValues(changed, { all: ['1'] });
+  };
+  for (const job of jobs(store)) {
+    const { type } = job;
+    if (type !== 'vzdump' && type !== 'snapshot') continue;
+    if (lists(job, 'vmid') && others(job, 'vmid').length === 0 && sectionValue(job, 'pool') === undefined)
+      await removeJob(store, type, job.id, author);
+    else if (lists(job, 'vmid') || lists(job, 'exclude')) await changeJob(store, type, job.id, edit, author);
+  }
+}
+
+/** Throws if `createGuestJob` would reject the schedule or the guest selection. */
+export const assertValidJob = (settings: JobSettings): void =>
+  assertJobComplete(withSettings({ id: '', lines: [] }, settings));
+
+function assertJobComplete(job: Section): void {
+  if (sectionValue(job, 'schedule') === undefined)
+    throw new ParameterError({ schedule: msg('backup.noSchedule')`a job needs a schedule, such as 'daily'` });
+  if (hasSelection(job)) return;
+  throw new ParameterError({
+    vmid: msg('backup.jobWithoutGuests')`select guests by ID, a pool, tags, or all`,
+  });
+}
+
+function withSettings(job: Section, settings: JobSettings): Section {
+  const { starttime, dow, stop: _stop, ...rest } = settings;
+  if (starttime !== undefined && rest.schedule !== undefined)
+    throw new ParameterError({ starttime: msg('backup.twoSchedules')`specify either schedule or starttime` });
+  const conflict = conflictIn(settings);
+  if (conflict)
+    throw new ParameterError({
+      [conflict.ignored]: msg(
+        'backup.selectionConflict',
+      )`a job cannot combine this option with '${conflict.used}'. Create a job for each selection`,
+    });
+  const schedule =
+    starttime === undefined ? rest.schedule : `${dow ? `${splitList(dow).join(',')} ` : ''}${starttime}`;
+  const text = (value: unknown) => (typeof value === 'boolean' ? (value ? '1' : '0') : String(value));
+  const given = Object.entries({ ...rest, schedule }).filter(([, value]) => value !== undefined);
+  // A new guest selection mode replaces the previous one.
+  const selectionModes = ['vmid', 'pool', 'tags', 'all'] as const;
+  const selectionMode = selectionModes.find((key) => settings[key]);
+  const others = selectionMode === undefined ? [] : selectionModes.filter((key) => key !== selectionMode);
+  // The exclusions of the previous mode would silently leave out guests that the new one selects.
+  const isNewMode =
+    selectionMode !== undefined && selectionMode !== 'all' && sectionValue(job, selectionMode) === undefined;
+  return withValues(job, {
+    ...(isNewMode ? { exclude: undefined } : {}),
+    // A job has one destination.
+    ...(settings.storage === undefined ? {} : { dumpdir: undefined }),
+    ...(settings.dumpdir === undefined ? {} : { storage: undefined }),
+    ...Object.fromEntries(others.map((key) => [key, undefined])),
+    ...Object.fromEntries(
+      given
+        .filter(([key]) => !(others as readonly string[]).includes(key))
+        .map(([key, value]) => [key, Array.isArray(value) ? value.map(text) : [text(value)]]),
+    ),
+  });
+}

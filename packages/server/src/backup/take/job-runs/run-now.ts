@@ -1,0 +1,78 @@
+/** Starts a backup job outside its schedule, as one run on all nodes that have selected guests. */
+
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
+import { backupJobJoinRun } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
+import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
+import type { BackupServices } from '../../core/services.ts';
+import { optionsOf, performJob, reportJobFailure } from '../jobs.ts';
+import { guestsByNode } from './participants.ts';
+
+/** Resolves with the UPID as soon as the task has started, or with null if this node has nothing to do. */
+export function startJobHere(services: BackupServices, job: Section, time: number): Promise<string | null> {
+  return new Promise((resolve, reject) => {
+    performJob(services, job, { time, onStart: resolve })
+      .then(
+        () => resolve(null),
+        (error: unknown) => {
+          reject(error);
+          return reportJobFailure(services, job, error);
+        },
+      )
+      .catch((error: unknown) =>
+        services.log.error({ err: error, job: job.id }, 'a failed job could not be reported'),
+      );
+  });
+}
+
+export async function startJobEverywhere(services: BackupServices, job: Section): Promise<string[]> {
+  const here = services.settings.node;
+  const time = Math.floor(Date.now() / 1000);
+  // This node always records the run, so that the run is listed even if no other node responds.
+  const nodes = new Set([
+    here,
+    sectionValue(job, 'node') ?? here,
+    ...Object.keys(guestsByNode(services, job)),
+  ]);
+  return startOnNodes(nodes, (node) =>
+    node === here ? startJobHere(services, job, time) : startJobOn(services, node, job, time),
+  );
+}
+
+/** Returns the UPIDs. A node that fails does not keep the others from starting, but the call then rejects. */
+export async function startOnNodes(
+  nodes: Iterable<string>,
+  startOn: (node: string) => Promise<string | null>,
+): Promise<string[]> {
+  const problems: AnyText[] = [];
+  const start = async (node: string) => {
+    try {
+      return await startOn(node);
+    } catch (error) {
+      problems.push(msg('backup.problemOnNode')`node '${node}': ${textOf(error)}`);
+      return null;
+    }
+  };
+  const upids = (await Promise.all([...nodes].map(start))).filter((upid) => upid !== null);
+  if (problems.length === 0) return upids;
+  const reasons = joinTexts(problems, '; ');
+  throw new RyokanError(
+    'failed',
+    upids.length > 0
+      ? msg('backup.jobPartlyStarted')`the job is running on the other nodes, but did not start on ${reasons}`
+      : msg('backup.jobNotStarted')`the job did not start on ${reasons}`,
+  );
+}
+
+async function startJobOn(services: BackupServices, node: string, job: Section, time: number) {
+  const client = clusterClient(services);
+  try {
+    return await client.send(node, backupJobJoinRun, { node, id: job.id, time });
+  } catch (error) {
+    // A node of the previous release makes the backups, but records no result.
+    if (!(error instanceof RyokanError && error.code === 'not-implemented')) throw error;
+    return client.send(node, backupRun, { ...optionsOf(job), node, 'job-id': job.id });
+  }
+}
