@@ -59,9 +59,8 @@ export class ContainerLab {
 
   /** Runs a program in the node's network namespace, where LXC's sockets are. */
   async run(program: string, ...args: string[]): Promise<string> {
-    return this.ownNetwork
-      ? this.node.namespace.run(program, ...args)
-      : (await run(program, args, { timeout: 30_000 })).stdout;
+    const [first = '', ...rest] = [...this.node.prefix, program, ...args];
+    return (await run(first, rest, { timeout: this.ownNetwork ? 600_000 : 30_000 })).stdout;
   }
 
   /** Runs a shell command in a container and returns its output. */
@@ -82,7 +81,7 @@ export class ContainerLab {
     const links = (await this.run('ip', '-oneline', 'link')).split('\n');
     const mounts = readFileSync('/proc/self/mountinfo', 'utf8').split('\n');
     const parent = controlGroupName(dataPaths(node.dataDir), node.name);
-    const groups = readdirSync('/sys/fs/cgroup').flatMap((mount) =>
+    const groups = ['', ...readdirSync('/sys/fs/cgroup')].flatMap((mount) =>
       ['', '-monitor'].map((end) => join('/sys/fs/cgroup', mount, `${parent}/${vmid}${end}`)),
     );
     return [
@@ -135,7 +134,7 @@ export class ContainerLab {
  */
 export async function openContainerLab(
   name: string,
-  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'env' | 'dataDir' | 'args'> = {
+  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'onlyCgroup2' | 'env' | 'dataDir' | 'args'> = {
     natBridge: true,
   },
 ): Promise<ContainerLab> {

@@ -9,6 +9,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ExecError, type RunResult, run } from '../../../packages/server/src/host/process/exec.ts';
+import { onlyCgroup2 } from '../containers/only-cgroup2.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
 import { createNamespace, type NetworkNamespace } from '../network/network-namespace.ts';
 import { openPortRelay, type PortRelay } from '../network/port-relay.ts';
@@ -34,6 +35,8 @@ export interface NodeOptions {
   readonly natBridge?: boolean;
   /** With `natBridge`, mounts cgroups in the namespace so that containers can use them. */
   readonly controlGroups?: boolean;
+  /** The node sees only cgroup v2. Its containers have no limits if this machine mounts cgroup v1. */
+  readonly onlyCgroup2?: boolean;
   /** Additional environment variables for the node's processes. */
   readonly env?: Readonly<Record<string, string>>;
   /** Additional arguments for `./ryokan up`. */
@@ -54,6 +57,7 @@ interface Parts {
   readonly env: Readonly<Record<string, string>>;
   /** Port that the node listens on inside its namespace. */
   readonly innerPort: number;
+  readonly onlyCgroup2?: boolean | undefined;
   readonly namespace?: NetworkNamespace;
   readonly relay?: PortRelay;
 }
@@ -88,6 +92,11 @@ export class TestNode {
   get namespace(): NetworkNamespace {
     if (!this.#parts.namespace) throw new Error('this test node shares the network of the host');
     return this.#parts.namespace;
+  }
+
+  /** Command prefix that runs a program with the network and cgroup mounts that the node has. */
+  get prefix(): string[] {
+    return [...(this.#parts.namespace?.prefix ?? []), ...(this.#parts.onlyCgroup2 ? onlyCgroup2 : [])];
   }
 
   /** API base path of this node. */
@@ -151,7 +160,7 @@ export class TestNode {
   async up(): Promise<RunResult> {
     const { checkout, dataDir, name, innerPort, namespace, args, env } = this.#parts;
     const [program = '', ...rest] = [
-      ...(namespace?.prefix ?? []),
+      ...this.prefix,
       ...[ryokanProgram(checkout), 'up', '--data', dataDir, '--node', name],
       ...['--listen', '127.0.0.1', '--port', String(innerPort), '--detach'],
       ...(namespace ? ['--with-nat-bridge'] : []),
@@ -253,6 +262,7 @@ export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
     checkout: options.checkout ?? process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot,
     args: options.args ?? [],
     env: options.env ?? {},
+    onlyCgroup2: options.onlyCgroup2,
     innerPort,
     ...(namespace ? { namespace, relay: await openPortRelay(namespace, innerPort) } : {}),
   });
