@@ -80,7 +80,10 @@ function identity(config: LxcConfig, host: LxcHost): Line[] {
 function deviceRules({ ids, devices, cgroupVersion }: LxcHost): Line[] {
   const numbersOf = (rule: string) => rule.split(' ')[1];
   const readOnly = devices.filter((rule) => !rule.endsWith('rwm')).map(numbersOf);
-  if (ids.length > 0 && readOnly.length === 0) return [];
+  // On cgroup v2, LXC denies every device that has no rule as soon as one rule exists. Without this default, a raw line
+  // that allows /dev/net/tun would therefore block /dev/null.
+  if (ids.length > 0 && readOnly.length === 0)
+    return cgroupVersion === 1 ? [] : [['cgroup2.devices.allow', 'a']];
   const cgroup = cgroupVersion === 1 ? 'cgroup.devices' : 'cgroup2.devices';
   return [
     [`${cgroup}.deny`, 'a'],
