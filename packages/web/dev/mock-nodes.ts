@@ -206,6 +206,10 @@ export const nodeRoutes: readonly Route[] = [
       }),
   ],
   ['GET /nodes/([^/]+)/port-forwards', () => ok([])],
+  [
+    'GET /nodes/([^/]+)/(?:qemu|lxc)/(\\d+)/connection',
+    () => ok({ state: 'ready', address: '192.0.2.10', command: 'ssh root@192.0.2.10' }),
+  ],
   ['GET /nodes/([^/]+)/(?:qemu|lxc)/(\\d+)/addresses', () => ok({ addresses: [], forwards: [] })],
   [
     'GET /nodes/([^/]+)/network/nat-bridge',

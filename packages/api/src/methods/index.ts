@@ -54,6 +54,7 @@ export * from './node/metrics.ts';
 export * from './node/certificates.ts';
 export * from './node/node-capabilities.ts';
 export * from './node/node-hardware.ts';
+export * from './network/guest-connection.ts';
 export * from './network/guest-network.ts';
 export * from './network/node-network.ts';
 export * from './network/node-network-trial.ts';

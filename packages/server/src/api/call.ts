@@ -19,6 +19,7 @@ export interface CallSource
     | 'connectedAt'
     | 'session'
     | 'host'
+    | 'isForwarded'
     | 'agent'
     | 'wantsCookie'
     | 'confirms'

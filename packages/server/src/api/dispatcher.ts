@@ -69,6 +69,8 @@ export class FileReply {
 export interface DispatchOptions {
   /** True if the request arrived on root's Unix socket. */
   readonly trusted?: boolean;
+  /** True if a trusted request opens a stream. See local-upgrades.ts. */
+  readonly isUpgrade?: boolean;
   /** The user for whom a trusted request is made. Defaults to root@pam. */
   readonly user?: string | undefined;
   /** The authenticated caller of the batch that this request is part of. */
@@ -186,6 +188,7 @@ export class Dispatcher {
         remote,
         connectedAt: head.connectedAt,
         host: head.host,
+        isForwarded: head.pass !== undefined,
         agent: head.agent,
         wantsCookie: wantsCookie(head),
         confirms: head.confirms,
@@ -200,6 +203,8 @@ export class Dispatcher {
       if (target !== undefined && forwarder) {
         const forward = forwarder.destination(target, { user, session, remote }, head);
         if (!options.trusted) return { ...success(null, format), forward };
+        if (options.isUpgrade)
+          return { ...success(null, format), socket: await forwarder.open(forward, head) };
         return await forwarder.call(forward, head, body, options.signal);
       }
       return await this.perform(route.method, raw, call, { head, format, trail });

@@ -4,10 +4,12 @@
  * (cluster/rpc/forwarding-token.ts). The gateway normally relays the request and response
  * (gateway/node-relay.ts). Only calls from the local CLI are relayed by the daemon.
  */
+import type { Duplex } from 'node:stream';
 import type { Method } from '@ryokan/api/method.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ForwardedCaller, ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { nodeConnectTimeoutMs, requestNode } from '../cluster/rpc/node-request.ts';
+import { openNodeWebSocket } from '../cluster/rpc/node-websocket.ts';
 import { type Destination, forwardingTokenHeader, type NodeIdentity } from '../host/net/peer-https-agent.ts';
 import type { HttpReply } from './reply.ts';
 import type { RequestHead } from './request.ts';
@@ -49,6 +51,11 @@ export class Forwarder {
       pass: this.parts.forwardingTokens.issue(target, holder, head.method, head.url),
       connectTimeout: this.parts.isOnline(target) ? nodeConnectTimeoutMs : offlineTimeoutMs,
     };
+  }
+
+  /** Opens a WebSocket method on the other node. */
+  open(to: Destination, head: RequestHead): Promise<Duplex> {
+    return openNodeWebSocket(to, head.url, this.parts.identity);
   }
 
   async call(to: Destination, head: RequestHead, body: Buffer, signal: AbortSignal): Promise<HttpReply> {

@@ -18,6 +18,8 @@ export interface Call extends Caller {
   /** The client's User-Agent and Host headers, if it sent them. */
   readonly agent?: string | undefined;
   readonly host?: string | undefined;
+  /** True if the client is connected to another node, which has forwarded the request. */
+  readonly isForwarded?: boolean;
   /** Session of the caller's ticket. Undefined for API tokens and for root's Unix socket. */
   readonly session?: string | undefined;
   /** If true, a login returns its ticket only in a cookie that scripts cannot read. See session-cookie.ts. */

@@ -1,6 +1,7 @@
 /**
  * Builds HTTP responses with the envelope, status and reason phrase that clients of the public API expect.
  */
+import type { Duplex } from 'node:stream';
 import { errorBody } from '@ryokan/api/error-body.ts';
 import { httpStatus, RyokanError } from '@ryokan/api/errors.ts';
 import { viewerFile } from '@ryokan/api/schema/viewer-file.ts';
@@ -21,6 +22,8 @@ export interface HttpReply extends ReplyHeaders {
   readonly retryAfter?: number;
   /** Token for a console connection on the relay socket. */
   readonly relay?: string;
+  /** The stream from another node, for a request of the CLI that opens one. */
+  readonly socket?: Duplex;
   /** Tells the gateway to forward the request to another node. */
   readonly forward?: Destination;
   readonly fileName?: string | undefined;

@@ -1,4 +1,5 @@
 /** The daemon's two listeners: a frame protocol for the gateway, and HTTP for root's CLI. */
+
 import { chmodSync } from 'node:fs';
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer, type Socket } from 'node:net';
@@ -8,8 +9,10 @@ import { type Frame, FrameConnection, FrameType } from '../host/ipc/frames.ts';
 import { type CachedBodyRef, SentBodyCache } from '../host/ipc/response-cache.ts';
 import { sendFile, warningHeader } from '../host/ipc/spooled-file.ts';
 import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
+import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected, rejectOnCallbackError } from '../host/unexpected-errors.ts';
 import type { Dispatcher } from './dispatcher.ts';
+import { localUpgrades } from './local-upgrades.ts';
 import { failure, type HttpReply } from './reply.ts';
 import { parseForm, type RequestHead, type UploadHead } from './request.ts';
 
@@ -119,7 +122,10 @@ async function sendResponse(
 }
 
 /** Serves plain HTTP on a socket that only root can open. Every caller is treated as root@pam. */
-export async function serveLocal(path: string, dispatcher: Dispatcher, spool: string): Promise<CallServer> {
+export async function serveLocal(
+  { daemonSocket: path, relaySocket, spool }: Pick<DataPaths, 'daemonSocket' | 'relaySocket' | 'spool'>,
+  dispatcher: Dispatcher,
+): Promise<CallServer> {
   const server = createHttpServer((request, response) => {
     const chunks: Buffer[] = [];
     request.on('error', () => {});
@@ -134,6 +140,7 @@ export async function serveLocal(path: string, dispatcher: Dispatcher, spool: st
       );
     });
   });
+  server.on('upgrade', localUpgrades(dispatcher, relaySocket));
   await listenOn(server, path);
   chmodSync(path, 0o600);
   return {

@@ -4,7 +4,6 @@
  */
 
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { hasInitialPassword } from '../access/auth/initial-password.ts';
 import { loadTicketKeys } from '../access/auth/keys.ts';
 import { accessRecord } from '../api/access-record.ts';
@@ -57,14 +56,11 @@ export function socketServices(
   dispatcher: Dispatcher,
 ): BackgroundService[] {
   return [
-    fromStarter(
-      'CLI socket',
-      async () => (await serveLocal(paths.daemonSocket, dispatcher, paths.spool)).close,
-    ),
+    fromStarter('CLI socket', async () => (await serveLocal(paths, dispatcher)).close),
     fromStarter('gateway socket', async () => (await serveGateway(paths.gatewaySocket, dispatcher)).close),
     {
       name: 'console socket',
-      start: () => consoles.listen(join(paths.run, 'relay.sock')),
+      start: () => consoles.listen(paths.relaySocket),
       stop: () => consoles.close(),
     },
   ];

@@ -1,7 +1,6 @@
 /** Starts the gateway as an unprivileged process and restarts it if it crashes. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -96,7 +95,7 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
     listen: settings.listen,
     port: settings.port,
     socket: paths.gatewaySocket,
-    relaySocket: join(paths.run, 'relay.sock'),
+    relaySocket: paths.relaySocket,
     spool: paths.spool,
     webRoot: options.files.webRoot,
     ...options.dynamicSettings(),

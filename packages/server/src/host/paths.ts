@@ -12,6 +12,7 @@
  *     sdn-*.json              SDN state that this node has applied
  *     renumbering.json        new addresses of the cluster members, until the cluster has recorded them
  *     paths-converted         exists once storage.cfg has relative paths; see storage/relative-paths.ts
+ *     guest-known-hosts       SSH host keys of guests, which `ryokan ssh` has recorded
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full
  *     reserve-start           8 MiB that are released when the node starts on a full disk
@@ -64,6 +65,7 @@ export interface DataPaths {
   readonly auditLog: string;
   readonly run: string;
   readonly daemonSocket: string;
+  readonly relaySocket: string;
   readonly gatewaySocket: string;
   readonly workerSocket: string;
   readonly ready: string;
@@ -93,6 +95,7 @@ export function dataPaths(root: string): DataPaths {
     auditLog: join(root, 'log', 'audit'),
     run,
     daemonSocket: join(run, 'daemon.sock'),
+    relaySocket: join(run, 'relay.sock'),
     gatewaySocket: join(run, 'gateway.sock'),
     workerSocket: join(run, 'worker.sock'),
     ready: join(run, 'ready'),

@@ -10,13 +10,14 @@ import { identityOf } from '../guests/core/identity.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
 import { loadGuest } from '../guests/guest.ts';
 import { watchGuestAddresses } from '../guests/network/addresses.ts';
+import { sshPort } from '../guests/network/connection.ts';
 import { addPortForward } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import { configureClone, createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
 import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
-import { recordLaunchedGuest, sshPort } from './results.ts';
+import { recordLaunchedGuest } from './results.ts';
 import type { LaunchTask } from './steps.ts';
 
 /** Stops at the first failure, because the next guest would fail too. The guests before it are kept. */
@@ -117,7 +118,6 @@ async function start(
         'launch.notForwarded',
       )`no port is forwarded to '${name}', because it has no SSH server on the NAT bridge`,
     );
-  const user = type === 'lxc' ? 'root' : properties.ciuser;
   await recordLaunchedGuest(services, {
     upid: task.upid,
     owner: task.user,
@@ -125,8 +125,6 @@ async function start(
     vmid,
     type,
     name,
-    user,
-    port,
     isNat,
     hasSsh,
   });

@@ -13,6 +13,7 @@ import {
   Type,
   Upid,
 } from '../../schema/types.ts';
+import { guestConnection } from '../network/guest-connection.ts';
 
 const Optional = Type.Optional;
 
@@ -244,6 +245,7 @@ const launchedGuest = Type.Object({
   user: Optional(Type.String()),
   address: Optional(Type.String()),
   command: Optional(Type.String({ description: 'The ssh command for the address.' })),
+  connection: Optional(guestConnection),
   nat: Bit('Only the node can reach the address.'),
   port: Optional(Type.Integer({ description: 'Port of the node that is forwarded to SSH.' })),
 });

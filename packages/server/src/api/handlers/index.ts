@@ -37,6 +37,7 @@ import { lxcMigrationCheckHandler } from './lxc/lxc-migration.ts';
 import type { LxcDaemonServices } from './lxc/services.ts';
 import { tunnelSocketHandlers } from './migration/remote-migration.ts';
 import { replicationHandlers } from './migration/replication.ts';
+import { guestConnectionHandlers } from './network/guest-connection.ts';
 import { guestNetworkHandlers } from './network/guest-network.ts';
 import { nodeNetworkHandlers } from './network/node-network.ts';
 import { trialHandlers } from './network/node-network-trial.ts';
@@ -90,6 +91,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   monitoringHandlers(table, services);
   packageHandlers(table, services);
   guestNetworkHandlers(table, services);
+  guestConnectionHandlers(table, services);
   sdnNodeHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);

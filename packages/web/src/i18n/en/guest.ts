@@ -110,5 +110,10 @@ export const guest = {
   'keyField.use': 'Use my key {{name}}',
   'keyField.save': 'Add to my account',
   'keyField.saveFailed': 'Failed to save the SSH keys',
+  'connect.title': 'Connect',
+  'connect.forward': 'Forward a port of the node to SSH',
+  'connect.forwardHelp': 'Everyone who can reach the node can then reach SSH in this guest.',
+  'connect.forwardFailed': 'The port could not be forwarded',
+  'connect.ready': 'SSH is ready.',
   'portForward.title': 'Port forwarding',
 } as const;

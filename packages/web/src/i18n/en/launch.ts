@@ -37,14 +37,7 @@ export const launch = {
     'Makes SSH in a guest on the NAT bridge reachable for everyone who can reach the node.',
   'launch.logIn': 'Log in to the new guests',
   'launch.protectKey': 'First, in the folder of the downloaded key (not on Windows)',
-  'launch.stopped': 'The guest is stopped.',
   'launch.waiting': 'Waiting for SSH…',
-  'launch.ready': 'SSH is ready.',
-  'launch.running': 'The guest is running.',
   'launch.console': 'Open console',
   'launch.noGuests': 'No guests of this launch are visible to you on this node.',
-  'launch.needsDhcp': 'If no address appears, check the console, and that the network has a DHCP server.',
-  'launch.forwarded':
-    'This address is reachable only from the node. Other computers connect to port {{port}} of the node.',
-  'launch.nodeOnly': 'This address is reachable only from the node. Other computers need port forwarding.',
 } as const;

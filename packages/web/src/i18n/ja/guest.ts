@@ -110,5 +110,11 @@ export const guest = {
   'keyField.use': '保存済みの鍵 {{name}} を使う',
   'keyField.save': 'マイアカウントに追加',
   'keyField.saveFailed': 'SSH 鍵を保存できませんでした',
+  'connect.title': '接続',
+  'connect.forward': 'ノードのポートを SSH に転送',
+  'connect.forwardHelp':
+    'ノードに接続できるすべてのコンピュータから、このゲストの SSH に接続できるようになります。',
+  'connect.forwardFailed': 'ポートを転送できませんでした',
+  'connect.ready': 'SSH で接続できます。',
   'portForward.title': 'ポート転送',
 } as const;

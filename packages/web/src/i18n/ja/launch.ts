@@ -35,16 +35,7 @@ export const launch = {
     'ノードに接続できるすべてのコンピュータから、NAT ブリッジ上のゲストの SSH に到達できるようになります。',
   'launch.logIn': '新しいゲストへのログイン',
   'launch.protectKey': '最初に、ダウンロードした鍵のフォルダで実行 (Windows では不要)',
-  'launch.stopped': 'ゲストは停止中です。',
   'launch.waiting': 'SSH の応答を待っています…',
-  'launch.ready': 'SSH で接続できます。',
-  'launch.running': 'ゲストは実行中です。',
   'launch.console': 'コンソールを開く',
   'launch.noGuests': 'このノードには、この操作で作成された表示可能なゲストがありません。',
-  'launch.needsDhcp':
-    'アドレスが表示されない場合は、コンソールと、ネットワークに DHCP サーバがあることを確認してください。',
-  'launch.forwarded':
-    'このアドレスにはノードからのみ接続できます。ほかのコンピュータからは、ノードのポート {{port}} に接続してください。',
-  'launch.nodeOnly':
-    'このアドレスにはノードからのみ接続できます。ほかのコンピュータからはポート転送が必要です。',
 } as const;

@@ -18,6 +18,7 @@ import { Facts, Panel } from '../../components/facts.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
+import { Connection } from './connection.tsx';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
@@ -93,6 +94,11 @@ export function GuestSummary(
       <Columns
         side={
           <>
+            {running && config && !String(config.ostype).startsWith('w') ? (
+              <Panel title={t('connect.title')}>
+                <Connection key={guest.vmid} guest={guest} title="SSH" />
+              </Panel>
+            ) : null}
             <Panel title={t('summary.details')}>
               <Facts rows={[...props.facts, forwarding]} />
             </Panel>

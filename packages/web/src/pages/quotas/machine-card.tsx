@@ -1,22 +1,21 @@
 /** One guest on the page "My machines". */
+
 import { Button } from '@patternfly/react-core';
-import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useGuestConfig } from '../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../api/privileges.ts';
-import { useCall } from '../../api/query.ts';
 import { type Guest, guestDisplayName, guestState } from '../../api/rows.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
-import { CodeBlock } from '../../components/code-block.tsx';
 import { Facts, Panel } from '../../components/facts.tsx';
 import { StateBadge } from '../../components/object-icon.tsx';
 import { useSavedSshKeys } from '../../forms/ssh-keys-field.tsx';
 import { useT } from '../../i18n/index.ts';
 import { GuestActions } from '../guest/actions/guest-actions.tsx';
+import { Connection } from '../guest/connection.tsx';
 import { amountText } from './quota-usage.tsx';
 
 export function MachineCard({ guest }: { guest: Guest }) {
@@ -31,7 +30,9 @@ export function MachineCard({ guest }: { guest: Guest }) {
             [t('quotas.memory'), guest.maxmem && amountText('memory', guest.maxmem / 1024 ** 2)],
           ]}
         />
-        {guest.status === 'running' ? <SshLine guest={guest} /> : null}
+        {guest.status === 'running' ? (
+          <Connection guest={guest} title={t('quotas.ssh', { vmid: String(guest.vmid) })} />
+        ) : null}
         <div className="ry-machine-actions">
           <GuestActions guest={guest} state={guestState(guest)} spice={false} />
           <Link to={`${path}/console`}>{t('tab.console')}</Link>
@@ -40,33 +41,6 @@ export function MachineCard({ guest }: { guest: Guest }) {
         <MissingKeys guest={guest} />
       </div>
     </Panel>
-  );
-}
-
-function SshLine({ guest }: { guest: Guest }) {
-  const t = useT();
-  const { type, node, vmid } = guest;
-  const { data, error } = useCall(
-    type === 'lxc' ? lxcAddresses : qemuAddresses,
-    { node, vmid },
-    { everyMs: 10_000 },
-  );
-  const config = useGuestConfig(guest).data;
-  const address = data?.addresses[0]?.address;
-  if (address === undefined) return <p className="ry-subtle">{error?.message ?? t('quotas.noAddress')}</p>;
-  // The line is pasted into a shell, and another user may have chosen the name.
-  const user = /^\w[\w.-]*$/.exec(type === 'lxc' ? 'root' : String(config?.ciuser ?? ''))?.[0];
-  const forward = data?.forwards.find(
-    (row) => row.proto === 'tcp' && row['guest-port'] === 22 && row.state === 'active',
-  );
-  return (
-    <>
-      <CodeBlock
-        title={t('quotas.ssh', { vmid: String(vmid) })}
-        text={`ssh ${user ? `${user}@` : ''}${address}`}
-      />
-      {forward ? <p>{t('quotas.forwarded', { port: String(forward.port), node })}</p> : null}
-    </>
   );
 }
 

@@ -26,4 +26,5 @@ export const api = {
   'api.chunked': 'chunked 転送エンコーディングには対応していません',
   'api.unexpectedContent': 'メソッド「{0}」に本文は指定できません',
   'api.tooLarge': 'リクエストのデータが大きすぎます',
+  'api.notAStream': 'このメソッドは WebSocket ではありません',
 };

@@ -152,4 +152,22 @@ export const network = {
   'network.forwardPortTaken':
     'ポート {0} はすでにゲスト {1} に転送されています。別のポートを指定してください。',
   'network.forwardMissing': 'ノード {2} のポート {0}/{1} は転送されていません。',
+  'network.connectThroughNode':
+    '{0} にはノード {1} からのみ接続できるため、このコマンドにはそのノードへの SSH ログインが必要です。',
+  'network.connectNoRoute':
+    '{0} はプライベートネットワークのアドレスで、ノード {1} と同じネットワークのゲストからのみ接続できます。コンソールを使用してください。',
+  'network.connectNoForward':
+    '{0} にはノード {1} からのみ接続できます。お使いのコンピュータから接続するには、ポートを転送してください。',
+  'network.connectAskForForward':
+    '{0} にはノード {1} からのみ接続できます。コンソールを使用するか、ゲスト {2} へのポート転送を管理者に依頼してください。',
+  'network.connectStopped': 'ゲストは停止中です。',
+  'network.connectNoDevice': 'ゲストにネットワークデバイスがありません。コンソールを使用してください。',
+  'network.connectNoServer':
+    'このゲストのイメージには SSH サーバがありません。コンソールを使用してください。',
+  'network.connectNoAddress':
+    'アドレスはまだ確認できていません。表示されない場合は、コンソールと、ネットワークに DHCP サーバがあることを確認してください。',
+  'network.connectNoResponse':
+    'SSH はまだ応答していません。ゲストが起動中か、SSH サーバがない可能性があります。',
+  'network.connectNotReachable':
+    'ゲスト {0} のアドレスを確認できないため、SSH で接続できません。ゲストが起動していることを確認してください',
 };

@@ -1,0 +1,82 @@
+/** Shows the node's answer to how the user can log in to a guest. */
+import { Button } from '@patternfly/react-core';
+import { launchResult } from '@ryokan/api/methods/guests/launch.ts';
+import {
+  type GuestConnection,
+  lxcConnection,
+  qemuConnection,
+} from '@ryokan/api/methods/network/guest-connection.ts';
+import { portForwardAdd } from '@ryokan/api/methods/network/guest-network.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { useState } from 'react';
+import type { GuestRef } from '../../api/guest-kinds.ts';
+import { useCan } from '../../api/privileges.ts';
+import { invalidate, useCall } from '../../api/query.ts';
+import { run } from '../../api/run.ts';
+import { api } from '../../api/session.ts';
+import { CodeBlock } from '../../components/code-block.tsx';
+import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
+
+export function ConnectionView(props: {
+  guest: GuestRef;
+  connection: GuestConnection;
+  title: string;
+  /** Name of a private key file that the user has just downloaded. */
+  keyFile?: string | undefined;
+}) {
+  const t = useT();
+  const { guest, connection, title, keyFile } = props;
+  const { state, command, missing } = connection;
+  const message = textIn(connection, 'message');
+  const lines = [
+    ...(state === 'ready' && command ? [t('connect.ready')] : []),
+    ...(message ? [localized(message)] : []),
+  ];
+  return (
+    <div>
+      {command ? (
+        <CodeBlock title={title} text={keyFile ? command.replace('ssh', `ssh -i ${keyFile}`) : command} />
+      ) : (
+        <h3>{title}</h3>
+      )}
+      <p className="ry-subtle" role="status">
+        {lines.join(' ')}
+      </p>
+      {missing === 'forward' ? <ForwardButton guest={guest} /> : null}
+    </div>
+  );
+}
+
+function ForwardButton({ guest: { node, vmid } }: { guest: GuestRef }) {
+  const t = useT();
+  const can = useCan();
+  if (!can(`/nodes/${node}`, 'Sys.Modify') || !can(`/vms/${vmid}`, 'VM.Config.Network')) return null;
+  const forward = async () => {
+    await api.call(portForwardAdd, { node, vmid, 'guest-port': 22 });
+    await invalidate(qemuConnection, lxcConnection, launchResult);
+  };
+  return (
+    <p className="ry-subtle">
+      <Button variant="link" isInline onClick={() => void run(t('connect.forwardFailed'), forward)}>
+        {t('connect.forward')}
+      </Button>
+      <br />
+      {t('connect.forwardHelp')}
+    </p>
+  );
+}
+
+/** Fetches the answer for a running guest. Each request leaves a line in the guest's SSH log, so it is rarely repeated. */
+export function Connection({ guest, title }: { guest: GuestRef; title: string }) {
+  const { type, node, vmid } = guest;
+  const [isReady, setReady] = useState(false);
+  const { data, error } = useCall(
+    type === 'lxc' ? lxcConnection : qemuConnection,
+    { node, vmid },
+    { everyMs: isReady ? 300_000 : 5000 },
+  );
+  if (isReady !== (data?.state === 'ready')) setReady(!isReady);
+  if (!data) return error ? <p className="ry-subtle">{error.message}</p> : null;
+  return <ConnectionView guest={guest} connection={data} title={title} />;
+}
