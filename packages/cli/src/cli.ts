@@ -4,6 +4,7 @@ import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
 import { assertRequiredParams, type ParsedArguments, parseArguments } from './arguments.ts';
 import { type CommandSpec, commandOf } from './command.ts';
 import { allCommands } from './commands/all-commands.ts';
+import { vmidHint } from './commands/everyday/vmid-hint.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { assertLocalPath, isPveshVerb, parsePvesh, runLs, runPvesh } from './commands/pvesh.ts';
 import { pveshCommands, pveshUsage } from './commands/pvesh-help.ts';
@@ -129,6 +130,8 @@ async function runCommand(
     assertRequiredParams(found.spec, parsed);
     return await found.local.run(session, parsed);
   } catch (error) {
+    if (error instanceof Error)
+      error.message = `${error.message.trimEnd()}${await vmidHint(session, parsed)}`;
     throw withDisplayNameHint(error, found.spec, parsed);
   }
 }

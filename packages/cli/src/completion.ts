@@ -1,6 +1,8 @@
 /** Computes shell completion candidates: command names, options, option values and resources of the node. */
+
 import { isOption } from './arguments.ts';
 import { type CommandSpec, commandOf, commonOptionHelp, commonOptions } from './command.ts';
+import { guestFormat } from './commands/everyday/guest-command.ts';
 import { commandGroups, localCommands } from './commands/local-commands.ts';
 import { childrenOf, isPveshVerb, methodAt, pathSpec, pveshVerbs } from './commands/pvesh.ts';
 import { filesDirective } from './completion-scripts.ts';
@@ -253,6 +255,7 @@ async function valuesFor(
  */
 const sources: Readonly<Record<string, readonly [path: string, value: string, text: string]>> = {
   'pve-vmid': ['/nodes/{node}/qemu', 'vmid', 'name'],
+  [guestFormat]: ['/cluster/resources?type=vm', 'name', 'status'],
   'pve-storage-id': ['/nodes/{node}/storage', 'storage', 'type'],
   'pve-node': ['/nodes', 'node', 'status'],
   'pve-upid': ['/cluster/tasks', 'upid', 'status'],

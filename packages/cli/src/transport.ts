@@ -2,7 +2,9 @@
  * API client of the CLI. `Transport` is an interface so that a TLS connection to another host can be added
  * next to the Unix socket.
  */
+
 import type { IncomingMessage } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { loginHeader } from '@ryokan/api/method.ts';
 import { readServerEvents, type ServerEvent } from '@ryokan/api/server-events.ts';
 import type { ParamValues } from './arguments.ts';
@@ -35,6 +37,8 @@ export interface Transport {
    * as `call`.
    */
   events(path: string, params: ParamValues, signal: AbortSignal): AsyncIterable<ServerEvent>;
+  /** Opens a WebSocket method as a byte stream. Throws the same errors as `call`. */
+  stream(path: string, params: ParamValues): Promise<Duplex>;
 }
 
 interface Outgoing {
@@ -90,6 +94,17 @@ export class UnixTransport implements Transport {
     }
   }
 
+  async stream(path: string, params: ParamValues): Promise<Duplex> {
+    const response = await this.open('GET', `${path}?${encodeFields(params)}`, {
+      headers: { Connection: 'Upgrade', Upgrade: 'stream' },
+    });
+    if (response.statusCode === 101) return response.socket;
+    await readEnvelope(response);
+    throw new LocalError(
+      "The node runs an earlier release. Restart it with 'ryokan up' to use this command.",
+    );
+  }
+
   private async open(verb: Verb, path: string, outgoing: Outgoing): Promise<IncomingMessage> {
     // Imported lazily, because help and command name completion do not need HTTP.
     const { request } = await import('node:http');
@@ -106,6 +121,10 @@ export class UnixTransport implements Transport {
         },
         resolve,
       );
+      outbound.on('upgrade', (response, socket, first) => {
+        if (first.length > 0) socket.unshift(first);
+        resolve(response);
+      });
       outbound.on('error', (error: NodeJS.ErrnoException) => reject(connectionError(error, this.socketPath)));
       outbound.end(outgoing.body);
     });

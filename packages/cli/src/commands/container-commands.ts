@@ -2,6 +2,7 @@
  * Implements `pct enter`, `exec`, `console`, `push`, `pull` and `edit`. These commands run as root and work
  * on containers of the local node.
  */
+
 import type { StdioOptions } from 'node:child_process';
 import {
   closeSync,
@@ -24,6 +25,7 @@ import { dirname, join } from 'node:path';
 import type { ParsedArguments } from '../arguments.ts';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
+import { runProgram } from '../run-program.ts';
 import type { Session } from '../session.ts';
 
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
@@ -235,23 +237,6 @@ async function runTool(
 function withStandardFolders(path = ''): string {
   const standard = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
   return [...new Set([...path.split(':').filter(Boolean), ...standard])].join(':');
-}
-
-/** Runs a program and resolves with its exit code. */
-async function runProgram(
-  program: string,
-  args: readonly string[],
-  stdio: StdioOptions = 'inherit',
-  env = process.env,
-): Promise<number> {
-  const { spawn } = await import('node:child_process');
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio, env });
-    child.once('error', (cause) =>
-      reject(new LocalError(`${program} cannot be run (${cause.message}): is it installed?`, { cause })),
-    );
-    child.once('exit', (code) => resolve(code ?? exitCode.local));
-  });
 }
 
 async function assertRunning(session: Session, id: string): Promise<void> {

@@ -1,4 +1,5 @@
 /** List of all hand-written commands, used for dispatch, help and completion. */
+
 import { release } from 'node:os';
 import { completionScript, shells } from '../completion-scripts.ts';
 import { ApiError, exitCode, UsageError } from '../errors.ts';
@@ -11,6 +12,7 @@ import { volumeStreamCommands } from '../volume-stream.ts';
 import { accessCommands } from './access-commands.ts';
 import { clusterCommands } from './cluster-commands.ts';
 import { containerCommands } from './container-commands.ts';
+import { everydayCommands } from './everyday/commands.ts';
 import { firewallCommands } from './firewall-commands.ts';
 import { guestExecCommand } from './guest-exec.ts';
 import { haCommands } from './ha-commands.ts';
@@ -201,6 +203,7 @@ const completionCommand: LocalCommand = {
 };
 
 export const localCommands: readonly LocalCommand[] = [
+  ...everydayCommands,
   terminalCommand,
   monitorCommand,
   showCommand,

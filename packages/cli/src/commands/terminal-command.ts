@@ -1,5 +1,7 @@
 /** `qm terminal` connects the current terminal to a serial port of a VM. */
+
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { exitCode, LocalError, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 
@@ -37,17 +39,17 @@ export const terminalCommand: LocalCommand = {
         `Serial port ${iface} of VM ${vmid}. ${escapeText} leaves; Enter may wake the guest.\r\n`,
       );
     }
-    await bridge(socket, escapeKey);
+    await bridgeTerminal(socket, escapeKey);
     return exitCode.ok;
   },
 };
 
 /** Returns the byte value of an escape key, given in caret notation such as `^O` or as a single character. */
-export function escapeCode(text: string): number {
+export function escapeCode(text: string, command = words): number {
   const control = /^\^([@-_a-z])$/.exec(text)?.[1];
   if (control) return control.toUpperCase().charCodeAt(0) - 64;
   if (/^[\x21-\x7e]$/.test(text)) return text.charCodeAt(0);
-  throw new UsageError(`--escape is a character or ^A to ^_, not '${text}'`, words);
+  throw new UsageError(`--escape is a character or ^A to ^_, not '${text}'`, command);
 }
 
 async function openSocket(path: string, vmid: string, iface: string): Promise<Socket> {
@@ -76,7 +78,11 @@ const exitSignals = ['SIGTERM', 'SIGHUP', 'SIGINT', 'SIGQUIT'] as const;
  * Relays data between the terminal and the socket until the escape key is pressed, the guest disconnects or a
  * signal arrives. Restores the terminal mode before resolving.
  */
-function bridge(socket: Socket, escapeKey: number): Promise<void> {
+export function bridgeTerminal(
+  socket: Duplex,
+  escapeKey: number,
+  encode = (input: Buffer) => input,
+): Promise<void> {
   const { stdin, stdout } = process;
   const wasRaw = stdin.isTTY ? stdin.isRaw : false;
   const restore = () => {
@@ -97,17 +103,17 @@ function bridge(socket: Socket, escapeKey: number): Promise<void> {
     const onSignal = () => finish();
     const onInput = (data: Buffer) => {
       const at = stdin.isTTY ? data.indexOf(escapeKey) : -1;
-      if (at !== 0) socket.write(at < 0 ? data : data.subarray(0, at));
+      if (at !== 0) socket.write(encode(at < 0 ? data : data.subarray(0, at)));
       if (at >= 0) finish();
     };
     process.on('exit', restore);
     for (const signal of exitSignals) process.on(signal, onSignal);
     if (stdin.isTTY) stdin.setRawMode(true);
     stdin.on('data', onInput);
-    socket.on('data', (data) => stdout.write(data));
+    socket.on('data', (data) => stdout.write(data)).resume();
     socket.once('close', () => finish());
     socket.once('error', (cause) =>
-      finish(new LocalError(`The serial port broke: ${cause.message}`, { cause })),
+      finish(new LocalError(`The connection to the console was lost: ${cause.message}`, { cause })),
     );
   });
 }

@@ -1,0 +1,117 @@
+import { expect, test } from 'vitest';
+import type { ParamValues } from '../../arguments.ts';
+import { ApiError } from '../../errors.ts';
+import type { System } from '../../system.ts';
+import { runTest } from '../../test-support.ts';
+import { UnixTransport } from '../../transport.ts';
+
+const guests = [
+  { type: 'qemu', vmid: 100, node: 'pve1', name: 'web', status: 'running', uid: 'a' },
+  { type: 'lxc', vmid: 101, node: 'pve2', name: 'db', 'display-name': '経理', status: 'stopped' },
+  { type: 'qemu', vmid: 102, node: 'pve1', name: 'twin', status: 'stopped' },
+  { type: 'lxc', vmid: 103, node: 'pve2', name: 'Twin', status: 'stopped' },
+  { type: 'qemu', vmid: 104, node: 'pve1', name: '100', status: 'running' },
+];
+
+/** Runs a command against fixed responses, and returns the requests that would change something. */
+async function run(line: string, responses: Record<string, unknown> = {}, system: Partial<System> = {}) {
+  const changes: string[] = [];
+  const stopped = new Set<string>();
+  class Cluster extends UnixTransport {
+    override async call(verb: string, path: string, params: ParamValues) {
+      const vmid = /\/(?:qemu|lxc)\/([^/]+)/.exec(path)?.[1] ?? '0';
+      if (/\D/.test(vmid)) throw new ApiError(400, 'Parameter verification failed.');
+      if (path.endsWith('/stop')) stopped.add(vmid);
+      if (verb !== 'GET') changes.push(`${verb} ${path} ${new URLSearchParams(params)}`.trim());
+      const status = stopped.has(vmid)
+        ? 'stopped'
+        : guests.find((guest) => String(guest.vmid) === vmid)?.status;
+      const key = `${path} ${params.type ?? params.volume ?? ''}`.trim();
+      return { data: responses[key] ?? (key === '/cluster/resources vm' ? [...guests] : { status }) };
+    }
+  }
+  return { ...(await runTest(line.split(' '), { connect: () => new Cluster(''), ...system })), changes };
+}
+
+test.each([
+  ['start db', ['POST /nodes/pve2/lxc/101/status/start']],
+  ['start 経理', ['POST /nodes/pve2/lxc/101/status/start']],
+  ['start ＤＢ', ['POST /nodes/pve2/lxc/101/status/start']],
+  ['start web', []],
+  ['stop 100 db --timeout 5', ['POST /nodes/pve1/qemu/100/status/shutdown timeout=5']],
+  ['stop web --force', ['POST /nodes/pve1/qemu/100/status/stop overrule-shutdown=1']],
+  ['restart web db', ['POST /nodes/pve1/qemu/100/status/reboot', 'POST /nodes/pve2/lxc/101/status/start']],
+  ['snapshot db before', ['POST /nodes/pve2/lxc/101/snapshot snapname=before']],
+  ['backup db --storage nas', ['POST /nodes/pve2/vzdump storage=nas&vmid=101&remove=0']],
+  ['remove db --yes', ['DELETE /nodes/pve2/lxc/101 purge=1']],
+])('ryokan %s sends its requests to the node of the guest', async (line, changes) => {
+  expect(await run(`ryokan ${line}`)).toMatchObject({ code: 0, changes });
+});
+
+test.each(['start', 'stop', 'restart', 'backup', 'remove --yes'])(
+  'ryokan %s lists the candidates for an ambiguous name and acts on no guest',
+  async (verb) => {
+    const { code, err, changes } = await run(`ryokan ${verb} web db twin`);
+    expect({ code, changes }).toEqual({ code: 255, changes: [] });
+    expect(err).toMatch(/VM 102 \(twin\) on pve1.*CT 103 \(Twin\) on pve2/s);
+  },
+);
+
+test('suggests a similar name, but does not act on it', async () => {
+  expect(await run('ryokan stop wbe')).toMatchObject({ changes: [], err: expect.stringContaining("'web'") });
+});
+
+test('removes a running guest only after the answer yes', async () => {
+  expect(await run('ryokan remove web')).toMatchObject({ code: 2, changes: [] });
+  expect(await run('ryokan remove web', {}, { askLine: async () => '' })).toMatchObject({
+    code: 1,
+    changes: [],
+  });
+  expect((await run('ryokan remove web', {}, { askLine: async () => 'yes' })).changes).toEqual([
+    'POST /nodes/pve1/qemu/100/status/stop overrule-shutdown=1',
+    'DELETE /nodes/pve1/qemu/100 purge=1',
+  ]);
+});
+
+test('keeps a guest that has taken over the VMID while the question was open', async () => {
+  const responses: Record<string, unknown> = {};
+  const askLine = async () => {
+    responses['/cluster/resources vm'] = [{ ...guests[0], uid: 'b' }];
+    return 'yes';
+  };
+  expect(await run('ryokan remove web', responses, { askLine })).toMatchObject({ code: 1, changes: [] });
+});
+
+test('does not power off a protected guest', async () => {
+  const result = await run('ryokan remove web --yes', { '/nodes/pve1/qemu/100/config': { protection: 1 } });
+  expect(result).toMatchObject({ code: 255, changes: [], err: expect.stringContaining('protected') });
+});
+
+const backups = {
+  '/cluster/resources storage': [{ node: 'pve2', storage: 'local', content: 'iso,backup' }],
+  '/nodes/pve2/storage/local/content': [
+    { volid: 'old', vmid: 100, subtype: 'qemu', ctime: 1 },
+    { volid: 'new', vmid: 100, subtype: 'qemu', ctime: 2 },
+  ],
+  '/nodes/pve2/vzdump/extractconfig old': 'name: mail\n',
+  '/nodes/pve2/vzdump/extractconfig new': 'name: web\n',
+  '/cluster/nextid': '105',
+};
+
+test('restores a guest whose VMID has been reused under a new one', async () => {
+  expect((await run('ryokan restore mail', backups)).changes).toEqual([
+    'POST /nodes/pve2/qemu archive=old&unique=1&vmid=105',
+  ]);
+});
+
+test('does not restore over an existing guest', async () => {
+  expect(await run('ryokan restore web', backups)).toMatchObject({ code: 255, changes: [] });
+});
+
+test('qm refuses a name and suggests the VMID', async () => {
+  expect(await run('qm start web')).toMatchObject({
+    code: 255,
+    changes: [],
+    err: expect.stringContaining('Use 100 for VM 100 (web) on pve1'),
+  });
+});

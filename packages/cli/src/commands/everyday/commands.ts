@@ -1,0 +1,19 @@
+/** The everyday commands. They take a name or a VMID, for both guest types and on any node. */
+import type { LocalCommand } from '../../local-command.ts';
+import { consoleCommand } from './console.ts';
+import { listCommand } from './list.ts';
+import { powerCommands } from './power.ts';
+import { protectCommands } from './protect.ts';
+import { removeCommand } from './remove.ts';
+import { restoreCommand } from './restore.ts';
+import { sshCommand } from './ssh.ts';
+
+export const everydayCommands: readonly LocalCommand[] = [
+  listCommand,
+  ...powerCommands,
+  sshCommand,
+  consoleCommand,
+  ...protectCommands,
+  restoreCommand,
+  removeCommand,
+];

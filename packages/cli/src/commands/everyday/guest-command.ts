@@ -1,0 +1,88 @@
+/** Shared parts of the commands that take the name or VMID of a guest. */
+import type { ParamValues, ParsedArguments } from '../../arguments.ts';
+import type { CommandSpec } from '../../command.ts';
+import { errorText, exitCode, exitCodeOf } from '../../errors.ts';
+import type { Params, Verb } from '../../manifest.ts';
+import type { Session } from '../../session.ts';
+import { followAndReport, upidNode } from '../../task-follow.ts';
+import { findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
+
+/** Completion offers the names of guests for a parameter with this format. */
+export const guestFormat = 'guest-name';
+
+export const guestHelp = { guest: { description: 'Name or VMID of a VM or container, on any node.' } };
+
+export function guestSpec(verb: string, count: 'one' | 'several', params: Params = {}): CommandSpec {
+  return {
+    words: `ryokan ${verb}`,
+    args: ['guest'],
+    params: { guest: { type: count === 'one' ? 'string' : 'array', format: guestFormat }, ...params },
+    required: ['guest'],
+    implied: [],
+  };
+}
+
+export const namedGuests = (session: Session, { params }: ParsedArguments): Promise<GuestRow[]> =>
+  findGuests(session, [params.guest ?? []].flat());
+
+/** Returns the options of the command line, for the API method whose parameters the command has taken over. */
+export function apiParams({ params: { guest: _guest, ...params } }: ParsedArguments): ParamValues {
+  return params;
+}
+
+/** Reports progress on stderr, which leaves stdout to results. */
+export function note({ system, output }: Session, line: string): void {
+  if (!output.quiet) system.err(`${line}\n`);
+}
+
+export interface GuestStatus {
+  readonly status: 'running' | 'stopped';
+  readonly qmpstatus?: string;
+  readonly uptime?: number;
+  readonly ha?: { readonly managed?: 0 | 1 };
+}
+
+/** Asks the guest's node, because the resource list can be a few seconds old. */
+export const currentStatus = async ({ api }: Session, guest: GuestRow): Promise<GuestStatus> =>
+  (await api.call('GET', `${guestPath(guest)}/status/current`, {})).data as GuestStatus;
+
+/** Starts a task and returns its exit code. With --detach, prints its UPID instead of waiting. */
+export async function runTask(
+  session: Session,
+  verb: Verb,
+  path: string,
+  params: ParamValues = {},
+  { alwaysWaits = false } = {},
+): Promise<number> {
+  const { system, output, rawOptions } = session;
+  const { data } = await session.api.call(verb, path, params);
+  if (upidNode(data) === undefined) return exitCode.ok;
+  if (rawOptions.detach !== '1' || alwaysWaits)
+    return followAndReport(session, String(data), output.quiet ? () => {} : system.err);
+  system.out(`${data}\n`);
+  return exitCode.ok;
+}
+
+/** Continues after a failure, but not after Ctrl-C. Returns the exit code of the last failure. */
+export async function forEachGuest(
+  session: Session,
+  guests: readonly GuestRow[],
+  act: (guest: GuestRow) => Promise<number>,
+): Promise<number> {
+  let result: number = exitCode.ok;
+  let isInterrupted = false;
+  const release = guests.length > 1 ? session.system.onInterrupt(() => (isInterrupted = true)) : undefined;
+  for (const guest of guests) {
+    if (isInterrupted) {
+      result = exitCode.interrupted;
+      break;
+    }
+    const code = await act(guest).catch((error: unknown) => {
+      session.system.err(`${guestLabel(guest)}: ${errorText(error)}`);
+      return exitCodeOf(error);
+    });
+    if (code !== exitCode.ok) result = code;
+  }
+  release?.();
+  return result;
+}

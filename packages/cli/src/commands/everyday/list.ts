@@ -1,0 +1,46 @@
+/** `ryokan list`. */
+import type { LocalCommand } from '../../local-command.ts';
+import { bytes } from '../../output/render.ts';
+import { printRows } from '../template-commands.ts';
+import { connectionLines, readConnection } from './connection.ts';
+import { type GuestRow, listGuests } from './find-guest.ts';
+import { guestHelp, guestSpec, namedGuests, note } from './guest-command.ts';
+
+const titles = ['VMID', 'NAME', 'TYPE', 'STATUS', 'NODE', 'CPUS', 'MEMORY', 'DISK'];
+
+const cellsOf = (guest: GuestRow): string[] => [
+  String(guest.vmid),
+  [guest.name, guest['display-name'] && `(${guest['display-name']})`].filter(Boolean).join(' '),
+  guest.type === 'lxc' ? 'container' : 'VM',
+  [guest.template ? 'template' : guest.status, guest.lock && `(${guest.lock})`].filter(Boolean).join(' '),
+  guest.node,
+  String(guest.maxcpu ?? ''),
+  guest.maxmem ? bytes(guest.maxmem) : '',
+  guest.maxdisk ? bytes(guest.maxdisk) : '',
+];
+
+export const listCommand: LocalCommand = {
+  spec: { ...guestSpec('list', 'several'), required: [] },
+  description:
+    'Lists the VMs and containers of all nodes. With a name, also shows how to connect to that guest.',
+  paramHelp: guestHelp,
+  plain: true,
+  async run(session, parsed) {
+    const { system, output } = session;
+    const isAll = parsed.params.guest === undefined;
+    const guests = await (isAll ? listGuests(session) : namedGuests(session, parsed));
+    if (guests.length === 0 && system.stdoutIsTerminal)
+      note(session, "There are no guests yet. Try 'ryokan launch tiny demo'.");
+    const connections = await Promise.all(
+      guests.map((guest) =>
+        isAll || guest.template || guest.status === 'unknown' ? undefined : readConnection(session, guest),
+      ),
+    );
+    const rows = guests.map((guest, index) => ({ ...guest, connection: connections[index] }));
+    const code = await printRows(session, rows, titles, (row) => cellsOf(row as GuestRow));
+    if (output.format !== 'text') return code;
+    for (const { connection, ...guest } of rows)
+      if (connection) system.out(`\n${connectionLines(session, guest, connection)}`);
+    return code;
+  },
+};

@@ -1,0 +1,80 @@
+/** `ryokan snapshot` and `ryokan backup`. */
+import { exitCode, UsageError } from '../../errors.ts';
+import { type LocalCommand, singleParam } from '../../local-command.ts';
+import { findGuest, guestLabel, guestPath } from './find-guest.ts';
+import {
+  apiParams,
+  forEachGuest,
+  guestHelp,
+  guestSpec,
+  namedGuests,
+  note,
+  runTask,
+} from './guest-command.ts';
+
+/** Returns a name such as `snap-20270131-093000`, in local time. */
+function snapshotName(now = new Date()): string {
+  const local = new Date(now.getTime() - now.getTimezoneOffset() * 60_000).toISOString();
+  return `snap-${local.slice(0, 19).replace(/[-:]/g, '').replace('T', '-')}`;
+}
+
+const snapshotSpec = guestSpec('snapshot', 'one', {
+  snapname: { type: 'string' },
+  description: { type: 'string' },
+  vmstate: { type: 'boolean' },
+});
+
+const snapshot: LocalCommand = {
+  spec: { ...snapshotSpec, args: ['guest', 'snapname'] },
+  description: 'Takes a snapshot of a guest.',
+  paramHelp: {
+    ...guestHelp,
+    snapname: { description: 'Name of the snapshot.', default: 'the date and time' },
+    description: { description: 'Note to store with the snapshot.' },
+    vmstate: { description: 'Include the memory of a running VM.' },
+  },
+  async run(session, parsed) {
+    const guest = await findGuest(session, singleParam(parsed, 'guest') ?? '');
+    if (guest.type === 'lxc' && 'vmstate' in parsed.params)
+      throw new UsageError(
+        `--vmstate is for VMs, but ${guestLabel(guest)} is a container`,
+        snapshotSpec.words,
+      );
+    const snapname = singleParam(parsed, 'snapname') ?? snapshotName();
+    note(session, `Taking the snapshot ${snapname} of ${guestLabel(guest)}`);
+    const code = await runTask(session, 'POST', `${guestPath(guest)}/snapshot`, {
+      ...apiParams(parsed),
+      snapname,
+    });
+    const rollback = `${guest.type === 'lxc' ? 'pct' : 'qm'} rollback ${guest.vmid} ${snapname}`;
+    const place = guest.node === session.localNode ? '' : ` on ${guest.node}`;
+    if (code === exitCode.ok) note(session, `To return to it${place}: ${rollback}`);
+    return code;
+  },
+};
+
+const backup: LocalCommand = {
+  spec: guestSpec('backup', 'several', {
+    storage: { type: 'string', format: 'pve-storage-id' },
+    mode: { type: 'string', enum: ['snapshot', 'suspend', 'stop'] },
+    protected: { type: 'boolean' },
+  }),
+  description: "Backs up guests. 'vzdump' has more options.",
+  paramHelp: {
+    ...guestHelp,
+    storage: { description: 'Storage for the backup.', default: 'that of vzdump' },
+    mode: { description: 'snapshot keeps the guest running, and stop shuts it down for the backup.' },
+    protected: { description: 'Protect the backup from pruning and removal.' },
+  },
+  run: async (session, parsed) =>
+    forEachGuest(session, await namedGuests(session, parsed), ({ node, vmid }) =>
+      runTask(session, 'POST', `/nodes/${encodeURIComponent(node)}/vzdump`, {
+        ...apiParams(parsed),
+        vmid: String(vmid),
+        // A backup on request is an additional one, and must not displace those of a job.
+        remove: '0',
+      }),
+    ),
+};
+
+export const protectCommands: readonly LocalCommand[] = [snapshot, backup];

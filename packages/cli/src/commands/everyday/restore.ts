@@ -1,0 +1,140 @@
+/** `ryokan restore` brings back a removed guest from its newest backup. It never overwrites a guest. */
+import { ApiError, errorText, exitCode } from '../../errors.ts';
+import { type LocalCommand, singleParam } from '../../local-command.ts';
+import { timestamp } from '../../output/render.ts';
+import { printable } from '../../output/width.ts';
+import type { Session } from '../../session.ts';
+import { foldName, guestLabel, listGuests, matchingGuests } from './find-guest.ts';
+import { apiParams, guestSpec, note, runTask } from './guest-command.ts';
+
+interface Backup {
+  /** A node that can read the backup. */
+  readonly node: string;
+  readonly volid: string;
+  readonly vmid: number;
+  readonly subtype: 'qemu' | 'lxc';
+  readonly ctime: number;
+  readonly damaged?: 0 | 1;
+  readonly verification?: { readonly state: string };
+}
+
+interface StorageRow {
+  readonly node: string;
+  readonly storage: string;
+  readonly content?: string;
+  readonly shared?: 0 | 1;
+}
+
+/** Returns the backups of all nodes, newest first. A source that cannot be read is reported. */
+async function listBackups(session: Session): Promise<Backup[]> {
+  const { api, localNode } = session;
+  const rows = (await api.call('GET', '/cluster/resources', { type: 'storage' })).data as StorageRow[];
+  const storages = rows
+    .filter(({ content }) => content?.split(',').includes('backup'))
+    .sort((a, b) => Number(b.node === localNode) - Number(a.node === localNode))
+    .filter(
+      (row, index, all) => !row.shared || all.findIndex(({ storage }) => storage === row.storage) === index,
+    );
+  const lists = storages.map(({ node, storage }) =>
+    api.call('GET', `/nodes/${node}/storage/${storage}/content`, { content: 'backup' }).then(
+      ({ data }) => (data as Backup[]).map((backup) => ({ ...backup, node })),
+      (error: unknown) => {
+        session.system.err(`The storage ${storage} on ${node} may have newer backups: ${errorText(error)}`);
+        return [];
+      },
+    ),
+  );
+  return (await Promise.all(lists))
+    .flat()
+    .filter(({ vmid, subtype }) => vmid && ['qemu', 'lxc'].includes(subtype))
+    .sort((a, b) => b.ctime - a.ctime);
+}
+
+async function hasName(session: Session, { node, volid }: Backup, name: string): Promise<boolean> {
+  try {
+    const { data } = await session.api.call('GET', `/nodes/${node}/vzdump/extractconfig`, { volume: volid });
+    const [current = ''] = String(data).split(/^\[/m);
+    return foldName(/^(?:host)?name: *(.*)$/m.exec(current)?.[1] ?? '') === foldName(name);
+  } catch (error) {
+    session.system.err(`The backup ${printable(volid)} cannot be read: ${errorText(error)}`);
+    return false;
+  }
+}
+
+/** Returns the newest backup with that name for each VMID. Only the config in a backup has the name. */
+async function backupsNamed(session: Session, backups: readonly Backup[], name: string): Promise<Backup[]> {
+  const newest = [...new Map(backups.toReversed().map((backup) => [backup.vmid, backup])).values()];
+  // Older backups are read only if necessary. They have the name if its VMID has been reused.
+  for (const candidates of [newest, backups.filter((backup) => !newest.includes(backup))]) {
+    const found = new Map<number, Backup>();
+    for (const backup of candidates)
+      if (!found.has(backup.vmid) && (await hasName(session, backup, name))) found.set(backup.vmid, backup);
+    if (found.size > 0) return [...found.values()];
+  }
+  return [];
+}
+
+const describe = ({ subtype, vmid, ctime, volid, node }: Backup): string =>
+  `${guestLabel({ type: subtype, vmid })} of ${timestamp(ctime)}: ${printable(volid)} on ${node}`;
+
+async function findBackup(session: Session, typed: string): Promise<Backup> {
+  note(session, `Searching the backups for '${printable(typed)}'`);
+  const backups = await listBackups(session);
+  const byVmid = backups.find(({ vmid }) => String(vmid) === foldName(typed));
+  const matches = byVmid ? [byVmid] : await backupsNamed(session, backups, typed);
+  const [backup, other] = matches;
+  if (!backup) throw new ApiError(404, `No backup has a guest with the name or VMID '${printable(typed)}'.`);
+  if (other)
+    throw new ApiError(
+      400,
+      `Several guests were named '${printable(typed)}', so nothing was restored. Use the VMID of one:\n${matches.map((match) => `  ${describe(match)}`).join('\n')}`,
+    );
+  if (backup.damaged || backup.verification?.state === 'failed')
+    throw new ApiError(
+      500,
+      `The newest backup is damaged: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'.`,
+    );
+  return backup;
+}
+
+export const restoreCommand: LocalCommand = {
+  spec: guestSpec('restore', 'one', {
+    storage: { type: 'string', format: 'pve-storage-id' },
+    start: { type: 'boolean' },
+  }),
+  description:
+    "Restores a removed guest from its newest backup. 'qmrestore' and 'pct restore' take any backup, and can replace a guest.",
+  paramHelp: {
+    guest: { description: 'Name or VMID that the guest had.' },
+    storage: { description: 'Storage for all disks.', default: 'the original storages' },
+    start: { description: 'Start the guest afterwards.' },
+  },
+  async run(session, parsed) {
+    const typed = singleParam(parsed, 'guest') ?? '';
+    const guests = await listGuests(session);
+    const [existing] = matchingGuests(guests, typed);
+    if (existing) {
+      const { type, vmid, node } = existing;
+      const command = type === 'lxc' ? `pct restore ${vmid} BACKUP` : `qmrestore BACKUP ${vmid}`;
+      throw new ApiError(
+        500,
+        `${guestLabel(existing)} exists, so nothing was restored. To replace it, run '${command} --force' on ${node}; 'pvesm list STORAGE' shows the backups.`,
+      );
+    }
+    const backup = await findBackup(session, typed);
+    const { node, subtype, volid } = backup;
+    const isTaken = guests.some(({ vmid }) => vmid === backup.vmid);
+    const vmid = String(isTaken ? (await session.api.call('GET', '/cluster/nextid', {})).data : backup.vmid);
+    note(session, `Restoring ${describe(backup)}${isTaken ? `, with the new VMID ${vmid}` : ''}`);
+    const code = await runTask(session, 'POST', `/nodes/${node}/${subtype}`, {
+      ...apiParams(parsed),
+      ...(subtype === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
+      // The guest with the old VMID may be the original under a new name, with the same MAC addresses.
+      ...(isTaken ? { unique: '1' } : {}),
+      vmid,
+    });
+    if (code === exitCode.ok && singleParam(parsed, 'start') !== '1')
+      note(session, `To start it: ryokan start ${vmid}`);
+    return code;
+  },
+};
