@@ -3,7 +3,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { clientCommands } from '@ryokan/admin/client-commands.ts';
 import { commandHelpText, helpText } from '@ryokan/admin/command.ts';
 import { commandTable } from '@ryokan/admin/command-table.ts';
+import { overviewCommands, overviewText } from '@ryokan/admin/overview.ts';
 import { allMethods } from '@ryokan/api/method.ts';
+import { commandNames } from '../packages/cli/src/discovery/command-names.ts';
 import '@ryokan/api/methods/index.ts';
 import { productVersion } from '@ryokan/api/version.ts';
 import { expect, test } from 'vitest';
@@ -29,7 +31,10 @@ test('the help text lists exactly the commands from the command tables and the C
     words.split('|'),
   );
   const clientNames = readdirSync(inProject('bin')).filter((name) => name !== 'ryokan');
-  expect(new Set([...named, 'cli'])).toEqual(new Set([...names, ...clientNames]));
+  const internal = ['serve', 'take-over', 'shutdown-guests', 'shutdown-san', 'upgrade-shell'];
+  expect(new Set(named)).toEqual(
+    new Set([...names.filter((name) => !internal.includes(name)), ...clientNames]),
+  );
 });
 
 test('every command of the CLI is installed under its own name', () => {
@@ -58,10 +63,28 @@ test("the launcher's generated copy of the command tables is up to date", () => 
   expect(committed, "run './ryokan generate'").toBe(launcherCommands());
 });
 
-test('the launcher prints the help text that is generated from the command tables', () => {
-  expect(execFileSync(inProject('ryokan'), ['help'], { encoding: 'utf8' })).toBe(
-    `${helpText(allCommands)}\n`,
-  );
+const launcher = (...args: string[]) => execFileSync(inProject('ryokan'), args, { encoding: 'utf8' });
+
+test('the launcher prints the help texts that are generated from the command tables', () => {
+  expect(launcher('help')).toBe(`${overviewText({ isCheckout: true })}\n`);
+  expect(launcher('help', 'all')).toContain(helpText(commandTable));
+  expect(launcher('help', 'develop')).toBe(`${helpText(developmentCommands)}\n`);
+});
+
+test.each([true, false])('the overview fits a screen of 80 by 24 characters (checkout: %s)', (isCheckout) => {
+  const lines = overviewText({ isCheckout }).split('\n');
+  expect(lines.length).toBeLessThan(24);
+  expect(lines.filter((line) => line.length > 80)).toEqual([]);
+});
+
+test('the overview names only commands that exist', () => {
+  const { manifest } = buildCliManifest(allMethods(), productVersion);
+  const known = [
+    ...names,
+    ...commandGroups(manifest),
+    ...commandNames(manifest).map((name) => name.split(' ')[1]),
+  ];
+  expect(overviewCommands.filter((name) => !known.includes(name))).toEqual([]);
 });
 
 test.each([

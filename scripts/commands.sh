@@ -43,11 +43,6 @@ rename-node NAME [--data DIR]
 restore-config [FILE] [--data DIR] [--list] [--cluster]
 restore-node FILE [--data DIR] [--force]
 install-service [--data DIR] [options of up]
-serve [--data DIR]
-take-over
-shutdown-guests [--data DIR]
-shutdown-san
-upgrade-shell [--data DIR]
 cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
 cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never] [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
 witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME] [--detach|--service] [--data DIR]
@@ -55,9 +50,7 @@ ha simulate DIR [--timing pve|ryokan] [--output-format text|json]
 installer validate FILE
 installer plan FILE [--hardware INVENTORY] [--output-format text|json]
 installer prepare-iso ISO --fetch-from iso|partition|http [--answer-file FILE] [--partition-label LABEL] [--url URL] [--cert-fingerprint FINGERPRINT] [--answer-auth-token-file FILE|-] [--on-first-boot SCRIPT] [--output FILE]
-installer run [--interactive]
 installer inventory
-installer first-boot [banner]
 qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|pve-network-interface-pinning|ha-manager ...
 cli help
 lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
@@ -294,8 +287,33 @@ END
 
 print_help() {
   cat <<'END'
-Ryokan, a virtualization platform for Debian.
+USAGE: sudo ./ryokan COMMAND [--data DIR]
 
+Guests (NAME is the name or VMID of a VM or container, on any node):
+  list [NAME]               Lists the guests, or shows how to connect to one
+  launch IMAGE NAME         Creates and starts a guest; see 'image list'
+  start|stop|restart NAME   stop shuts down cleanly
+  ssh NAME [-- COMMAND]     Logs in, or runs a command
+  console NAME              Opens the text console
+  snapshot|backup NAME      Takes a snapshot, or a backup
+  remove|restore NAME       Deletes a guest, or restores it from its backup
+
+This node:
+  up [--demo]               Starts the node; --demo adds a small VM
+  down|status               Stops the node, or shows whether it is running
+  login-link                Prints a link that logs you in to the Web UI
+  doctor                    Lists the problems of all nodes
+
+More: image, sdn, port-forward, snapshot-job, import, cluster, log, lab
+As in Proxmox VE: qm, pct, vzdump, pvesm, pveum, pvecm, pvesh and others
+
+'help COMMAND' shows the options of a command, and 'help all' lists them all.
+'help develop' lists test, check, build and the other development commands.
+END
+}
+
+print_help_all() {
+  cat <<'END'
   sudo ./ryokan up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]
                    [--config-folder DIR] [--watchdog NAME]
                              Starts the node in the foreground; a checkout first installs missing packages and builds.
@@ -324,18 +342,6 @@ Ryokan, a virtualization platform for Debian.
                              Runs the node as a systemd service, now and at every boot, and shuts down guests with the
                              machine. Run it again to change options. Guests keep running
 
-  sudo ./ryokan serve [--data DIR]
-                             Used by the service: starts the existing node, and fails if the data folder is empty
-  sudo ./ryokan take-over    Used by the Debian package: removes the units and command links of a checkout
-  sudo ./ryokan shutdown-guests [--data DIR]
-                             Used by the service before the machine shuts down: applies the shutdown policy to highly
-                             available guests and shuts down all others
-  sudo ./ryokan shutdown-san
-                             Used by the service while the machine shuts down: makes I/O to a SAN fail instead of
-                             waiting for a lost path
-  sudo ./ryokan upgrade-shell [--data DIR]
-                             Used by the node shell for cmd=upgrade: lists the updates, installs them after a
-                             confirmation, and starts a shell
   sudo ./ryokan cluster shutdown [--data DIR] [--timeout SECONDS] [--resume-on-mains]
                              Shuts down all guests and powers off all nodes, for example for a UPS. Stops guests that
                              are still running after the timeout (120 s). When power returns, the cluster starts by
@@ -365,13 +371,8 @@ Ryokan, a virtualization platform for Debian.
                      [--answer-auth-token-file FILE|-] [--on-first-boot SCRIPT] [--output FILE]
                              Writes a copy of the ISO that installs without questions. The answer file is in the copy,
                              on a partition with the label proxmox-ais, or on a server
-  ./ryokan installer run [--interactive]
-                             Used by the ISO: installs a node on this machine. Refuses to run on any other system
   ./ryokan installer inventory
                              Prints the disks and interfaces of this machine as JSON, for --hardware and for filters
-  ./ryokan installer first-boot [banner]
-                             Used by the services of a node from the ISO: completes the setup, and shows the address on
-                             the console
 
   ./ryokan qm|qmrestore|pct|vzdump|pvesm|pvesr|pveceph|pveam|pveum|pvecm|pvenode|pvesh|pvereport|pveversion|pve-firewall|pve-network-interface-pinning|ha-manager ...
                              Runs a command of the command line client on the node
@@ -385,6 +386,12 @@ Ryokan, a virtualization platform for Debian.
                              cut disconnects a node from the network until heal. kill simulates a power failure: all
                              processes and guests of the node end immediately, until start
 
+Add --help to a command to see only its help.
+END
+}
+
+print_help_develop() {
+  cat <<'END'
   ./ryokan test [PATH...] [-t TITLE]
                              Runs the unit tests and a selection of integration tests, in up to 10 minutes. With PATH,
                              runs the test files whose path contains it. All but the unit tests need sudo
@@ -432,7 +439,5 @@ Ryokan, a virtualization platform for Debian.
                              Compares with an earlier commit
 
 Add --help to a command to see only its help.
-
-All data is stored in the folder --data; default: /var/lib/ryokan.
 END
 }

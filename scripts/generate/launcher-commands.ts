@@ -1,4 +1,5 @@
 /** Renders the command tables as shell code, because the launcher needs them before Node.js is installed. */
+
 import {
   type Command,
   commandHelpText,
@@ -7,6 +8,7 @@ import {
   usageLines,
 } from '@ryokan/admin/command.ts';
 import { clientCommand, commandTable } from '@ryokan/admin/command-table.ts';
+import { overviewText } from '@ryokan/admin/overview.ts';
 import { developmentCommands } from '../command-table.ts';
 
 /** Returns the content of scripts/commands.sh. */
@@ -35,14 +37,20 @@ export function launcherCommands(): string {
     '  esac',
     '}',
     '',
-    'print_help() {',
-    "  cat <<'END'",
-    helpText([...commandTable, ...developmentCommands]),
-    'END',
-    '}',
-    '',
+    ...printer('print_help', overviewText({ isCheckout: true })),
+    ...printer('print_help_all', helpText(commandTable)),
+    ...printer('print_help_develop', helpText(developmentCommands)),
   ].join('\n');
 }
+
+const printer = (name: string, text: string): string[] => [
+  `${name}() {`,
+  "  cat <<'END'",
+  text,
+  'END',
+  '}',
+  '',
+];
 
 function caseLine(command: Command, kind: 'product' | 'development'): string {
   const { name, needsRoot, setsUp, ifNotBuilt } = command;

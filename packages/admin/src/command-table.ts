@@ -165,6 +165,7 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'serve [--data DIR]',
+          isInternal: true,
           description: 'Used by the service: starts the existing node, and fails if the data folder is empty',
         },
       ],
@@ -177,6 +178,7 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'take-over',
+          isInternal: true,
           description: 'Used by the Debian package: removes the units and command links of a checkout',
         },
       ],
@@ -188,6 +190,7 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'shutdown-guests [--data DIR]',
+          isInternal: true,
           description:
             'Used by the service before the machine shuts down: applies the shutdown policy to highly ' +
             'available guests and shuts down all others',
@@ -202,6 +205,7 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'shutdown-san',
+          isInternal: true,
           description:
             'Used by the service while the machine shuts down: makes I/O to a SAN fail instead of waiting for a lost path',
         },
@@ -215,6 +219,7 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage: 'upgrade-shell [--data DIR]',
+          isInternal: true,
           description:
             'Used by the node shell for cmd=upgrade: lists the updates, installs them after a confirmation, ' +
             'and starts a shell',
@@ -305,6 +310,7 @@ export const commandTable: CommandTable = [
         },
         {
           usage: 'installer run [--interactive]',
+          isInternal: true,
           description: 'Used by the ISO: installs a node on this machine. Refuses to run on any other system',
         },
         {
@@ -314,6 +320,7 @@ export const commandTable: CommandTable = [
         },
         {
           usage: 'installer first-boot [banner]',
+          isInternal: true,
           description:
             'Used by the services of a node from the ISO: completes the setup, and shows the address on the console',
         },

@@ -6,6 +6,8 @@ export interface HelpEntry {
    */
   readonly usage: string;
   readonly description: string;
+  /** Only a service, the package or the ISO runs this command line, so the list of commands omits it. */
+  readonly isInternal?: true;
 }
 
 /** Selects the set of Debian packages and build outputs that a command needs. */
@@ -50,19 +52,16 @@ export const findCommand = (table: CommandTable, name: string): Command | undefi
 const descriptionIndent = ' '.repeat(29);
 const maxLineLength = 120;
 
-/** `programName` is the name by which the user runs the program. */
+/** Lists the commands of a table with their options. `programName` is the name by which the user runs the program. */
 export function helpText(table: CommandTable, programName = './ryokan'): string {
   const groups = table.map((group) =>
     group
-      .flatMap((command) => command.help.flatMap((entry) => helpLines(programName, command, entry)))
+      .flatMap((command) =>
+        command.help.flatMap((entry) => (entry.isInternal ? [] : helpLines(programName, command, entry))),
+      )
       .join('\n'),
   );
-  return [
-    'Ryokan, a virtualization platform for Debian.',
-    ...groups,
-    'Add --help to a command to see only its help.',
-    'All data is stored in the folder --data; default: /var/lib/ryokan.',
-  ].join('\n\n');
+  return [...groups, 'Add --help to a command to see only its help.'].join('\n\n');
 }
 
 export function commandHelpText(command: Command, programName = './ryokan'): string {
@@ -83,7 +82,9 @@ export function asksForHelp(command: Command, args: readonly string[]): boolean 
 export const usageLines = (table: CommandTable): string =>
   table
     .flat()
-    .flatMap(({ help }) => help.map(({ usage }) => usage.replaceAll('\n', ' ')))
+    .flatMap(({ help }) =>
+      help.flatMap(({ usage, isInternal }) => (isInternal ? [] : usage.replaceAll('\n', ' '))),
+    )
     .join('\n');
 
 function helpLines(

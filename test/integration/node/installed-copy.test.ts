@@ -85,8 +85,11 @@ test('starts a node, runs a VM, shuts down the guests and stops, without sources
 });
 
 test('lists only the commands of the product in its help', async () => {
-  const help = await ryokan('help');
-  expect(help).toContain('ryokan shutdown-guests');
+  expect(await ryokan('help')).toContain('launch IMAGE NAME');
+  const help = await ryokan('help', 'all');
+  expect(help).toContain('ryokan restore-config');
+  expect(help).toContain('snapshot-job');
+  expect(help).not.toContain('ryokan shutdown-guests');
   expect(help).not.toContain('ryokan build');
 });
 

@@ -1,7 +1,9 @@
 /** Entry point of the `ryokan` program, which ryokan.sh starts. It never installs or builds anything. */
+
 import { ryokanCommand } from '@ryokan/server/host/install-layout.ts';
 import { asksForHelp, commandHelpText, findCommand, helpText, usageLines } from '../command.ts';
 import { clientCommand, commandTable } from '../command-table.ts';
+import { overviewText } from '../overview.ts';
 import { Problem, printLine, runMain } from '../terminal.ts';
 
 function showHelp(text: string): number {
@@ -12,7 +14,15 @@ function showHelp(text: string): number {
 runMain(async (argv) => {
   const isHelp = ['help', '-h', '-help', '--help'].includes(argv[0] ?? 'help');
   const [name = '', ...args] = isHelp ? argv.slice(1) : argv;
-  if (isHelp && /^(-|$)/.test(name)) return showHelp(helpText(commandTable, 'ryokan'));
+  if (isHelp && /^(-|$)/.test(name)) return showHelp(overviewText({ isCheckout: false }));
+  if (isHelp && name === 'all') {
+    printLine(`${helpText(commandTable, 'ryokan')}\n`);
+    return clientCommand.run(['help']);
+  }
+  if (isHelp && name === 'develop')
+    return showHelp(
+      "The commands for building and testing are part of a checkout: run './ryokan help develop' there.",
+    );
   const command = findCommand(commandTable, name);
   if (!command || command === clientCommand) {
     process.env.RYOKAN_USAGES = usageLines(commandTable);
