@@ -35,7 +35,7 @@ look_up_command() {
   esac
 }
 
-usages='up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
+usages='up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
 down [--data DIR] [--guests [--timeout SECONDS]]
 status [--data DIR] [--output-format text|json]
 login-link [--data DIR] [--url URL]
@@ -79,12 +79,13 @@ print_command_help() {
   case $1 in
     up) cat <<'END' ;;
 USAGE:
-  sudo ./ryokan up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]
-                   [--config-folder DIR] [--watchdog NAME]
+  sudo ./ryokan up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]
+                   [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
                              Starts the node in the foreground; a checkout first installs missing packages and builds.
-                             DIR shows the configuration as files; default: /etc/pve if the data folder is
-                             /var/lib/ryokan. NAME selects the watchdog for high availability, such as iTCO_wdt;
-                             default: the best available
+                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR
+                             shows the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan.
+                             NAME selects the watchdog for high availability, such as iTCO_wdt; default: the best
+                             available
 END
     down) cat <<'END' ;;
 USAGE:
@@ -314,12 +315,13 @@ END
 
 print_help_all() {
   cat <<'END'
-  sudo ./ryokan up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]
-                   [--config-folder DIR] [--watchdog NAME]
+  sudo ./ryokan up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]
+                   [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
                              Starts the node in the foreground; a checkout first installs missing packages and builds.
-                             DIR shows the configuration as files; default: /etc/pve if the data folder is
-                             /var/lib/ryokan. NAME selects the watchdog for high availability, such as iTCO_wdt;
-                             default: the best available
+                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR
+                             shows the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan.
+                             NAME selects the watchdog for high availability, such as iTCO_wdt; default: the best
+                             available
   sudo ./ryokan down [--data DIR] [--guests [--timeout SECONDS]]
                              Stops the node. Guests keep running unless you add --guests, which shuts them down first
                              and stops those that are still running after the timeout (120 s)

@@ -39,6 +39,7 @@ const programs = {
   heartbeat: 'packages/server/src/bin/heartbeat.ts',
   witness: 'packages/server/src/bin/witness.ts',
   ryokan: 'packages/admin/src/bin/ryokan.ts',
+  demo: 'packages/admin/src/bin/demo.ts',
   installer: 'packages/installer/src/bin/installer.ts',
   'lab-relay': 'packages/admin/src/bin/lab-relay.ts',
   'lab-watchdog': 'packages/admin/src/bin/lab-watchdog.ts',
@@ -59,7 +60,7 @@ const singleFilePrograms = [
   'heartbeat',
 ] as const;
 /** The `ryokan` program and the programs that only it starts. */
-const adminPrograms = ['ryokan', 'installer', 'witness', 'lab-relay', 'lab-watchdog'] as const;
+const adminPrograms = ['ryokan', 'demo', 'installer', 'witness', 'lab-relay', 'lab-watchdog'] as const;
 /** How long chunks from older builds are kept. */
 const chunkRetentionMs = 86_400_000;
 

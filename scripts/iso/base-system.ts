@@ -9,7 +9,7 @@ import { inProject } from '../checkout.ts';
 import { compilerPackages } from '../package/source-tree.ts';
 import { inOverlay, isoFile, runIsolated } from './overlay.ts';
 
-const suite = 'trixie';
+export const suite = 'trixie';
 const components = 'main contrib non-free-firmware';
 /** An older base system is rebuilt, so that the image has Debian's security updates. */
 const maxAgeMs = 7 * 24 * 3600 * 1000;

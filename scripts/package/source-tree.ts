@@ -13,6 +13,7 @@ import { manualPages } from './manual-pages.ts';
 import { keyringPath } from './repository.ts';
 import type { SigningKey } from './signing-key.ts';
 import { thirdPartyLicenses } from './third-party-licenses.ts';
+import { addTinyImage } from './tiny-image.ts';
 
 /** The entries of debian-packages.txt that only a checkout needs. The package contains compiled programs. */
 export const compilerPackages = ['gcc', 'libc6-dev', 'libcrypt-dev'];
@@ -22,6 +23,7 @@ export async function writeSourceTree(root: string, key: SigningKey): Promise<vo
   const date = SOURCE_DATE_EPOCH ? new Date(Number(SOURCE_DATE_EPOCH) * 1000) : new Date();
   writeDebianFolder(join(root, 'debian'), date);
   writePrograms(join(root, 'files/ryokan'));
+  await addTinyImage(join(root, 'files/ryokan'));
 
   const manualPage = manualPages(date);
   const ryokan = { name: 'ryokan', folder: '/usr/bin', summary: 'run and manage a virtualization node' };

@@ -10,6 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import type { DebianPackage } from '@ryokan/server/launch/builders/apt-download.ts';
 import { beforeEach, expect, test, vi } from 'vitest';
 import { downloadSources } from './debian-sources.ts';
 
@@ -25,7 +26,7 @@ function write(path: string, text: string): void {
 beforeEach(async ({ skip }) => {
   skip(!existsSync('/usr/bin/apt-ftparchive'), 'apt-utils is not installed');
   folder = mkdtempSync(join(tmpdir(), 'ryokan-sources-'));
-  for (const file of ['linux_1', 'linux_2', 'linux-signed_1', 'zfs_3']) {
+  for (const file of ['linux_1', 'linux_2', 'linux-signed_1', 'zfs_3', 'busybox_4']) {
     const [name, version] = file.split('_');
     write(
       `mirror/${file}.dsc`,
@@ -42,14 +43,15 @@ beforeEach(async ({ skip }) => {
   return () => rmSync(folder, { recursive: true });
 });
 
-async function download(builtUsing: string): Promise<string[]> {
+async function download(builtUsing: string, packages: DebianPackage[] = []): Promise<string[]> {
   write(
     'root/var/lib/dpkg/status',
     'Package: kernel\nStatus: install ok installed\nSource: linux-signed\nVersion: 1\nArchitecture: all\n' +
       `Built-Using: ${builtUsing}\n`,
   );
   const base = { root: join(folder, 'root'), bootFiles: join(folder, 'pool'), medium: '' };
-  const files = await downloadSources(base, join(folder, 'cache'), mkdtempSync(join(folder, 'work-')));
+  const tiny = { debian: { release: '13', suite: 'trixie' }, packages };
+  const files = await downloadSources(base, tiny, join(folder, 'cache'), mkdtempSync(join(folder, 'work-')));
   for (const file of files)
     expect(readFileSync(file)).toEqual(readFileSync(join(folder, 'mirror', basename(file))));
   return files.map((file) => basename(file));
@@ -57,6 +59,20 @@ async function download(builtUsing: string): Promise<string[]> {
 
 test('downloads the exact sources of installed packages, of the pool and of embedded code', async () => {
   expect(await download('linux (= 1)')).toEqual(['linux-signed_1.dsc', 'linux_1.dsc', 'zfs_3.dsc']);
+});
+
+test('downloads the sources of the image tiny too', async () => {
+  const busybox = {
+    name: 'busybox-static',
+    version: '4+b1',
+    architecture: 'amd64',
+    source: 'busybox',
+    sourceVersion: '4',
+    builtUsing: 'linux (= 2)',
+  };
+  expect(await download('linux (= 1)', [busybox])).toEqual(
+    expect.arrayContaining(['busybox_4.dsc', 'linux_2.dsc']),
+  );
 });
 
 test('returns cached files too, repairs a truncated one and drops the outdated ones', async () => {

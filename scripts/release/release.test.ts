@@ -85,8 +85,21 @@ test('lists the operating system, source packages and licenses, but no compiler 
     dpkg-deb --build deb live-packages`;
   await run('sh', ['-ec', setup], { cwd: folder });
   const base = { root: join(folder, 'root'), medium: join(folder, 'medium'), bootFiles: folder };
+  const busybox = {
+    name: 'busybox',
+    version: '1',
+    architecture: 'amd64',
+    source: 'busybox',
+    sourceVersion: '1',
+    builtUsing: '',
+  };
+  const tiny = {
+    debian: { release: '12', suite: 'bookworm' },
+    packages: [busybox],
+    copyrightOf: () => 'Format: 1.0\n\nLicense: GPL-2\n',
+  };
   const { components }: { components: { name: string }[] } = JSON.parse(
-    await billOfMaterials('1', base, folder),
+    await billOfMaterials('1', base, tiny, folder),
   );
   expect(Object.fromEntries(components.map((entry) => [entry.name, entry]))).toMatchObject({
     debian: { type: 'operating-system', version: '13' },
@@ -96,6 +109,10 @@ test('lists the operating system, source packages and licenses, but no compiler 
       licenses: [{ license: { name: 'GPL-3+' } }],
       properties: [{ value: 'grub2' }, { value: '1:2-3' }],
       externalReferences: [{ url: 'https://snapshot.debian.org/package/grub2/1%3A2-3/' }],
+    },
+    busybox: {
+      purl: expect.stringContaining('distro=debian-12'),
+      licenses: [{ license: { name: 'GPL-2' } }],
     },
     'live-boot': { version: '1:2-3+b1' },
   });

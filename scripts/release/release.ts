@@ -8,6 +8,7 @@ import { buildIso, defaultIsoCache } from '../iso/iso.ts';
 import { buildPackages, preparePackaging } from '../package/package.ts';
 import { createScratchFolder, removeScratchFolder } from '../package/scratch-folder.ts';
 import { SigningKey } from '../package/signing-key.ts';
+import { shippedTinyImage } from '../package/tiny-image.ts';
 import { uncommittedChanges } from '../test/changed.ts';
 import { printReleaseStatus } from '../test/run-tests.ts';
 import { billOfMaterials } from './bill-of-materials.ts';
@@ -88,8 +89,9 @@ export async function buildRelease({ baseUrl, output, cache, keyFile }: ReleaseO
       aptSource: aptSourceOf(site),
     });
     note('listing the components and their licenses');
-    writeFileSync(join(work, billName), await billOfMaterials(version, base, work));
-    const sourceCode = await downloadSources(base, cache, work);
+    const tiny = shippedTinyImage(join(work, 'source/files/ryokan'));
+    writeFileSync(join(work, billName), await billOfMaterials(version, base, tiny, work));
+    const sourceCode = await downloadSources(base, tiny, cache, work);
     note(`writing ${output}`);
     await addVersion(site, { version, downloads: [image, join(work, billName)], debs, sourceCode });
   } finally {

@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
+import { imageCacheFolder } from '@ryokan/server/launch/builders/tiny-store.ts';
 import { type Debian13, withDebian13 } from '../../test/support/debian13/system.ts';
 import { testCacheDir } from '../../test/support/images/asset-cache.ts';
 import { bundle } from '../build/build.ts';
@@ -49,7 +50,8 @@ async function withTestSystem<T>(
   { mounts, packages }: Additions,
   use: (system: Debian13) => Promise<T>,
 ): Promise<T> {
-  const folders = [projectRoot, testCacheDir(), ...(await gitFolder()), ...mounts];
+  await mkdir(imageCacheFolder, { recursive: true });
+  const folders = [projectRoot, testCacheDir(), imageCacheFolder, ...(await gitFolder()), ...mounts];
   const options = { root: 'tests', mounts: Object.fromEntries(folders.map((path) => [path, path])) } as const;
   return withDebian13(options, async (system) => {
     if (packages.length > 0) await install(system, packages);

@@ -21,7 +21,7 @@ import { shutdownGuests } from './commands/shutdown-guests.ts';
 import { shutdownSan } from './commands/shutdown-san.ts';
 import { status } from './commands/status.ts';
 import { takeOver } from './commands/take-over.ts';
-import { checkUp, up } from './commands/up.ts';
+import { checkUp, runningDemoNode, up } from './commands/up.ts';
 import { upgradeShell } from './commands/upgrade-shell.ts';
 import { checkWitness, witness } from './commands/witness.ts';
 import { checkLab, lab } from './lab/lab.ts';
@@ -46,9 +46,10 @@ export const commandTable: CommandTable = [
       help: [
         {
           usage:
-            'up [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach] [--with-nat-bridge]\n[--config-folder DIR] [--watchdog NAME]',
+            'up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]\n[--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]',
           description:
-            'Starts the node in the foreground; a checkout first installs missing packages and builds. DIR shows ' +
+            'Starts the node in the foreground; a checkout first installs missing packages and builds. ' +
+            "--demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR shows " +
             'the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan. NAME ' +
             'selects the watchdog for high availability, such as iTCO_wdt; default: the best available',
         },
@@ -56,7 +57,7 @@ export const commandTable: CommandTable = [
       needsRoot: true,
       setsUp: ['x86_64'],
       preflight: async (args): Promise<Installation> => {
-        await checkUp(args);
+        if (!runningDemoNode(args)) await checkUp(args);
         return 'node';
       },
       run: up,

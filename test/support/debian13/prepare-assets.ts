@@ -8,6 +8,7 @@
  */
 import { dirname } from 'node:path';
 import { testCacheDir } from '../images/asset-cache.ts';
+import { ensureTiny } from '../images/built-in-image.ts';
 import { buildDebianImage } from '../images/debian-image.ts';
 import { buildInstallerIso } from '../images/installer-iso.ts';
 import { buildTinyGuest } from '../images/tiny-guest.ts';
@@ -22,6 +23,7 @@ if (step === 'guests') {
   const cache = testCacheDir();
   const folders: string[] = [];
   if (isImported('storage/object-store')) await findWeed();
+  if (isImported('images/built-in-image')) await ensureTiny();
   if (isImported('images/tiny-guest')) folders.push(dirname((await buildTinyGuest(cache)).iso));
   if (isImported('images/installer-iso')) folders.push(dirname((await buildInstallerIso(cache)).path));
   if (isImported('images/debian-image')) folders.push(dirname((await buildDebianImage(cache)).path));

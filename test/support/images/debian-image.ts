@@ -5,8 +5,13 @@
 import { chmod, lstat, mkdir, readdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import {
+  bootDiskPackages,
+  bootDiskRevision,
+  writeBootDisk,
+} from '../../../packages/server/src/launch/builders/boot-disk.ts';
+import { rootPartUuid } from '../../../packages/server/src/launch/builders/mbr-disk.ts';
 import { cachedAsset } from './asset-cache.ts';
-import { bootDiskPackages, bootDiskRevision, rootPartUuid, writeBootDisk } from './boot-disk.ts';
 import { cloudKernel, debianMirror, hostDebian, packageVersions } from './debian-packages.ts';
 
 export interface DebianImage {

@@ -2,17 +2,13 @@
  * Debian helpers for building test images: installed package versions, the local mirror and the kernel
  * package.
  */
-import { readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { hostDebian as readHostDebian } from '../../../packages/server/src/launch/builders/host-debian.ts';
 
 /** Debian release of this machine, from os-release(5). Test images use the same release. */
-export const hostDebian = (() => {
-  const text = readFileSync('/etc/os-release', 'utf8');
-  const field = (name: string) => new RegExp(`^${name}="?([^"\n]*)"?$`, 'm').exec(text)?.[1] ?? '';
-  return { release: field('VERSION_ID'), suite: field('VERSION_CODENAME') };
-})();
+export const hostDebian = readHostDebian();
 
 /**
  * Returns `<name> <version>` for each package, in the given order. Throws an error with the install command

@@ -2,10 +2,15 @@
 import { cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import {
+  copyModules,
+  moduleTreeIn,
+  packInitramfs,
+} from '../../../packages/server/src/launch/builders/initramfs.ts';
 import { projectRoot } from '../node/node.ts';
 import { cachedAsset } from './asset-cache.ts';
 import { cloudKernel, packageVersions, unpackKernel } from './debian-packages.ts';
-import { buildTinyGuest, copyModules, packInitramfs } from './tiny-guest.ts';
+import { buildTinyGuest } from './tiny-guest.ts';
 
 const modules = ['nf_tables', 'nfsv4', 'nfsd', 'softdog'];
 const programs = ['/usr/sbin/nft', '/usr/bin/perl'];
@@ -42,7 +47,7 @@ async function buildTools(cacheDir: string): Promise<string> {
       const target = join(root, 'modules');
       for (const path of [target, unpacked]) await mkdir(path, { recursive: true });
       await unpackKernel(kernel, unpacked);
-      const order = await copyModules(join(unpacked, 'lib/modules', kernel.release), target, modules);
+      const order = await copyModules(moduleTreeIn(unpacked, kernel.release), target, modules);
       await writeFile(join(target, 'load'), order.map((name) => `insmod /modules/${name}\n`).join(''));
       const libraries = (await run('ldd', programs)).stdout.match(/\/\S+(?= \()/g) ?? [];
       for (const path of new Set([...programs, ...libraries]))

@@ -7,11 +7,20 @@
  * - powers off when the ACPI power button is pressed,
  * - provides a root shell on the serial port.
  */
-import { chmod, copyFile, mkdir, readdir, readFile, rename, rm, symlink, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { chmod, copyFile, mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import {
+  bootDiskPackages,
+  bootDiskRevision,
+  writeBootDisk,
+} from '../../../packages/server/src/launch/builders/boot-disk.ts';
+import {
+  copyModules,
+  moduleTreeIn,
+  packInitramfs,
+} from '../../../packages/server/src/launch/builders/initramfs.ts';
 import { cachedAsset } from './asset-cache.ts';
-import { bootDiskPackages, bootDiskRevision, writeBootDisk } from './boot-disk.ts';
 import { cloudKernel, type KernelPackage, packageVersions, unpackKernel } from './debian-packages.ts';
 
 export interface TinyGuest {
@@ -81,7 +90,7 @@ async function buildInto(directory: string, kernel: KernelPackage): Promise<void
   await mkdir(unpacked);
   await unpackKernel(kernel, unpacked);
   await copyFile(join(unpacked, `boot/vmlinuz-${kernel.release}`), files.kernel);
-  await writeInitramfs(join(directory, 'root'), join(unpacked, 'lib/modules', kernel.release), files.initrd);
+  await writeInitramfs(join(directory, 'root'), moduleTreeIn(unpacked, kernel.release), files.initrd);
   await writeBootDisk({
     path: files.disk,
     kernel: files.kernel,
@@ -102,48 +111,6 @@ async function writeInitramfs(root: string, moduleTree: string, initrd: string):
   const order = await copyModules(moduleTree, join(root, 'lib'), modules);
   await writeScripts(root, order);
   await packInitramfs(root, initrd);
-}
-
-export async function packInitramfs(root: string, initrd: string): Promise<void> {
-  const list = (await readdir(root, { recursive: true })).sort().join('\n');
-  const archive = `${initrd}.cpio`;
-  await run('busybox', ['cpio', '-o', '-H', 'newc', '-R', '0:0', '-F', archive], { cwd: root, input: list });
-  await run('gzip', ['-9', '-n', archive]);
-  await rename(`${archive}.gz`, initrd);
-}
-
-/** Copies the modules and their dependencies to `target`. Returns their file names in load order. */
-export async function copyModules(
-  moduleTree: string,
-  target: string,
-  names: readonly string[],
-): Promise<string[]> {
-  const files = new Map<string, string>();
-  for (const path of await readdir(moduleTree, { recursive: true })) {
-    if (path.endsWith('.ko')) files.set(basename(path, '.ko').replaceAll('-', '_'), join(moduleTree, path));
-  }
-  const order: string[] = [];
-  const add = async (name: string): Promise<void> => {
-    const file = files.get(name);
-    if (file === undefined) throw new Error(`the kernel package has no module ${name}`);
-    if (order.includes(basename(file))) return;
-    const content = await readFile(file);
-    for (const needed of moduleDependencies(content)) await add(needed);
-    order.push(basename(file));
-    await writeFile(join(target, basename(file)), content);
-  };
-  for (const name of names) await add(name);
-  return order;
-}
-
-/** Parses the comma-separated `depends=` field in a module's .modinfo section. */
-function moduleDependencies(content: Buffer): string[] {
-  const marker = Buffer.from('\0depends=');
-  const at = content.indexOf(marker);
-  if (at < 0) return [];
-  const end = content.indexOf(0, at + marker.length);
-  const text = content.toString('latin1', at + marker.length, end);
-  return text === '' ? [] : text.split(',').map((name) => name.replaceAll('-', '_'));
 }
 
 async function writeScripts(root: string, order: readonly string[]): Promise<void> {

@@ -24,6 +24,8 @@ import { checkUp, ensureBridge, printLoginHelp, setUpNode, upOptions } from './u
 /** Throws if the service cannot be installed with these arguments. */
 export async function checkInstallService(args: readonly string[]) {
   if (upOptions(args).detach) throw new Problem('a service does not take --detach', 2);
+  if (upOptions(args).demo)
+    throw new Problem("a service does not take --demo; install it, and then run 'up --demo'", 2);
   if (!isSystemdRunning()) throw new Problem("systemd does not run this machine; use 'ryokan up --detach'");
   return checkServiceNode(args, serviceDataDir());
 }

@@ -16,6 +16,7 @@ import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/ho
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
 import { createNatBridge, natBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { linkCommands } from '../command-links.ts';
+import { runDemo, runDemoInBackground } from '../demo.ts';
 import { startDetached } from '../detached.ts';
 import { leaveLoginSession } from '../login-session.ts';
 import { serviceOf } from '../node-service.ts';
@@ -50,6 +51,7 @@ export function upOptions(args: readonly string[]) {
     'config-folder': { type: 'string' },
     watchdog: { type: 'string' },
     detach: { type: 'boolean' },
+    demo: { type: 'boolean' },
     'with-nat-bridge': { type: 'boolean' },
   }).values;
 }
@@ -85,7 +87,19 @@ export async function checkUp(args: readonly string[], replaced: readonly DataPa
 
 type Plan = Awaited<ReturnType<typeof checkUp>>;
 
+/** Returns the node to which `up --demo` only adds the demo, because it is running already. */
+export function runningDemoNode(args: readonly string[]): DataPaths | undefined {
+  const { demo, data } = upOptions(args);
+  const paths = pathsOf(data);
+  return demo && runningDaemon(paths) ? paths : undefined;
+}
+
 export async function up(args: string[]): Promise<number> {
+  const running = runningDemoNode(args);
+  if (running) {
+    note(`the node on ${running.root} is already running, and keeps its settings`);
+    return runDemo(running);
+  }
   const plan = await checkUp(args);
   const service = serviceOf(plan.paths);
   await service?.ensureGuestsUnit();
@@ -94,7 +108,11 @@ export async function up(args: string[]): Promise<number> {
   if (service || ownsMachine(plan.paths)) leaveLoginSession([process.pid, ...shell]);
   // Tests and labs start many nodes, and must not write outside their data folders.
   const inPlace = async () => dirname(installedPath('daemon.js'));
-  return startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
+  const code = await startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
+  if (code !== 0 || !plan.options.demo) return code;
+  if (plan.options.detach) return runDemo(plan.paths);
+  runDemoInBackground(plan.paths);
+  return 0;
 }
 
 /** Sets up and starts the node. `buildFolder` returns the folder with the daemon. Returns the exit code. */

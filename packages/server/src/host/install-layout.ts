@@ -17,6 +17,7 @@ export type InstalledFile =
   | 'cli.cjs'
   | 'config-files.js'
   | 'daemon.js'
+  | 'demo.js'
   | 'egress-relay.js'
   | 'gateway.js'
   | 'heartbeat.js'

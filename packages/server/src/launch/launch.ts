@@ -14,6 +14,7 @@ import { sshPort } from '../guests/network/connection.ts';
 import { addPortForward } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { natBridge } from '../network/nat-bridge.ts';
+import { storeTinyArchive, tinyArchiveName } from './builders/provide.ts';
 import { configureClone, createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
 import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
@@ -93,7 +94,9 @@ async function downloadArchive(
 ): Promise<string> {
   const storage = await requireStorage(services, caller, 'vztmpl');
   await withDownloadLock(services, template, task, () =>
-    task.step(templateDownload, { storage, template }, { asRoot: true }),
+    template === tinyArchiveName
+      ? storeTinyArchive(services, storage, task)
+      : task.step(templateDownload, { storage, template }, { asRoot: true }),
   );
   return `${storage}:vztmpl/${template}`;
 }

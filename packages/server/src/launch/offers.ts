@@ -9,8 +9,10 @@ import { offeredTemplates } from '../storage/templates/catalogue.ts';
 import { defaultTemplates } from '../storage/templates/defaults.ts';
 import { imageServer } from '../storage/templates/image-server.ts';
 import { mayReadVolume } from '../storage/volume-access.ts';
+import { tinyArchiveName } from './builders/provide.ts';
+import { findTiny } from './builders/tiny-store.ts';
 import { allCachedImages, cachedBuilds } from './images/cache.ts';
-import { type CloudImage, cloudImage, cloudImageIds, isSigned } from './images/catalog.ts';
+import { type CloudImage, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
 import { storagesFor } from './places.ts';
 
 export type Source =
@@ -31,7 +33,7 @@ function cloudOffers(services: GuestServices, id: string): Offer[] {
       image: id,
       type: 'qemu',
       description: image.description ?? id,
-      cached: cached ? 1 : 0,
+      cached: cached || (isTiny(image) && findTiny()) ? 1 : 0,
       ...(cached ? { ctime: cached.ctime } : {}),
       signed: isSigned(image) ? 1 : 0,
       source: { kind: 'cloud', image },
@@ -71,7 +73,7 @@ async function containerOffers(
         image,
         type: 'lxc',
         description: image,
-        cached: volid ? 1 : 0,
+        cached: volid || (file === tinyArchiveName && findTiny()) ? 1 : 0,
         ...(lacksSsh ? { ssh: 0 as const } : {}),
         source,
       });
@@ -82,6 +84,12 @@ async function containerOffers(
       name.replace(/-(?:standard|default)$/, ''),
       template,
       volids.find((volid) => fileOf(volid) === template),
+    );
+  if (!cloudImage(services.store, tinyId)?.disable)
+    add(
+      tinyId,
+      tinyArchiveName,
+      volids.find((volid) => fileOf(volid) === tinyArchiveName),
     );
   for (const volid of volids) add(volid, fileOf(volid), volid);
   return [...offers.values()];

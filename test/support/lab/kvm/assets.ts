@@ -3,11 +3,11 @@ import { existsSync, readFileSync } from 'node:fs';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../../packages/server/src/host/process/exec.ts';
+import { writeBootDisk } from '../../../../packages/server/src/launch/builders/boot-disk.ts';
 import { inProject } from '../../../../scripts/checkout.ts';
 import { debian13Layers } from '../../debian13/layers.ts';
 import { withDebian13 } from '../../debian13/system.ts';
 import { cachedAsset, testCacheDir } from '../../images/asset-cache.ts';
-import { writeBootDisk } from '../../images/boot-disk.ts';
 
 export const sourceFolder = inProject('test/support/lab/kvm');
 const readSource = (name: string) => readFileSync(join(sourceFolder, name), 'utf8');

@@ -13,8 +13,9 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
+import { tinyDisk } from '../builders/provide.ts';
 import type { LaunchTask } from '../steps.ts';
-import type { CloudImage } from './catalog.ts';
+import { type CloudImage, isTiny } from './catalog.ts';
 import { ImageFetcher } from './fetch.ts';
 
 interface CachedImage {
@@ -25,6 +26,8 @@ interface CachedImage {
   readonly fingerprint: string;
   /** Time of the download in seconds since the epoch. */
   readonly ctime: number;
+  /** True if the node has built the image from Debian's packages. It then has the guest agent. */
+  readonly built?: boolean;
 }
 
 /** The newest entry comes first. Losing the file costs only a download. */
@@ -87,28 +90,41 @@ export async function ensureImageTemplate(
   task: LaunchTask,
 ): Promise<number> {
   const onStorage = () => cachedBuilds(services, image).filter((cached) => cached.storage === storage);
-  const usable = () => (refresh ? undefined : onStorage()[0]?.vmid);
+  // A node that has built the image may be unable to download it, so the guests are copied from the other storage.
+  const builtElsewhere = () => cachedBuilds(services, image).find(({ built }) => built && !isTiny(image));
+  const usable = () => (refresh ? undefined : (onStorage()[0] ?? builtElsewhere())?.vmid);
   const fetchCurrent = async () => {
+    if (isTiny(image)) {
+      const disk = await tinyDisk(services, refresh, task);
+      return cacheImage(services, image, { ...disk, storage, built: true }, task);
+    }
     const fetcher = new ImageFetcher(services, image, task);
     const build = await fetcher.currentBuild();
     const { digest } = build;
     const known = onStorage().find((cached) => cached.digest === digest);
     if (known) return remember(services, known);
     const path = await fetcher.fetch(build);
-    const vmid = await createTemplate(services, image, { storage, path, digest }, task);
-    const fingerprint = fingerprintOf(services, vmid) ?? '';
-    await remember(services, {
-      recipe: recipeOf(image),
-      digest,
-      storage,
-      vmid,
-      fingerprint,
-      ctime: Math.floor(Date.now() / 1000),
-    });
+    const vmid = await cacheImage(services, image, { storage, path, digest }, task);
     await rm(path, { force: true });
     return vmid;
   };
   return usable() ?? withDownloadLock(services, image.id, task, async () => usable() ?? fetchCurrent());
+}
+
+type ImageFile = Pick<CachedImage, 'storage' | 'digest' | 'built'> & { readonly path: string };
+
+/** Creates a template from the file, and makes it the current build of the image. Returns its VMID. */
+export async function cacheImage(
+  services: GuestServices,
+  image: CloudImage,
+  file: ImageFile,
+  task: LaunchTask,
+): Promise<number> {
+  const { path: _path, ...build } = file;
+  const vmid = await createTemplate(services, image, file, task);
+  const fingerprint = fingerprintOf(services, vmid) ?? '';
+  const ctime = Math.floor(Date.now() / 1000);
+  return remember(services, { ...build, recipe: recipeOf(image), vmid, fingerprint, ctime });
 }
 
 async function remember(services: GuestServices, cached: CachedImage): Promise<number> {
@@ -124,7 +140,7 @@ async function remember(services: GuestServices, cached: CachedImage): Promise<n
 function createTemplate(
   services: GuestServices,
   image: CloudImage,
-  { storage, path, digest }: Readonly<Record<'storage' | 'path' | 'digest', string>>,
+  { storage, path, digest, built }: ImageFile,
   task: LaunchTask,
 ): Promise<number> {
   const config = {
@@ -141,6 +157,7 @@ function createTemplate(
     // Some images hang without a serial port.
     serial0: 'socket',
     boot: 'order=scsi0',
+    ...(built ? { agent: '1' } : {}),
     ...(image.bios === 'ovmf'
       ? { bios: 'ovmf', efidisk0: `${storage}:1,efitype=4m,pre-enrolled-keys=0` }
       : {}),

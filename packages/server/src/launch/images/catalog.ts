@@ -23,7 +23,22 @@ const builtIn = new Map<string, ImageSettings>(
   ),
 );
 
+/** `tiny` is built from Debian's packages instead of downloaded, unless the administrator gives it a URL. */
+export const tinyId = 'tiny';
+const tiny = {
+  description: 'tiny',
+  url: 'built-in',
+  file: 'tiny.qcow2',
+  user: 'root',
+  cpu: 'kvm64',
+} as const;
+builtIn.set(tinyId, tiny);
+export const isTiny = ({ url }: ImageSettings): boolean => url === tiny.url;
+
 const documents = catalog.cloudImage.as<ImageSettings>();
+
+const withBuiltIn = (id: string, own: ImageSettings | undefined): ImageSettings =>
+  id === tinyId && own?.url ? own : { ...builtIn.get(id), ...own };
 
 export function cloudImageIds(store: ConfigStore): string[] {
   const own = catalog.cloudImage.list(store).flatMap(({ path }) => catalog.cloudImage.match(path)?.id ?? []);
@@ -32,12 +47,13 @@ export function cloudImageIds(store: ConfigStore): string[] {
 
 /** Returns undefined for an unknown ID, and for changes to an entry that this release does not have. */
 export function cloudImage(store: ConfigStore, id: string): CloudImage | undefined {
-  const { url, file, ...rest } = { ...builtIn.get(id), ...documents.read(store, id) };
+  const { url, file, ...rest } = withBuiltIn(id, documents.read(store, id));
   return url && file ? { ...rest, id, url, file } : undefined;
 }
 
 export const isSigned = ({ signature = 'none', ...image }: ImageSettings): boolean =>
-  signature !== 'none' && image['signing-key'] !== undefined && image.checksum === undefined;
+  isTiny(image) ||
+  (signature !== 'none' && image['signing-key'] !== undefined && image.checksum === undefined);
 
 /** Converts ASCII-armored keys (RFC 9580, section 6.2) or plain base64 to a keyring for gpgv. */
 export function keyringOf(text: string): Buffer {
@@ -63,7 +79,7 @@ export async function setCloudImage(
   const edit = (stored: ImageSettings = {}): ImageSettings => {
     const kept = Object.entries(stored).filter(([name]) => !deleted.includes(name));
     const own: ImageSettings = { ...Object.fromEntries(kept), ...change };
-    assertComplete({ ...builtIn.get(id), ...own }, own);
+    assertComplete(withBuiltIn(id, own), own);
     return own;
   };
   await documents.update(store, [id], edit, { author });
@@ -71,7 +87,7 @@ export async function setCloudImage(
 
 function assertComplete(entry: ImageSettings, own: ImageSettings): void {
   const required: (keyof ImageSettings)[] = ['url', 'file', 'user'];
-  if (entry.checksum === undefined) required.push('checksums');
+  if (entry.checksum === undefined && !isTiny(entry)) required.push('checksums');
   // Either one alone would look like protection and verify nothing.
   if (own['signing-key'] !== undefined) required.push('signature');
   if ((own.signature ?? 'none') !== 'none') required.push('signing-key');

@@ -37,6 +37,13 @@ export const launch = {
   'launch.notForwarded': '「{0}」には NAT ブリッジ上の SSH サーバがないため、ポートは転送されません',
   'launch.keysNotSet':
     'テンプレートが対応していないか権限がないため、SSH 鍵は追加されません。テンプレートのログイン情報を使用してください。',
+  'imageBuild.tiny': 'apt ミラーからイメージ tiny をビルドしています',
+  'imageBuild.downloading': 'Debian のパッケージをダウンロードしています',
+  'imageBuild.fetchingLists': 'パッケージリストを取得しています',
+  'imageBuild.unpacking': '{0} 個のパッケージを展開しています',
+  'imageBuild.writing': 'イメージを書き込んでいます',
+  'imageBuild.aptFailed':
+    'イメージに必要な Debian パッケージを取得できませんでした。ノードで「apt-get update」が成功することを確認してから、もう一度実行してください。apt のエラー: {0}',
   'launch.partial': '{1} 台中 {0} 台のゲストを起動しました。「{2}」は失敗しました: {3}',
   'launch.notStarted': '{0} を作成しましたが、起動できませんでした: {1}',
   'launch.started': '{0} を起動しました',
