@@ -4,13 +4,13 @@ import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { presentedFingerprint } from '../../../packages/server/src/host/net/connector.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ImportSource } from '../../../packages/server/src/import/assistant/source.ts';
 import { openEsxiSource } from '../../../packages/server/src/import/vmware/esxi-source.ts';
 import { VsphereClient, type VsphereLogin } from '../../../packages/server/src/storage/vmware/client.ts';
 import { openEsxiDisk } from '../../../packages/server/src/storage/vmware/served-disk.ts';
 import { descriptorText, writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
-import { presentedFingerprint } from '../../../packages/server/src/storage/vmware/transport.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
@@ -54,7 +54,7 @@ describe.skipIf(!program).each(['ESXi', 'vCenter'])('the import source for %s', 
 
   test('sends no password to a server with another certificate', async () => {
     const { server, port, fingerprint } = vcsim.login;
-    expect(await presentedFingerprint(server, port, signal)).toBe(fingerprint);
+    expect(await presentedFingerprint(server, port)).toBe(fingerprint);
     const before = await logins();
     for (const other of [undefined, `${'00:'.repeat(31)}00`])
       await expect(clientWith({ fingerprint: other }, 1).session()).rejects.toThrow('certificate');

@@ -1,13 +1,12 @@
 /** The text above the login prompt of the console. */
 import { lookup } from 'node:dns/promises';
-import { once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { dirname } from 'node:path';
-import { connect } from 'node:tls';
 import { pathsOf, storedSettings } from '@ryokan/admin/node-settings.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { writeFileAtomic } from '@ryokan/server/host/files.ts';
+import { presentedFingerprint } from '@ryokan/server/host/net/connector.ts';
 import { type Context, retry } from './context.ts';
 import { bannerFile } from './state.ts';
 
@@ -27,18 +26,6 @@ export function bannerText(url: string, fingerprint: string, notice?: string): s
   return `${lines.join('\n')}\n\n`;
 }
 
-/** Asks the node itself, so that the fingerprint is the one that a browser gets, even with a custom certificate. */
-async function presentedFingerprint(host: string, port: number): Promise<string> {
-  const socket = connect({ host, port, rejectUnauthorized: false });
-  socket.setTimeout(30_000, () => socket.destroy(new Error(`${host} does not answer on port ${port}`)));
-  try {
-    await once(socket, 'secureConnect');
-    return socket.getPeerCertificate().fingerprint256;
-  } finally {
-    socket.destroy();
-  }
-}
-
 export async function showBanner(context: Context, notice?: string): Promise<void> {
   const { port = 8006, listen = '::' } = (storedSettings(pathsOf(undefined)) ?? {}) as {
     port?: number;
@@ -47,7 +34,8 @@ export async function showBanner(context: Context, notice?: string): Promise<voi
   const isWildcard = ['::', '0.0.0.0'].includes(listen);
   const address = isWildcard ? (await lookup(hostname())).address : listen;
   const fingerprint = await retry(context, 120, () =>
-    presentedFingerprint(isWildcard ? '127.0.0.1' : listen, port),
+    // Asks the node itself, so that the fingerprint is the one that a browser gets, even with a custom certificate.
+    presentedFingerprint(isWildcard ? '127.0.0.1' : listen, port, { timeoutMs: 30_000 }),
   );
   await mkdir(dirname(bannerFile), { recursive: true });
   await writeFileAtomic(bannerFile, bannerText(`https://${urlHost(address)}:${port}/`, fingerprint, notice));

@@ -1,8 +1,8 @@
 /** HTTP requests of an unattended installation: the answer, the first-boot script and the webhook. */
-import { request as httpRequest, type IncomingMessage } from 'node:http';
-import { request as httpsRequest } from 'node:https';
+import type { IncomingMessage } from 'node:http';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { CertificateError, TlsAgent } from '@ryokan/server/storage/datastore/tls-agent.ts';
+import { CertificateError } from '@ryokan/server/host/net/connection-error.ts';
+import { requestUrl } from '@ryokan/server/host/net/connector.ts';
 import { maxFileBytes } from './settings.ts';
 
 export interface HttpRequest {
@@ -74,25 +74,15 @@ async function fetchOnce(request: HttpRequest, redirectsLeft: number): Promise<B
 }
 
 function send(url: URL, { fingerprint, json, headers }: HttpRequest): Promise<IncomingMessage> {
-  const options = {
+  return requestUrl(url, {
     method: json === undefined ? 'GET' : 'POST',
     headers: {
       ...(json === undefined ? {} : { 'content-type': 'application/json; charset=utf-8' }),
       ...headers,
     },
     signal: AbortSignal.timeout(responseTimeoutMs),
-  };
-  const server = {
-    server: url.hostname,
-    port: Number(url.port || 443),
+    body: json === undefined ? undefined : JSON.stringify(json),
     fingerprint: fingerprint && (normalizeFingerprint(fingerprint) ?? fingerprint),
-  };
-  return new Promise((resolve, reject) => {
-    const outgoing =
-      url.protocol === 'https:'
-        ? httpsRequest(url, { ...options, agent: new TlsAgent(server, {}) }, resolve)
-        : httpRequest(url, { ...options, agent: false }, resolve);
-    outgoing.on('error', reject).end(json === undefined ? undefined : JSON.stringify(json));
   });
 }
 

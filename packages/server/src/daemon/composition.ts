@@ -33,6 +33,7 @@ import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { reportUndeclared } from '../config-store/catalog/undeclared.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
+import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import { withDryRunSupport } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
@@ -44,6 +45,7 @@ import { guestUndos } from '../guests/guest-undos.ts';
 import { withGuestHooks } from '../guests/transaction-hooks.ts';
 import { announceFenceMethod } from '../ha/runtime/fence-method.ts';
 import { createLogger, type Logger } from '../host/log.ts';
+import { setDatacenterProxy } from '../host/net/proxy.ts';
 import { type NodeSettings, readSettings } from '../host/node-settings.ts';
 import { type DataPaths, dataPaths } from '../host/paths.ts';
 import { useReserve } from '../host/space-reserve.ts';
@@ -112,6 +114,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     refusal: () => quorumLoss(paths),
   });
   const store = withDryRunSupport(engine, withGuestHooks);
+  setDatacenterProxy(() => datacenterOption(store, 'http_proxy'));
   const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });
   await options.prepare?.(store, paths);
   const db = new NodeDb(paths.nodeDb);

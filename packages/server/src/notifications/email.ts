@@ -1,5 +1,7 @@
 /** Sends an event to a target by email. */
+
 import { existsSync } from 'node:fs';
+import type { Socket } from 'node:net';
 import { hostname, networkInterfaces } from 'node:os';
 import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -7,6 +9,7 @@ import { readUserConfig } from '../access/access-documents.ts';
 import { type Section, sectionValue, sectionValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { fullHostName } from '../host/net/host-name.ts';
+import { connectDirectly, withTimeLimit } from '../host/net/sockets.ts';
 import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
 import { secretsOf } from './config.ts';
 import { DeliveryError } from './delivery-error.ts';
@@ -125,6 +128,10 @@ async function transportOf(store: ConfigStore, target: Section) {
   return createTransport({
     host,
     port,
+    getSocket: (_options: unknown, done: (error: Error | null, options?: { connection: Socket }) => void) =>
+      void withTimeLimit(smtpTimeoutMs, undefined, (signal) =>
+        connectDirectly({ server: host, port }, signal),
+      ).then((connection) => done(null, { connection }), done),
     name: greetingName(),
     secure: mode === 'tls',
     requireTLS: mode === 'starttls',

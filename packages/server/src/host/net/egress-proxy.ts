@@ -4,20 +4,14 @@
  * Redirects are checked too, because the program follows them through the proxy.
  */
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
-import {
-  createServer,
-  type IncomingMessage,
-  request as requestHttp,
-  type Server,
-  type ServerResponse,
-} from 'node:http';
-import { type AddressInfo, connect, type Socket } from 'node:net';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
 import { join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
-import { type EgressPolicy, egressConnectOptions } from './egress-policy.ts';
-import { openTunnel, proxyFor, proxyRequest } from './egress-request.ts';
+import { Connector, targetOf } from './connector.ts';
+import type { EgressPolicy } from './egress-policy.ts';
+import { connectRoute, proxyFor } from './proxy.ts';
 
 /** Path of the proxy socket inside a sandbox. See egress-relay.ts. */
 export const proxySocket = '/egress.sock';
@@ -60,7 +54,13 @@ interface Route {
   readonly proxy: string | undefined;
 }
 
-const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[(.*)\]$/, '$1');
+const routeTo = (url: URL, { reach, proxy }: Route) => ({
+  ...targetOf(url),
+  reach,
+  proxy: proxyFor(url.hostname, proxy),
+  // The program has its own limit.
+  connectTimeoutMs: 120_000,
+});
 
 function egressProxy(route: Route, onRefusal: (error: RyokanError) => void): Server {
   const explain = (error: unknown): { readonly status: number; readonly text: string } => {
@@ -91,13 +91,7 @@ function egressProxy(route: Route, onRefusal: (error: RyokanError) => void): Ser
 }
 
 async function connectTo(authority: string, route: Route, signal: AbortSignal): Promise<Socket> {
-  const url = new URL(`http://${authority}`);
-  const [host, port] = [hostOf(url), Number(url.port || 80)];
-  const proxy = await proxyFor(host, route);
-  if (proxy) return openTunnel(proxy, `${url.hostname}:${port}`, signal);
-  const target = connect({ host, port, signal, ...egressConnectOptions(host, route.reach) });
-  await once(target, 'connect');
-  return target;
+  return connectRoute(routeTo(new URL(`http://${authority}`), route), 'tcp', signal);
 }
 
 /** Forwards a plain HTTP request, in which the client sends an absolute URL. */
@@ -121,24 +115,11 @@ async function forward(
     const { method = 'GET' } = request;
     const closed = new AbortController();
     response.on('close', () => closed.abort());
-    const { signal } = closed;
-    const proxy = await proxyFor(hostOf(url), route);
-    const outgoing = proxy
-      ? proxyRequest(proxy, method, url.href, headers, signal)
-      : requestHttp(url, {
-          method,
-          headers,
-          signal,
-          agent: false,
-          ...egressConnectOptions(url.hostname, route.reach),
-        });
-    outgoing.on('error', fail);
-    outgoing.on('response', (upstreamResponse) => {
-      response.writeHead(upstreamResponse.statusCode ?? 502, upstreamResponse.headers);
-      upstreamResponse.pipe(response);
-      upstreamResponse.on('error', () => response.destroy());
-    });
-    request.pipe(outgoing);
+    const connector = new Connector(routeTo(url, route));
+    const path = url.pathname + url.search;
+    const upstream = await connector.send({ method, path, headers, body: request, signal: closed.signal });
+    response.writeHead(upstream.statusCode ?? 502, upstream.headers);
+    upstream.on('error', () => response.destroy()).pipe(response);
   } catch (error) {
     fail(error);
   }

@@ -1,9 +1,8 @@
 /** Lists the members of the old cluster, and checks whether they are still running. */
 import { X509Certificate } from 'node:crypto';
-import { once } from 'node:events';
-import { connect } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { presentedFingerprint } from '../../host/net/connector.ts';
 import type { ConfigDb } from './config-db.ts';
 
 export interface OldMember {
@@ -28,18 +27,9 @@ export function clusterMembers({ files }: ConfigDb): OldMember[] {
   });
 }
 
-/** Returns undefined if nothing responds. Sends no data after the handshake. */
-async function presentedFingerprint(host: string, port: number): Promise<string | undefined> {
-  const socket = connect({ host, port, rejectUnauthorized: false }).on('error', () => {});
-  try {
-    await once(socket, 'secureConnect', { signal: AbortSignal.timeout(responseTimeoutMs) });
-    return socket.getPeerCertificate().fingerprint256;
-  } catch {
-    return undefined;
-  } finally {
-    socket.destroy();
-  }
-}
+/** Returns undefined if nothing responds. */
+const fingerprintAt = (host: string, port: number): Promise<string | undefined> =>
+  presentedFingerprint(host, port, { timeoutMs: responseTimeoutMs }).catch(() => undefined);
 
 /** The cluster has issued this certificate to one installation. An uploaded one may also be used on other hosts. */
 function nodeFingerprint({ files }: ConfigDb, name: string): string | undefined {
@@ -62,7 +52,7 @@ export async function assertHostsSilent(
   const check = async ({ name, addresses }: OldMember) => {
     const expected = nodeFingerprint(db, name);
     if (expected === undefined) return;
-    const presented = await Promise.all(addresses.map((address) => presentedFingerprint(address, port)));
+    const presented = await Promise.all(addresses.map((address) => fingerprintAt(address, port)));
     const address = addresses[presented.indexOf(expected)];
     if (address !== undefined)
       throw new RyokanError(

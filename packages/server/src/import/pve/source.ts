@@ -1,11 +1,9 @@
 /** Proxmox VE 8 and 9 as a source of the import assistant. The API controls the guests, and SSH reads their data. */
-import { once } from 'node:events';
-import { isIP } from 'node:net';
-import { connect } from 'node:tls';
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ImportSourceSettings } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { explainConnectionError } from '../../host/net/egress-request.ts';
+import { explainConnectionError } from '../../host/net/connection-error.ts';
+import { presentedFingerprint } from '../../host/net/connector.ts';
 import type { ImportSource, SourceType } from '../assistant/source.ts';
 import { type ApiLogin, PveApi, unreachableError } from './api.ts';
 import { checkPermissions, guestControl } from './control.ts';
@@ -21,7 +19,9 @@ const defaultSshPort = 22;
 export const pveSourceType: SourceType = {
   open: async (_id, settings, { services, signal }) => openPveSource(settings, services.paths.run, signal),
   identify: async ({ server, port = defaultApiPort, 'ssh-port': sshPort = defaultSshPort }, { signal }) => ({
-    fingerprint: await scanCertificate(server, port, signal),
+    fingerprint: await presentedFingerprint(server, port, { signal }).catch((error: unknown) => {
+      throw unreachableError(server, explainConnectionError(error));
+    }),
     'host-key': await scanHostKey(server, sshPort, signal),
   }),
 };
@@ -84,17 +84,4 @@ function loginsOf(settings: ImportSourceSettings): { api: ApiLogin; ssh: SshLogi
     api: { server, port, username, password, fingerprint },
     ssh: { server, port: sshPort, hostKey: required('host-key'), credential: key ? { key } : { password } },
   };
-}
-
-async function scanCertificate(host: string, port: number, signal: AbortSignal): Promise<string> {
-  const socket = connect({ host, port, servername: isIP(host) ? '' : host, rejectUnauthorized: false });
-  socket.setTimeout(15_000, () => socket.destroy(new Error('ETIMEDOUT')));
-  try {
-    await once(socket, 'secureConnect', { signal });
-    return socket.getPeerCertificate().fingerprint256;
-  } catch (error) {
-    throw unreachableError(host, explainConnectionError(error));
-  } finally {
-    socket.destroy();
-  }
 }

@@ -1,9 +1,10 @@
 /** The source type `esxi`: the VMs of a storage of that type. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { presentedFingerprint } from '../../host/net/connector.ts';
 import type { VsphereClient } from '../../storage/vmware/client.ts';
 import { type InventoryVm, listVms } from '../../storage/vmware/inventory.ts';
-import { presentedFingerprint } from '../../storage/vmware/transport.ts';
+import { vmwareConnectionError } from '../../storage/vmware/transport.ts';
 import type { ImportSource, SourceGuest, SourceType } from '../assistant/source.ts';
 import { describeVm } from './description.ts';
 import { EsxiControl, startsAtBoot } from './esxi-control.ts';
@@ -57,6 +58,8 @@ export const esxiSourceType: SourceType = {
     );
   },
   identify: async ({ server, port = 443 }, { signal }) => ({
-    fingerprint: await presentedFingerprint(server, port, signal),
+    fingerprint: await presentedFingerprint(server, port, { signal }).catch((error: unknown) => {
+      throw vmwareConnectionError(server, error);
+    }),
   }),
 };

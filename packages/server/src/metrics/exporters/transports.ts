@@ -2,7 +2,7 @@
 import { createSocket } from 'node:dgram';
 import type { LookupAddress } from 'node:dns';
 import { once } from 'node:events';
-import { connect, isIPv6 } from 'node:net';
+import { isIPv6 } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,8 +11,9 @@ import {
   type EgressRequest,
   type EgressResponse,
   egressRequest,
-  explainConnectionError,
+  withExplainedErrors,
 } from '../../host/net/egress-request.ts';
+import { connectDirectly } from '../../host/net/sockets.ts';
 import { type Exporter, packLines, type ServerSettings, sendTimeoutMs, testTimeoutMs } from './exporter.ts';
 import type { Snapshot } from './snapshot.ts';
 
@@ -32,7 +33,7 @@ const icmpWaitMs = 50;
 export function udpExporter(settings: ServerSettings, lines: Lines): Exporter {
   const { mtu = 1500, timeout = 1 } = settings;
   const send = (packets: readonly Buffer[], timeoutMs: number, stop?: AbortSignal) =>
-    withTimeLimit(timeoutMs, stop, (signal) => sendPackets(settings, packets, signal));
+    withExplainedErrors(timeoutMs, stop, (signal) => sendPackets(settings, packets, signal));
   return {
     retries: false,
     encode: (snapshot) => packLines(lines(snapshot), mtu - packetOverhead),
@@ -44,36 +45,13 @@ export function udpExporter(settings: ServerSettings, lines: Lines): Exporter {
 export function tcpExporter(settings: ServerSettings, lines: Lines): Exporter {
   const { timeout = 1 } = settings;
   const send = (bodies: readonly Buffer[], timeoutMs: number, stop?: AbortSignal) =>
-    withTimeLimit(timeoutMs, stop, (signal) => sendStream(settings, Buffer.concat(bodies), signal));
+    withExplainedErrors(timeoutMs, stop, (signal) => sendStream(settings, Buffer.concat(bodies), signal));
   return {
     retries: true,
     encode: (snapshot) => [Buffer.from(lines(snapshot).join(''))],
     send: (bodies, signal) => send(bodies, sendTimeoutMs(timeout), signal),
     test: () => send([], testTimeoutMs(timeout)),
   };
-}
-
-async function withTimeLimit(
-  timeoutMs: number,
-  stop: AbortSignal | undefined,
-  work: (signal: AbortSignal) => Promise<void>,
-): Promise<void> {
-  const controller = new AbortController();
-  const abort = () => controller.abort();
-  const timer = setTimeout(abort, timeoutMs);
-  stop?.addEventListener('abort', abort);
-  try {
-    await work(controller.signal);
-  } catch (cause) {
-    if (cause instanceof RyokanError) throw cause;
-    const reason = controller.signal.aborted
-      ? msg('network.requestTimeout')`the server did not respond within ${timeoutMs / 1000} s`
-      : explainConnectionError(cause);
-    throw new RyokanError('failed', reason, { cause });
-  } finally {
-    clearTimeout(timer);
-    stop?.removeEventListener('abort', abort);
-  }
 }
 
 function resolveAddress({ server, reach }: ServerSettings, signal: AbortSignal): Promise<LookupAddress> {
@@ -108,11 +86,9 @@ async function sendPackets(settings: ServerSettings, packets: readonly Buffer[],
   }
 }
 
-async function sendStream({ server, port, reach }: ServerSettings, data: Buffer, signal: AbortSignal) {
-  const socket = connect({ host: server, port, ...egressConnectOptions(server, reach) });
-  socket.on('error', () => {});
+async function sendStream(settings: ServerSettings, data: Buffer, signal: AbortSignal) {
+  const socket = await connectDirectly(settings, signal);
   try {
-    await once(socket, 'connect', { signal });
     // The server closes the connection once it has read everything, which is the only confirmation there is.
     await once(socket.resume().end(data), 'close', { signal });
   } finally {

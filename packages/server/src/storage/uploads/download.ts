@@ -10,8 +10,9 @@ import { pipeline } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
+import { CertificateError } from '../../host/net/connection-error.ts';
+import { requestUrl } from '../../host/net/connector.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
-import { openRequest } from '../../host/net/egress-request.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { asDiskFullError } from './staging.ts';
 
@@ -191,42 +192,28 @@ function parseUrl(text: string, base?: URL): URL {
   return url;
 }
 
-async function send(
+function send(
   url: URL,
   method: 'GET' | 'HEAD',
   options: FetchOptions,
   offset: number,
 ): Promise<IncomingMessage> {
-  const { verifyCertificates, signal, idleTimeoutMs = 60_000, reach = 'any', proxy } = options;
+  const { verifyCertificates = true, signal, idleTimeoutMs = 60_000, reach, proxy } = options;
   const headers = {
     accept: '*/*',
     'accept-encoding': 'identity',
     ...(offset > 0 ? { range: `bytes=${offset}-` } : {}),
   };
-  const timeout = Object.assign(new Error('timeout'), { code: 'ETIMEDOUT' });
-  const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(), idleTimeoutMs);
-  // Once the response has begun, the caller's signal ends it through the stream.
-  const abort = () => controller.abort();
-  signal?.addEventListener('abort', abort);
-  try {
-    signal?.throwIfAborted();
-    const outgoing = await openRequest(
-      url,
-      { method, headers, reach, proxy, verifyCertificates },
-      controller.signal,
-    );
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      outgoing.on('error', reject).on('response', resolve).end();
-    });
-    outgoing.setTimeout(idleTimeoutMs, () => response.destroy(timeout));
-    return response;
-  } catch (error) {
-    throw controller.signal.aborted && !signal?.aborted ? timeout : error;
-  } finally {
-    clearTimeout(timer);
-    signal?.removeEventListener('abort', abort);
-  }
+  return requestUrl(url, {
+    method,
+    headers,
+    reach,
+    proxy,
+    signal,
+    skipVerification: !verifyCertificates,
+    connectTimeoutMs: idleTimeoutMs,
+    silenceTimeoutMs: idleTimeoutMs,
+  });
 }
 
 const unknownHost = msg('storage.serverUnknown')`the name of the server cannot be resolved`;
@@ -242,10 +229,10 @@ const reasons: Readonly<Record<string, Text>> = {
 function toDownloadError(url: string, error: unknown, { signal }: FetchOptions): unknown {
   if (error instanceof RyokanError || signal?.aborted) return error;
   const code = errorCode(error);
-  const detail = messageOf(error) || code;
-  const reason = /CERT|SELF_SIGNED|UNABLE_TO_(GET|VERIFY)|TLS_/.test(code)
-    ? msg('storage.serverUntrusted')`the certificate of the server could not be verified (${detail})`
-    : (reasons[code] ?? detail);
+  const reason =
+    error instanceof CertificateError
+      ? msg('storage.serverUntrusted')`the certificate of the server could not be verified (${code})`
+      : (reasons[code] ?? (messageOf(error) || code));
   const text = msg('storage.downloadFailed')`download of ${withoutPassword(url)} failed: ${reason}`;
   return asDiskFullError(error) ?? new RyokanError('failed', text, { cause: error });
 }

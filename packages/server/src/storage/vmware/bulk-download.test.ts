@@ -4,8 +4,8 @@ import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Connector } from '../../host/net/connector.ts';
 import { run } from '../../host/process/exec.ts';
-import { TlsAgent } from '../datastore/tls-agent.ts';
 import { downloadInBulk } from './bulk-download.ts';
 
 const data = randomBytes(6 * 1024 ** 2 + 5);
@@ -29,9 +29,9 @@ async function download(respond: (socket: TLSSocket) => void, silenceTimeoutMs =
     socket.on('error', () => {}).once('data', () => respond(socket)),
   );
   const { port } = server.address() as AddressInfo;
-  const agent = new TlsAgent({ server: '127.0.0.1', port, skipVerification: true }, {});
+  const connector = new Connector({ server: '127.0.0.1', port, skipVerification: true });
   const request = { path: '/disk', headers: {}, offset: 7, length: data.length, silenceTimeoutMs };
-  const stream = downloadInBulk(agent, request);
+  const stream = downloadInBulk(connector, request);
   const chunks: Buffer[] = [];
   for (;;) {
     const { done, value } = await stream.next();

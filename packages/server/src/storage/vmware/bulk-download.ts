@@ -6,8 +6,8 @@
 import { validateHeaderValue } from 'node:http';
 import type { Socket } from 'node:net';
 import { every } from '../../host/every.ts';
+import type { Connector } from '../../host/net/connector.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import type { TlsAgent } from '../datastore/tls-agent.ts';
 
 export interface BulkRequest {
   /** Must be URL-encoded. */
@@ -48,6 +48,15 @@ class Receiver {
     },
   };
 
+  /** A connection through a proxy cannot read into the buffers, and emits its data instead. */
+  private copy(socket: Socket, data: Buffer): void {
+    for (let offset = 0; offset < data.length; ) {
+      const count = data.copy(this.onread.buffer(), 0, offset);
+      offset += count;
+      if (!this.onread.callback(count)) socket.pause();
+    }
+  }
+
   private enqueue(): void {
     const data = this.buffer.subarray(0, this.filled);
     // A server that sends tiny records must not occupy a whole buffer with each.
@@ -67,6 +76,7 @@ class Receiver {
       this.enqueue();
     };
     socket.once('end', end).once('close', end);
+    socket.on('data', (data: Buffer) => this.copy(socket, data));
     for (;;) {
       const chunk = this.queue.shift();
       if (chunk) {
@@ -117,7 +127,7 @@ async function hasExpectedHead(bytes: ByteReader, { offset, length }: BulkReques
  * chunk is valid until the next one is requested.
  */
 export async function* downloadInBulk(
-  agent: TlsAgent,
+  connector: Connector,
   request: BulkRequest,
 ): AsyncGenerator<Buffer, boolean> {
   const { path, offset, length, signal } = request;
@@ -128,7 +138,7 @@ export async function* downloadInBulk(
   };
   for (const [name, value] of Object.entries(headers)) validateHeaderValue(name, value);
   const receiver = new Receiver(length);
-  const socket = await agent.open(receiver.onread);
+  const socket = await connector.open(signal, receiver.onread);
   const abort = () => socket.destroy();
   signal?.addEventListener('abort', abort);
   try {

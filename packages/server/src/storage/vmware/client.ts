@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
+import type { Target } from '../../host/net/connector.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import type { TlsServer } from '../datastore/tls-agent.ts';
 import { child, children, childText, type XmlElement } from '../import/xml.ts';
 import {
   decodeResponse,
@@ -22,7 +22,7 @@ import {
 } from './soap.ts';
 import { type HttpRequest, Transport } from './transport.ts';
 
-export interface VsphereLogin extends TlsServer {
+export interface VsphereLogin extends Target {
   readonly username: string;
   readonly password: string;
 }

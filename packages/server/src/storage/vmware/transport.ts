@@ -1,13 +1,12 @@
 /** HTTPS requests to ESXi or vCenter. Redirects are not followed, so the session cookie reaches no other server. */
 
 import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
 import { isIPv6 } from 'node:net';
-import type { TLSSocket } from 'node:tls';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { CertificateError } from '../../host/net/connection-error.ts';
+import { Connector, type Target } from '../../host/net/connector.ts';
 import { retryWhile } from '../../util/wait-until.ts';
-import { CertificateError, hostOf, TlsAgent, type TlsServer } from '../datastore/tls-agent.ts';
 import { type BulkRequest, downloadInBulk } from './bulk-download.ts';
 
 export interface HttpRequest {
@@ -26,10 +25,10 @@ export const maxConcurrentRequests = 4;
 class OverloadError extends Error {}
 
 export class Transport {
-  private readonly agent: TlsAgent;
+  private readonly connector: Connector;
 
-  constructor(private readonly target: TlsServer) {
-    this.agent = new TlsAgent(target, { keepAlive: true, timeout: 5000 });
+  constructor(private readonly target: Target) {
+    this.connector = new Connector(target, { keepAlive: true, timeout: 5000 });
   }
 
   /** The caller must pass the response to `body` or destroy it. */
@@ -48,22 +47,12 @@ export class Transport {
     }
   }
 
-  /** Time that the consumer takes between two chunks does not count as silence of the server. */
   async *body(response: IncomingMessage, signal?: AbortSignal): AsyncGenerator<Buffer> {
-    let isWaiting = true;
-    const timer = setTimeout(() => isWaiting && response.destroy(new Error('ETIMEDOUT')), silenceTimeoutMs);
     try {
-      for await (const chunk of response) {
-        isWaiting = false;
-        yield chunk as Buffer;
-        isWaiting = true;
-        timer.refresh();
-      }
+      yield* response as AsyncIterable<Buffer>;
     } catch (error) {
       signal?.throwIfAborted();
       throw this.connectionError(error);
-    } finally {
-      clearTimeout(timer);
     }
   }
 
@@ -73,47 +62,28 @@ export class Transport {
     const name = isIPv6(server) ? `[${server}]` : server;
     const headers = { host: port === 443 ? name : `${name}:${port}`, ...options.headers };
     try {
-      return yield* downloadInBulk(this.agent, { ...options, headers, silenceTimeoutMs });
+      return yield* downloadInBulk(this.connector, { ...options, headers, silenceTimeoutMs });
     } catch (error) {
       options.signal?.throwIfAborted();
       throw this.connectionError(error);
     }
   }
 
-  private sendOnce({ body, ...options }: HttpRequest): Promise<IncomingMessage> {
-    const { server, port } = this.target;
-    const outgoing = request({ ...options, host: hostOf(server), port, agent: this.agent });
-    const timer = setTimeout(() => outgoing.destroy(new Error('ETIMEDOUT')), silenceTimeoutMs);
-    return new Promise<IncomingMessage>((resolve, reject) => {
-      outgoing.on('error', reject).on('response', (response) => {
-        if (response.statusCode !== 503) return resolve(response);
-        response.destroy();
-        reject(new OverloadError('HTTP 503'));
-      });
-      outgoing.end(body);
-    }).finally(() => clearTimeout(timer));
+  private async sendOnce(options: HttpRequest): Promise<IncomingMessage> {
+    const response = await this.connector.send({ ...options, silenceTimeoutMs });
+    if (response.statusCode !== 503) return response;
+    response.destroy();
+    throw new OverloadError('HTTP 503');
   }
 
   private connectionError(cause: unknown): RyokanError {
-    return new RyokanError(
-      cause instanceof CertificateError ? 'failed' : 'unavailable',
-      msg(
-        'vmware.connection',
-      )`The connection to the VMware server '${this.target.server}' failed: ${textOf(cause)}`,
-      { cause },
-    );
+    return vmwareConnectionError(this.target.server, cause);
   }
 }
 
-/** Returns the SHA-256 fingerprint of the server's certificate, without trusting it or sending credentials. */
-export async function presentedFingerprint(
-  server: string,
-  port: number,
-  signal: AbortSignal,
-): Promise<string> {
-  const transport = new Transport({ server, port, skipVerification: true });
-  const response = await transport.send({ method: 'GET', path: '/sdk/vimServiceVersions.xml', signal });
-  const { fingerprint256 } = (response.socket as TLSSocket).getPeerCertificate();
-  response.destroy();
-  return fingerprint256;
-}
+export const vmwareConnectionError = (server: string, cause: unknown): RyokanError =>
+  new RyokanError(
+    cause instanceof CertificateError ? 'failed' : 'unavailable',
+    msg('vmware.connection')`The connection to the VMware server '${server}' failed: ${textOf(cause)}`,
+    { cause },
+  );

@@ -1,10 +1,10 @@
 /** Opens LDAP connections. Handles failover to the second server, TLS, timeouts and binding as bind_dn. */
-import { connect as connectTcp, isIP } from 'node:net';
-import { type ConnectionOptions, connect as connectTls, type SecureVersion } from 'node:tls';
+import { isIP } from 'node:net';
+import { type ConnectionOptions, connect as connectTls, type SecureVersion, TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
 import { Client } from 'ldapts';
-import { egressConnectOptions } from '../../../host/net/egress-policy.ts';
+import { connectDirectly, withTimeLimit } from '../../../host/net/sockets.ts';
 import { certificateAuthorities, readPemSetting } from '../certificate-files.ts';
 import { describeDirectoryError } from './explain.ts';
 import { type DirectorySettings, serverUrl } from './settings.ts';
@@ -104,35 +104,33 @@ async function open(
   tls: ConnectionOptions | undefined,
 ): Promise<Client> {
   const url = serverUrl(settings, server);
-  const egressOptions = egressConnectOptions(server, settings.reach);
-  const serverTls = tls && {
-    ...tls,
-    ...egressOptions,
-    host: server,
-    ...(isIP(server) ? {} : { servername: server }),
-  };
-  const connectPlain = (port: number, host: string) => connectTcp({ port, host, ...egressOptions });
+  const serverTls = tls && { ...tls, host: server, ...(isIP(server) ? {} : { servername: server }) };
+  const isLdaps = settings.mode === 'ldaps';
+  const endpoint = { server, port: settings.port, reach: settings.reach };
+  const socket = await withTimeLimit(limits.connect, undefined, (signal) =>
+    connectDirectly(endpoint, signal, isLdaps ? tls : undefined),
+  );
   // Allow only one connection. The client would otherwise reconnect automatically without StartTLS and send
   // the next password in cleartext.
   const client = new Client({
     url,
     timeout: limits.answer,
     strictDN: false,
-    createConnection: once(connectPlain as typeof connectTcp),
-    createSecureConnection: once(connectTls),
-    ...(settings.mode === 'ldaps' && serverTls ? { tlsOptions: serverTls } : {}),
+    createConnection: once(() => socket),
+    createSecureConnection: once(socket instanceof TLSSocket ? () => socket : connectTls),
   });
   try {
     await withTimeout(limits.connect, establish(client, settings.mode, serverTls));
     return client;
   } catch (error) {
     await client.unbind().catch(() => {});
+    socket.destroy();
     throw error;
   }
 }
 
 /**
- * Forces the client to connect, which it does lazily on its first request. Sends StartTLS or reads the root
+ * Proves that the server responds. Sends StartTLS or reads the root
  * DSE, which needs no authentication.
  */
 async function establish(

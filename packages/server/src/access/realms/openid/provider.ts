@@ -1,11 +1,11 @@
 /** OpenID Connect client. Performs discovery, builds authorization URLs and exchanges codes for tokens. */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import * as openid from 'openid-client';
 import { certificateAuthorities } from '../certificate-files.ts';
 import { Claims } from './claims.ts';
-import { limitedFetch } from './limited-fetch.ts';
+import { providerFetch } from './provider-fetch.ts';
 import type { OpenIdSettings } from './settings.ts';
 
 /** Secrets generated when a login starts and verified when it completes. */
@@ -27,9 +27,9 @@ export interface Provider {
  * the realm. Throws RyokanError 'failed' or 'forbidden'.
  */
 export async function discover(settings: OpenIdSettings): Promise<Provider> {
-  const { issuer, realm, clientId, capath, reach } = settings;
+  const { issuer, realm, clientId, capath } = settings;
   const allowHttp = issuer.protocol === 'http:';
-  const fetch = limitedFetch({ realm, allowHttp, reach, ca: await certificateAuthorities(realm, capath) });
+  const fetch = providerFetch(settings, await certificateAuthorities(realm, capath));
   try {
     const config = await openid.discovery(issuer, clientId, {}, openid.None(), {
       execute: allowHttp ? [openid.allowInsecureRequests] : [],
@@ -53,23 +53,44 @@ function configuration(
 }
 
 /**
- * Returns the client authentication method. Uses HTTP Basic if the provider supports it, and otherwise sends
- * the secret in the request body.
+ * The library also escapes `-`, `.` and `_`. RFC 6749 allows that, but Google does not decode the header, and all its
+ * client IDs have these characters.
  */
-function authentication({ clientKey }: OpenIdSettings, redirectUrl: string): openid.ClientAuth {
-  const isPublic = clientKey === undefined || clientKey === '';
-  return (server, client, body, headers) => {
-    // `redirect_uri` must exactly match the authorization request. The library takes it from a URL object,
-    // which appends a slash to the host.
-    body.set('redirect_uri', redirectUrl);
-    const methods = server.token_endpoint_auth_methods_supported ?? ['client_secret_basic'];
-    const authenticate = isPublic
-      ? openid.None()
-      : methods.includes('client_secret_basic')
-        ? openid.ClientSecretBasic(clientKey)
-        : openid.ClientSecretPost(clientKey);
-    authenticate(server, client, body, headers);
-  };
+const basicAuthentication =
+  (secret: string): openid.ClientAuth =>
+  (_server, { client_id: id }, _body, headers) =>
+    headers.set('authorization', `Basic ${btoa([id, secret].map(encodeURIComponent).join(':'))}`);
+
+/** Returns the client authentication methods to try. A provider may offer both, but allow each client only one. */
+function authentications({ metadata }: Provider, { clientKey }: OpenIdSettings): openid.ClientAuth[] {
+  if (clientKey === undefined || clientKey === '') return [openid.None()];
+  const offered = metadata.token_endpoint_auth_methods_supported;
+  const [basic, post] = [basicAuthentication(clientKey), openid.ClientSecretPost(clientKey)];
+  if (offered && !offered.includes('client_secret_basic')) return [post];
+  return offered && !offered.includes('client_secret_post') ? [basic] : [basic, post];
+}
+
+/** Returns the error that the provider has reported in a response body or a challenge. */
+function reportedError(error: unknown): { error?: unknown; error_description?: unknown } | undefined {
+  if (error instanceof openid.ResponseBodyError) return error;
+  if (error instanceof openid.WWWAuthenticateChallengeError) return error.cause[0]?.parameters;
+  return undefined;
+}
+
+/** Tries the next method only if the provider rejects the client, which does not use up the code. */
+async function withClientAuthentication<T>(
+  [method, ...others]: readonly openid.ClientAuth[],
+  request: (method: openid.ClientAuth) => Promise<T>,
+): Promise<T> {
+  try {
+    return await request(method ?? openid.None());
+  } catch (error) {
+    const isClientRejected =
+      error instanceof openid.WWWAuthenticateChallengeError ||
+      /^(invalid|unauthorized)_client$/.test(String(reportedError(error)?.error));
+    if (others.length === 0 || !isClientRejected) throw error;
+    return withClientAuthentication(others, request);
+  }
 }
 
 /** Starts a login. Returns the secrets to store and the URL to redirect the browser to. */
@@ -107,7 +128,6 @@ export async function completeLogin(
   code: string,
   proof: LoginProof,
 ): Promise<Claims> {
-  const config = configuration(provider, settings, authentication(settings, redirectUrl));
   const { issuer, userinfo_endpoint: endpoint } = provider.metadata;
   const callbackUrl = new URL(redirectUrl);
   // Fill in `iss` from the metadata. Checking it would add nothing, because the state is bound to one realm
@@ -122,12 +142,24 @@ export async function completeLogin(
       expectedNonce: proof.nonce,
       idTokenExpected: true,
     };
-    const tokens = await openid.authorizationCodeGrant(config, callbackUrl, checks);
+    const tokens = await withClientAuthentication(authentications(provider, settings), (authenticate) => {
+      const config = configuration(provider, settings, (server, client, body, headers) => {
+        // `redirect_uri` must exactly match the authorization request. The library takes it from a URL object,
+        // which appends a slash to the host.
+        body.set('redirect_uri', redirectUrl);
+        authenticate(server, client, body, headers);
+      });
+      return openid.authorizationCodeGrant(config, callbackUrl, checks);
+    });
     const claims = tokens.claims();
     if (!claims) throw new Error('the answer has no ID token');
     assertAllowedAudience(claims.aud, settings);
     if (!settings.queryUserinfo || endpoint === undefined) return new Claims(claims);
-    const userInfo = await openid.fetchUserInfo(config, tokens.access_token, claims.sub);
+    const userInfo = await openid.fetchUserInfo(
+      configuration(provider, settings),
+      tokens.access_token,
+      claims.sub,
+    );
     return new Claims({ ...userInfo, ...claims });
   } catch (error) {
     throw providerError(
@@ -164,7 +196,13 @@ function providerError(
   for (let current: unknown = error; current instanceof Error; current = current.cause) {
     if (current instanceof RyokanError) return current;
   }
-  const reason = error instanceof Error ? error.message : String(error);
+  const reported = reportedError(error);
+  const details = [reported?.error, reported?.error_description].filter((text) => typeof text === 'string');
+  const reason =
+    details
+      .join(': ')
+      .replace(/\p{Cc}+/gu, ' ')
+      .slice(0, 500) || messageOf(error);
   return new RyokanError(code, msg('access.providerFailed')`realm '${realm}': ${summary} (${reason})`, {
     cause: error,
   });

@@ -2,13 +2,14 @@
  * API client for Proxmox Backup Server. Handles certificate verification, authentication and API requests.
  * Backup data is transferred through session.ts.
  */
-import { type Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { CertificateError, hostOf, TlsAgent, type TlsServer } from '../tls-agent.ts';
+import { CertificateError } from '../../../host/net/connection-error.ts';
+import { Connector, type Target } from '../../../host/net/connector.ts';
 
-export type BackupServer = Omit<TlsServer, 'proxy'>;
+export type BackupServer = Pick<Target, 'server' | 'port' | 'fingerprint'>;
 
 export interface BackupServerLogin {
   /**
@@ -43,14 +44,14 @@ export class BackupServerHttpError extends Error {
 }
 
 export class BackupServerApi {
-  private readonly agent: Agent;
+  private readonly connector: Connector;
   private ticket: { readonly headers: Record<string, string>; readonly until: number } | undefined;
 
   constructor(
     readonly target: BackupServer,
     private readonly login: BackupServerLogin,
   ) {
-    this.agent = new TlsAgent(target, { keepAlive: false });
+    this.connector = new Connector(target);
   }
 
   /**
@@ -89,22 +90,13 @@ export class BackupServerApi {
   /** Opens a connection, upgrades it to `protocol` and returns the socket. */
   async upgrade(path: string, protocol: string): Promise<Duplex> {
     const headers = { ...(await this.headers()), Connection: 'Upgrade', Upgrade: protocol };
-    return new Promise((resolve, reject) => {
-      const outgoing = this.request(`/api2/json${path}`, 'GET', headers);
-      outgoing.on('upgrade', (_response, socket, head) => {
-        socket.setTimeout(0);
-        if (head.length > 0) socket.unshift(head);
-        // HTTP/2 takes over the socket handle, so let the pending write of the request complete first.
-        setImmediate(() => resolve(socket));
-      });
-      outgoing.on('response', (response) =>
-        readBody(response).then(
-          (text) => reject(new BackupServerHttpError(response.statusCode ?? 0, text)),
-          reject,
-        ),
-      );
-      outgoing.on('error', reject).end();
-    });
+    const response = await this.request('GET', path, headers);
+    if (response.statusCode !== 101)
+      throw new BackupServerHttpError(response.statusCode ?? 0, await readBody(response));
+    const { socket } = response;
+    // HTTP/2 takes over the socket handle, so let the pending write of the request complete first.
+    await nextTurn();
+    return socket;
   }
 
   private async send<T>(
@@ -114,32 +106,16 @@ export class BackupServerApi {
   ): Promise<T> {
     const content = form ? Buffer.from(new URLSearchParams(form).toString()) : body;
     const type = form ? 'application/x-www-form-urlencoded' : 'application/octet-stream';
-    return new Promise((resolve, reject) => {
-      const outgoing = this.request(`/api2/json${path}${queryOf(query)}`, method, {
-        ...headers,
-        ...(content ? { 'Content-Type': type, 'Content-Length': String(content.length) } : {}),
-      });
-      outgoing.on('response', (response) => {
-        readBody(response)
-          .then((text) => {
-            if (response.statusCode !== 200) throw new BackupServerHttpError(response.statusCode ?? 0, text);
-            resolve(dataOf<T>(text));
-          }, reject)
-          .catch(reject);
-      });
-      outgoing.on('error', reject).end(content);
-    });
+    const described = content && { 'Content-Type': type, 'Content-Length': String(content.length) };
+    const response = await this.request(method, path + queryOf(query), { ...headers, ...described }, content);
+    const text = await readBody(response);
+    if (response.statusCode !== 200) throw new BackupServerHttpError(response.statusCode ?? 0, text);
+    return dataOf<T>(text);
   }
 
-  private request(path: string, method: string, headers: Readonly<Record<string, string>>) {
-    const { server: host, port } = this.target;
-    const signal = AbortSignal.timeout(responseTimeoutMs);
-    const outgoing = request({ host: hostOf(host), port, path, method, headers, agent: this.agent });
-    const stop = () => outgoing.destroy(new Error(`no answer within ${responseTimeoutMs / 1000} s`));
-    signal.addEventListener('abort', stop);
-    for (const event of ['upgrade', 'close'] as const)
-      outgoing.once(event, () => signal.removeEventListener('abort', stop));
-    return outgoing;
+  private request(method: string, path: string, headers: Readonly<Record<string, string>>, body?: Buffer) {
+    const silenceTimeoutMs = responseTimeoutMs;
+    return this.connector.send({ method, path: `/api2/json${path}`, headers, body, silenceTimeoutMs });
   }
 }
 

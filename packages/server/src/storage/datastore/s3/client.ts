@@ -5,13 +5,14 @@
  */
 
 import { createHash, createHmac } from 'node:crypto';
-import { Agent as HttpAgent, request as httpRequest, type IncomingHttpHeaders } from 'node:http';
-import { request as httpsRequest } from 'node:https';
+import type { IncomingHttpHeaders } from 'node:http';
+import { finished } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { CertificateError } from '../../../host/net/connection-error.ts';
+import { Connector, targetOf } from '../../../host/net/connector.ts';
 import { retryAfterMs } from '../../../host/net/retry-after.ts';
 import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
-import { CertificateError, hostOf, TlsAgent } from '../tls-agent.ts';
 import { parseError, parseListPage, type StoredObject } from './responses.ts';
 
 export interface Bucket {
@@ -78,7 +79,7 @@ const uriEncode = (text: string): string =>
 
 export class S3Client implements ObjectStore {
   private readonly url: URL;
-  private readonly agent: HttpAgent;
+  private readonly connector: Connector;
   /** Deriving the key costs more than signing a request, and the scope changes only once a day. */
   private signingKey: { readonly scope: string; readonly key: Buffer | string } | undefined;
 
@@ -97,9 +98,8 @@ export class S3Client implements ObjectStore {
         );
     }
     const { fingerprint, proxy } = target;
-    const server = { server: this.url.hostname, port: Number(this.url.port || 443), fingerprint, proxy };
-    const options = { keepAlive: true, maxSockets: maxConcurrentRequests };
-    this.agent = this.url.protocol === 'https:' ? new TlsAgent(server, options) : new HttpAgent(options);
+    const pool = { keepAlive: true, maxSockets: maxConcurrentRequests };
+    this.connector = new Connector({ ...targetOf(this.url), fingerprint, proxy }, pool);
   }
 
   /** Returns undefined if the object does not exist. */
@@ -173,54 +173,33 @@ export class S3Client implements ObjectStore {
     );
   }
 
-  private sendOnce({
+  private async sendOnce({
     method,
     key,
     query = {},
     headers,
     body = Buffer.alloc(0),
   }: S3Request): Promise<S3Response> {
-    const { bucket, isVirtualHosted, proxy } = this.target;
+    const { bucket, isVirtualHosted } = this.target;
     const path = `${isVirtualHosted ? '' : `/${uriEncode(bucket)}`}/${key.split('/').map(uriEncode).join('/')}`;
     const search = Object.entries(query)
       .map(([name, value]) => `${uriEncode(name)}=${uriEncode(value)}`)
       .sort()
       .join('&');
-    const isHttps = this.url.protocol === 'https:';
-    // Plain HTTP goes to the proxy with an absolute URL. For HTTPS, the agent opens a tunnel.
-    const forwarder = proxy === undefined || isHttps ? undefined : new URL(proxy);
-    const { hostname, port } = forwarder ?? this.url;
-    const location = forwarder ? this.url.origin + path : path;
-    const send = isHttps ? httpsRequest : httpRequest;
-    return new Promise((resolve, reject) => {
-      const sent = send({
-        host: hostOf(hostname),
-        port,
-        method,
-        agent: this.agent,
-        path: search === '' ? location : `${location}?${search}`,
-        headers: {
-          ...headers,
-          ...this.signedHeaders(method, path, search, body),
-          'Content-Length': String(body.length),
-        },
-        timeout: responseTimeoutMs,
-      });
-      sent.on('timeout', () => sent.destroy(new Error(`no answer within ${responseTimeoutMs / 1000} s`)));
-      sent.on('response', (response) => {
-        const parts: Buffer[] = [];
-        response.on('data', (part: Buffer) => parts.push(part));
-        response.on('error', reject);
-        response.on('end', () =>
-          resolve({
-            status: response.statusCode ?? 0,
-            headers: response.headers,
-            body: Buffer.concat(parts),
-          }),
-        );
-      });
-      sent.on('error', reject).end(body);
+    const response = await this.connector.send({
+      method,
+      path: search === '' ? path : `${path}?${search}`,
+      headers: {
+        ...headers,
+        ...this.signedHeaders(method, path, search, body),
+        'Content-Length': String(body.length),
+      },
+      body,
+      silenceTimeoutMs: responseTimeoutMs,
     });
+    const parts: Buffer[] = [];
+    await finished(response.on('data', (part: Buffer) => parts.push(part)));
+    return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };
   }
 
   private signedHeaders(method: string, path: string, search: string, body: Buffer): Record<string, string> {

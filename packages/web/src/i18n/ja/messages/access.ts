@@ -227,7 +227,6 @@ export const access = {
     'ディレクトリから正常な応答がないため、レルム「{0}」は現在パスワードを確認できません。管理者はノードのログで原因を確認できます。',
   'access.providerRedirects': 'プロバイダがリダイレクトを返しましたが、リダイレクトには従いません',
   'access.providerTooLong': '応答が {0} バイトを超えています',
-  'access.providerTimeout': '{0} 秒以内に応答がありません',
   'access.providerRefuses': '接続が拒否されました。プロバイダが実行中か確認してください。',
   'access.providerUnknownHost': '名前を解決できません。名前とノードの DNS サーバを確認してください。',
   'access.providerUntrusted': '証明書が信頼されていません ({0})。capath に CA 証明書を設定してください。',

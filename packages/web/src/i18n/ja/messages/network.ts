@@ -1,6 +1,9 @@
 /** Japanese messages about bridges, VLANs and guest network devices on the node. */
 export const network = {
   'network.proxyFailed': 'HTTP プロキシを使用できません: {0}',
+  'network.proxyLogin':
+    'HTTP プロキシがステータス 407 を返しました。データセンターのオプション http_proxy のユーザー名とパスワードを確認してください。',
+  'network.noRoute': '{0} には、直接 ({1}) でもプロキシ経由 ({2}) でも接続できません',
   'network.proxyStatus': 'HTTP プロキシがステータス {0} を返しました',
   'network.requestClosed': 'サーバが接続を閉じました',
   'network.requestInvalidUrl': 'アドレスが有効な HTTP または HTTPS の URL ではありません',
