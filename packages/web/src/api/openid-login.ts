@@ -40,7 +40,8 @@ export function receiveOpenIdResponse(): void {
   if (location.pathname !== '/' || state === null) return;
   const pendingLogin = takePendingLogin();
   if (pendingLogin?.state !== state) return;
-  providerResponse = { ...pendingLogin, code: search.get('code') ?? '', error: search.get('error') ?? '' };
+  const error = [search.get('error'), search.get('error_description')].filter(Boolean).join(': ');
+  providerResponse = { ...pendingLogin, code: search.get('code') ?? '', error };
   const next = pendingLogin.next === '' ? '' : `?next=${encodeURIComponent(pendingLogin.next)}`;
   history.replaceState(null, '', `/login${next}`);
 }

@@ -37,7 +37,7 @@ export async function discover(settings: OpenIdSettings): Promise<Provider> {
     });
     return { metadata: config.serverMetadata(), allowHttp, fetch };
   } catch (error) {
-    throw providerError(realm, msg('access.discoveryFailed')`discovery failed. Check issuer-url`, error);
+    throw providerError(settings, msg('access.discoveryFailed')`discovery failed. Check issuer-url`, error);
   }
 }
 
@@ -163,7 +163,7 @@ export async function completeLogin(
     return new Claims({ ...userInfo, ...claims });
   } catch (error) {
     throw providerError(
-      settings.realm,
+      settings,
       msg('access.providerLoginRefused')`the login was not accepted`,
       error,
       'unauthenticated',
@@ -185,10 +185,10 @@ function assertAllowedAudience(
 
 /**
  * Converts an error to a RyokanError. The library wraps network errors as causes, so these are unwrapped to
- * preserve their message.
+ * preserve their message. `context.reported` is the provider's own description, which the user may see.
  */
 function providerError(
-  realm: string,
+  { realm, clientKey }: OpenIdSettings,
   summary: AnyText,
   error: unknown,
   code: 'failed' | 'unauthenticated' = 'failed',
@@ -196,14 +196,13 @@ function providerError(
   for (let current: unknown = error; current instanceof Error; current = current.cause) {
     if (current instanceof RyokanError) return current;
   }
-  const reported = reportedError(error);
-  const details = [reported?.error, reported?.error_description].filter((text) => typeof text === 'string');
-  const reason =
-    details
-      .join(': ')
-      .replace(/\p{Cc}+/gu, ' ')
-      .slice(0, 500) || messageOf(error);
+  const { error: name, error_description: description } = reportedError(error) ?? {};
+  const details = [name, description].filter((text) => typeof text === 'string').join(': ');
+  const masked = clientKey ? details.replaceAll(clientKey, '********') : details;
+  const reported = masked.replace(/\p{Cc}+/gu, ' ').slice(0, 500);
+  const reason = reported || messageOf(error);
   return new RyokanError(code, msg('access.providerFailed')`realm '${realm}': ${summary} (${reason})`, {
     cause: error,
+    context: reported ? { reported } : {},
   });
 }

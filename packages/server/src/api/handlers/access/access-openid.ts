@@ -30,9 +30,15 @@ export function openidHandlers(table: HandlerTable, { store, access, log }: Daem
       return loginReply(access.loginVouched(user, { remote, agent }), call);
     } catch (error) {
       log.warn({ err: error, remote }, 'OpenID login failed');
-      // Error details from the provider or library are only logged, because the client is not authenticated.
+      // The client is not authenticated, so it gets only the provider's description. Other details are logged.
       if (error instanceof RyokanError && error.code === 'unauthenticated' && error.cause !== undefined) {
-        throw new RyokanError('unauthenticated', msg('access.authenticationFailed')`authentication failure`);
+        const { reported } = error.context;
+        throw new RyokanError(
+          'unauthenticated',
+          reported === undefined
+            ? msg('access.authenticationFailed')`authentication failure`
+            : msg('access.providerReports')`authentication failure (the OpenID provider reports ${reported})`,
+        );
       }
       throw error;
     }

@@ -233,6 +233,7 @@ export const access = {
   'access.ofProvider': 'レルム「{0}」: {1}//{2}: {3}',
   'access.discoveryFailed': 'ディスカバリに失敗しました。issuer-url を確認してください。',
   'access.providerLoginRefused': 'ログインは受け付けられませんでした',
+  'access.providerReports': '認証に失敗しました (OpenID プロバイダの応答: {0})',
   'access.providerFailed': 'レルム「{0}」: {1} ({2})',
   'access.tokenExpired': 'トークンの有効期限が切れています',
   'access.userDisabled': 'ユーザーは無効になっています',
