@@ -25,12 +25,18 @@ const fedoraList = 'Fedora-Cloud-44-1.7-x86_64-CHECKSUM';
 let files: Record<string, Buffer | string>;
 let ranges: string[];
 let behavior: 'normal' | 'interrupts' | 'ignores-range';
+/** The folders to which the requests for /pub are redirected in turn. The last one stays. */
+let mirrors: string[];
 let folder: string;
 let url: string;
 let key: SigningKey;
 let trusted: ImageSettings;
 
 const server = createServer((request, response) => {
+  if (request.url?.startsWith('/pub/')) {
+    const location = request.url.replace('/pub', (mirrors.length > 1 ? mirrors.shift() : mirrors[0]) ?? '');
+    return void response.writeHead(302, { location }).end();
+  }
   const file = files[request.url?.slice(1) ?? ''];
   if (file === undefined) return void response.writeHead(404).end();
   const range = behavior === 'ignores-range' ? undefined : request.headers.range;
@@ -147,6 +153,37 @@ test('skips mirrors that lack the image or have another build', async () => {
   files = { SHA512SUMS: files.SHA512SUMS ?? '', [`old/${debian}`]: 'old', [`good/${debian}`]: content };
   const mirror = ['empty', 'old', 'good/'].map((name) => `${url}/${name}`);
   expect(await fetchImage('debian-13', { mirror })).toBe(sha(256));
+});
+
+test('asks the publisher again after a redirect to a mirror that is empty, broken or outdated', async () => {
+  files = { ...files, 'old/SHA512SUMS': 'nothing', [`old/${debian}`]: 'old' };
+  // The server speaks no TLS.
+  const broken = url.replace('http:', 'https:');
+  mirrors = ['/empty', '/old', '', broken, '/empty', '/old', ''];
+  expect(await fetchImage('debian-13', { url: `${url}/pub` })).toBe(sha(256));
+});
+
+test('stops downloading from a publisher whose mirrors all have another build', async () => {
+  files[`old/${debian}`] = 'old';
+  mirrors = ['', '/old', '/old', '/old', '/unused', '/unused'];
+  await expect(fetchImage('debian-13', { url: `${url}/pub` })).rejects.toThrow('checksum mismatch');
+  expect(mirrors).toHaveLength(2);
+});
+
+test.each(['SHA512SUMS', debian])('names the other ways to get an image if %s is missing', async (file) => {
+  delete files[file];
+  await expect(fetchImage('debian-13')).rejects.toThrow(
+    /404.*http_proxy.*--mirror.*upload.*ryokan launch VOLUME-OR-FILE NAME.*ryokan image build debian-13.*'tiny'/,
+  );
+});
+
+test.each(['utf8', 'utf16le'] as const)('reads lists that Windows has saved as %s', async (encoding) => {
+  const saved = (text: string) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, encoding);
+  files.SHA512SUMS = saved(`${sha(512).toUpperCase()} *./${debian}\n`);
+  expect(await fetchImage('debian-13')).toBe(sha(256));
+  const list = saved(await sign(`SHA256 (${fedora}) = ${sha(256)}\n`, 'signInline'));
+  files = { [fedora]: content, [fedoraList]: list };
+  expect(await fetchImage('fedora-44', trusted)).toBe(sha(256));
 });
 
 test('needs a checksum for a custom entry', async () => {

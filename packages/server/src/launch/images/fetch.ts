@@ -1,13 +1,15 @@
 /** Finds the current build of a cloud image, and downloads and verifies it. */
 import { chmod, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { errorCode } from '../../host/files.ts';
 import { assertFileChecksum, type ExpectedChecksum } from '../../storage/uploads/checksum.ts';
-import { download } from '../../storage/uploads/download.ts';
+import { checksumOf, findChecksum } from '../../storage/uploads/checksum-list.ts';
+import { download, withoutPassword } from '../../storage/uploads/download.ts';
 import { checkSignature } from '../../storage/uploads/signature.ts';
 import { usableBytes } from '../../storage/uploads/sparse-output.ts';
 import { removeStaleStagingFiles, stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
@@ -19,35 +21,29 @@ type Services = Pick<GuestServices, 'store' | 'paths'>;
 
 const maxListBytes = 1024 ** 2;
 const maxAttempts = 10;
-
-const checksumOf = (hex: string): ExpectedChecksum => ({
-  algorithm: hex.length === 64 ? 'sha256' : 'sha512',
-  digest: hex.toLowerCase(),
-});
-
-/** Reads the formats of GNU (`HEX  NAME`) and BSD (`SHA256 (NAME) = HEX`), and a file that has only the digest. */
-function findChecksum(text: string, file: string): ExpectedChecksum | undefined {
-  const listed = text.split('\n').flatMap((line) => {
-    const [first = '', second = '', , fourth = ''] = line.trim().split(/\s+/);
-    if (['SHA256', 'SHA512'].includes(first)) return second === `(${file})` ? [fourth] : [];
-    return [file, `*${file}`, `./${file}`].includes(second) ? [first] : [];
-  });
-  const hex = [...listed, text.trim()].find((candidate) =>
-    /^(?:[0-9a-f]{64}|[0-9a-f]{128})$/i.test(candidate),
-  );
-  return hex === undefined ? undefined : checksumOf(hex);
-}
+/** How often a server that redirects to mirrors is asked, and how many complete but wrong images are downloaded. */
+const maxMirrors = 6;
+const maxWrongImages = 3;
 
 const signsImage = (image: CloudImage): boolean =>
   isSigned(image) && ['asc', 'sig'].some((ending) => image.signature === `${image.file}.${ending}`);
 
+export const hasSignedList = (image: CloudImage): boolean => isSigned(image) && !signsImage(image);
+
+const readText = async (path: string): Promise<string> => decodeText(await readFile(path));
+
+const isNoSpace = (error: unknown): boolean => error instanceof RyokanError && error.code === 'no-space';
+
 export class ImageFetcher {
   private readonly folder: string;
+  /** Whether a request of the current attempt was redirected, and how many wrong images its source has sent. */
+  private wasRedirected = false;
+  private wrongImages = 0;
 
   constructor(
     private readonly services: Services,
     private readonly image: CloudImage,
-    private readonly task: TaskContext,
+    private readonly task: Pick<TaskContext, 'signal' | 'log' | 'progress'>,
   ) {
     this.folder = join(services.paths.root, 'downloads');
   }
@@ -62,13 +58,19 @@ export class ImageFetcher {
           'launch.unsigned',
         )`No signature is verified for ${image.id}. Only the connection to the server protects its checksum`,
       );
+    return (await this.withAlternatives(this.listedBuild())).checksum;
+  }
+
+  /** Downloads and verifies the checksum list, from the first source that has a valid one. */
+  listedBuild(): Promise<{ readonly url: string; readonly checksum: ExpectedChecksum }> {
+    const { image } = this;
     return this.fromAnySource(async (source) => {
       const url = `${source}/${image.checksums}`;
       const text = await this.withSmallFile(url, (path) =>
-        isSigned(image) && !signsImage(image) ? this.signedText(source, path) : readFile(path, 'utf8'),
+        hasSignedList(image) ? this.signedText(source, path) : readText(path),
       );
-      const found = findChecksum(text, image.file);
-      if (found) return found;
+      const checksum = findChecksum(text, image.file);
+      if (checksum) return { url: withoutPassword(url), checksum };
       throw new RyokanError(
         'not-found',
         msg(
@@ -97,6 +99,7 @@ export class ImageFetcher {
         await rm(path);
         // A power failure or another mirror may have left the wrong data.
         if (isResumed) return attempt(source);
+        this.wrongImages++;
         throw error;
       }
       task.log(msg('upload.checksumMatches')`the checksum matches`);
@@ -104,7 +107,21 @@ export class ImageFetcher {
       if (signsImage(image)) await this.verifyDetached(source, path);
       return path;
     };
-    return this.fromAnySource(attempt);
+    return this.withAlternatives(this.fromAnySource(attempt));
+  }
+
+  /** Adds to a failure the other ways to get an image. */
+  private withAlternatives<T>(work: Promise<T>): Promise<T> {
+    return work.catch((cause: unknown) => {
+      if (this.task.signal.aborted || !(cause instanceof RyokanError) || isNoSpace(cause)) throw cause;
+      throw new RyokanError(
+        cause.code,
+        msg(
+          'launch.downloadAlternatives',
+        )`Cannot download ${this.image.id} (${textOf(cause)}). Set a proxy with 'pvesh set /cluster/options --http_proxy URL' or a mirror with 'ryokan image set ${this.image.id} --mirror URL', upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', make one from the node's apt mirror with 'ryokan image build debian-13', or launch the built-in image 'tiny'.`,
+        { cause },
+      );
+    });
   }
 
   /** Continues after an interruption for as long as each attempt makes progress. */
@@ -128,7 +145,7 @@ export class ImageFetcher {
         return;
       } catch (error) {
         // The databases of the node are on this file system.
-        if (error instanceof RyokanError && error.code === 'no-space') await rm(target, { force: true });
+        if (isNoSpace(error)) await rm(target, { force: true });
         if (task.signal.aborted || attempt === maxAttempts || (await sizeOf(target)) <= resumeAt) throw error;
       }
     }
@@ -138,7 +155,7 @@ export class ImageFetcher {
     await mkdir(this.folder, { recursive: true });
     await chmod(this.folder, 0o711);
     await removeStaleStagingFiles(this.folder);
-    const from = (url: string) => work(url.replace(/\/$/, ''));
+    const from = (url: string) => this.fromSource(url.replace(/\/$/, ''), work);
     for (const mirror of this.image.mirror ?? []) {
       try {
         return await from(mirror);
@@ -150,11 +167,33 @@ export class ImageFetcher {
     return from(this.image.url);
   }
 
+  /** Some publishers redirect each request to a random mirror, so asking again gets past one that is down or outdated. */
+  private async fromSource<T>(source: string, work: (source: string) => Promise<T>): Promise<T> {
+    this.wrongImages = 0;
+    for (let attempt = 1; ; attempt++) {
+      this.wasRedirected = false;
+      try {
+        return await work(source);
+      } catch (error) {
+        const isLast = attempt === maxMirrors || this.wrongImages === maxWrongImages;
+        if (this.task.signal.aborted || !this.wasRedirected || isLast || isNoSpace(error)) throw error;
+        this.task.log(
+          msg('launch.anotherMirror')`asking ${withoutPassword(source)} for another mirror: ${textOf(error)}`,
+        );
+      }
+    }
+  }
+
   /** Text outside an inline signature is dropped, because anyone could have added it. */
   private async signedText(source: string, path: string): Promise<string> {
-    if (this.image.signature === 'inline') return this.verify(source, path);
-    await this.verifyDetached(source, path);
-    return readFile(path, 'utf8');
+    if (this.image.signature !== 'inline') {
+      await this.verifyDetached(source, path);
+      return readText(path);
+    }
+    // gpgv does not find the signature in a file that was saved with a byte order mark.
+    const [first = 0] = await readFile(path);
+    if (first >= 0xef) await writeFile(path, await readText(path));
+    return this.verify(source, path);
   }
 
   private verifyDetached(source: string, path: string): Promise<string> {
@@ -213,7 +252,13 @@ export class ImageFetcher {
 
   /** The servers are not restricted, because only administrators choose them. */
   private connection() {
-    return { signal: this.task.signal, proxy: datacenterOption(this.services.store, 'http_proxy') };
+    return {
+      signal: this.task.signal,
+      proxy: datacenterOption(this.services.store, 'http_proxy'),
+      onRedirect: () => {
+        this.wasRedirected = true;
+      },
+    };
   }
 }
 

@@ -1,7 +1,9 @@
 /** Finds root file systems on the image server of the Linux Containers project, which `lxc-create` uses too. */
 import { readFile, rm } from 'node:fs/promises';
+import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { findChecksum } from '../uploads/checksum-list.ts';
 import { download } from '../uploads/download.ts';
 import { stagingPath } from '../uploads/staging.ts';
 
@@ -23,11 +25,11 @@ export async function currentImage(
   signal: AbortSignal,
   proxy?: string,
 ): Promise<{ readonly url: string; readonly sha256: string }> {
-  const lines = async (url: string) => {
+  const read = async (url: string) => {
     const target = stagingPath(scratch);
     try {
       await download(url, { target, maxBytes: maxListBytes, signal, proxy });
-      return (await readFile(target, 'utf8')).split('\n');
+      return decodeText(await readFile(target));
     } finally {
       await rm(target, { force: true });
     }
@@ -40,12 +42,13 @@ export async function currentImage(
   );
   // Each line has the form `distribution;release;architecture;variant;build;path`.
   const prefix = `${distribution};${release};${architecture};default;`;
-  const entry = (await lines(`${server}/meta/1.0/index-system`)).find((line) => line.startsWith(prefix));
+  const entry = (await read(`${server}/meta/1.0/index-system`))
+    .split('\n')
+    .find((line) => line.startsWith(prefix));
   const path = entry?.split(';')[5]?.trim();
   if (!path?.startsWith('/')) throw missing;
   const folder = `${server}${path.replace(/\/$/, '')}`;
-  const sums = await lines(`${folder}/SHA256SUMS`);
-  const sha256 = sums.map((line) => /^([0-9a-f]{64}) [ *]rootfs\.tar\.xz$/.exec(line)?.[1]).find(Boolean);
-  if (sha256 === undefined) throw missing;
-  return { url: `${folder}/rootfs.tar.xz`, sha256 };
+  const checksum = findChecksum(await read(`${folder}/SHA256SUMS`), 'rootfs.tar.xz');
+  if (checksum?.algorithm !== 'sha256') throw missing;
+  return { url: `${folder}/rootfs.tar.xz`, sha256: checksum.digest };
 }

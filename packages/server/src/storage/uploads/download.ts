@@ -29,6 +29,7 @@ export interface FetchOptions {
   readonly proxy?: string | undefined;
   /** Idle timeout in ms. Defaults to one minute. */
   readonly idleTimeoutMs?: number;
+  readonly onRedirect?: () => void;
 }
 
 export interface DownloadOptions extends FetchOptions {
@@ -168,6 +169,7 @@ async function openUrl(
     if (![301, 302, 303, 307, 308].includes(statusCode) || headers.location === undefined) {
       throw new BadStatus(statusCode, url, response.statusMessage ?? '');
     }
+    options.onRedirect?.();
     url = parseUrl(headers.location, url);
   }
   throw new RyokanError(

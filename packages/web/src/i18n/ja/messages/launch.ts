@@ -8,6 +8,9 @@ export const launch = {
   'launch.notListed': '{0} に「{1}」がありません。「ryokan image set」でエントリを修正してください。',
   'launch.verifying': 'チェックサムを検証しています',
   'launch.resuming': '{0} のダウンロードを {1} の位置から再開します',
+  'launch.anotherMirror': '{0} に別のミラーを要求します: {1}',
+  'launch.downloadAlternatives':
+    '{0} をダウンロードできません ({1})。「pvesh set /cluster/options --http_proxy URL」でプロキシを、または「ryokan image set {2} --mirror URL」でミラーを設定してください。イメージをアップロードして「ryokan launch VOLUME-OR-FILE NAME」を実行する方法、「ryokan image build debian-13」でノードの apt ミラーからイメージを作成する方法、組み込みイメージ「tiny」を使う方法もあります。',
   'launch.mirrorSkipped': 'ミラー {0} をスキップします: {1}',
   'launch.badSignature':
     '{1} から取得した {0} の署名が無効です ({2})。配布元の鍵が更新された場合は、「ryokan image set」で「signing-key」を設定してください。',
