@@ -9,20 +9,22 @@ const permission = { user: 'root' } as const;
 
 export const selftestChecks = [
   ...(['latency', 'iommu', 'kvm', 'preset', 'cpu'] as const),
-  ...(['write', 'snapshot', 'backup', 'container', 'migration'] as const),
+  ...(['write', 'snapshot', 'backup', 'container', 'migration', 'catalog'] as const),
 ] as const;
 export const selftestPresets = ['l26', 'win11', 'win10', 'win8', 'win7', 'other'] as const;
 
-const ListOf = (values: readonly string[], subject: string) =>
+const ListOf = (values: readonly string[], subject: string, byDefault = 'all') =>
   Type.String({
     pattern: `(?:${values.join('|')})(?:,(?:${values.join('|')}))*`,
-    description: `${subject}, separated by commas: ${values.join(', ')}. Default: all.`,
+    description: `${subject}, separated by commas: ${values.join(', ')}. Default: ${byDefault}.`,
   });
 
 const selection = Type.Object({
   nodes: Optional(Format('pve-node-list', { description: 'Nodes to test. Default: all.' })),
   storages: Optional(Format('pve-storage-id-list', { description: 'Storages to use. Default: all.' })),
-  checks: Optional(ListOf(selftestChecks, 'Checks to run')),
+  checks: Optional(
+    ListOf(selftestChecks, 'Checks to run', 'all but catalog, which contacts the image servers'),
+  ),
   presets: Optional(ListOf(selftestPresets, 'OS types for the check of the presets')),
 });
 

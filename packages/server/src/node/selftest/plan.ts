@@ -7,6 +7,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { hasFeature } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { Services } from '../services.ts';
+import { catalogSteps } from './catalog-check.ts';
 import {
   backupCheck,
   bootCheck,
@@ -72,8 +73,10 @@ export async function planSelftest(
     );
   });
   const nodes = (await Promise.all(surveys)).filter((facts) => facts !== undefined);
+  // Only on request, because no other check needs the internet.
+  const catalog = splitList(selection.checks ?? '').includes('catalog') ? catalogSteps(services, signal) : [];
   return {
-    steps: [...omitted, ...stepsFor(nodes, configuredCpus(services.store), selection)],
+    steps: [...omitted, ...stepsFor(nodes, configuredCpus(services.store), selection), ...catalog],
     nodes: nodes.map(({ summary }) => summary),
   };
 }

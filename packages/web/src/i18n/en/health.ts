@@ -69,6 +69,7 @@ export const health = {
   'selftest.hardware': 'Hardware and KVM',
   'selftest.containers': 'Containers',
   'selftest.migration': 'Live migration',
+  'selftest.catalog': 'Image catalog (contacts its servers)',
   'selftest.planned': 'Planned',
   'selftest.running': 'Running',
   'selftest.passed': 'Passed',

@@ -69,6 +69,7 @@ export const health = {
   'selftest.hardware': 'ハードウェアと KVM',
   'selftest.containers': 'コンテナ',
   'selftest.migration': 'ライブマイグレーション',
+  'selftest.catalog': 'イメージカタログ (配布サーバに接続します)',
   'selftest.planned': '予定',
   'selftest.running': '実行中',
   'selftest.passed': '成功',

@@ -1,5 +1,9 @@
 /** Japanese messages of the self-test. */
 export const selftest = {
+  'selftest.catalogTitle': '「{0}」のチェックサム一覧の取得と検証',
+  'selftest.listSigned': '{0} にイメージが記載されており、署名は有効です',
+  'selftest.listUnsigned': '{0} にイメージが記載されています。署名はないため、通信の暗号化だけで保護されます',
+  'selftest.fixedChecksum': 'このエントリは一覧ではなく固定のチェックサムを使います',
   'selftest.alreadyRuns': 'このノードではセルフテストを実行中です。タスクの終了を待つか、中止してください',
   'selftest.backupMissing': '作成したバックアップがストレージの一覧にありません',
   'selftest.backupTitle': '「{0}」から「{1}」にバックアップしてリストア',

@@ -40,6 +40,7 @@ const scopes = [
   ['write,snapshot,backup', 'tab.storage'],
   ['container', 'selftest.containers'],
   ['migration', 'selftest.migration'],
+  ['catalog', 'selftest.catalog'],
 ] as const;
 
 const rowKey = ({ node, title }: Row): string => `${node}/${title}`;
