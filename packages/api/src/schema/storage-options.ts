@@ -265,7 +265,8 @@ export const storageServerOptions = {
     Type.String({
       pattern: 'http://[^\\s/?#@]+/?',
       maxLength: 255,
-      description: 'HTTP proxy without authentication, such as http://proxy.example.com:3128 (S3).',
+      description:
+        'HTTP proxy, such as http://proxy.example.com:3128. Its password is taken from the datacenter option http_proxy (S3).',
     }),
   ),
   domain: name('Domain of the user (CIFS).'),

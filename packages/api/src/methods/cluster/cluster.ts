@@ -189,7 +189,8 @@ const optionFields = {
   http_proxy: Optional(
     Type.String({
       pattern: 'https?://.*',
-      description: 'HTTP proxy for file downloads, template builds, OCI registries, apt, ACME and webhooks.',
+      description:
+        'HTTP proxy for file downloads, template builds, OCI registries, apt, ACME and webhooks, and for other HTTP servers that cannot be reached directly.',
     }),
   ),
   mac_prefix: Optional(Type.String({ pattern: '[0-9A-Fa-f][02468aceACE](:[0-9A-Fa-f]{2}){0,2}:?' })),
