@@ -57,7 +57,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(folder, { recursive: true, force: true }));
 
-async function contact(host: string, proxy?: string): Promise<Outcomes> {
+async function contact(host: string, proxy?: string, omitted: readonly string[] = []): Promise<Outcomes> {
   const link = join(projectRoot, 'test/support/network/distant-link.py');
   const { stdout } = await run(
     'unshare',
@@ -66,7 +66,12 @@ async function contact(host: string, proxy?: string): Promise<Outcomes> {
       ...['sh', '-ec', setUp, 'sh', folder, link, ...driver, host, ...(proxy ? [proxy] : [])],
     ],
     {
-      env: { PATH: process.env.PATH ?? '', RESOLV_MULTI: 'on', SSL_CERT_FILE: join(folder, 'server.pem') },
+      env: {
+        PATH: process.env.PATH ?? '',
+        RESOLV_MULTI: 'on',
+        OMITTED_USERS: omitted.join(),
+        SSL_CERT_FILE: join(folder, 'server.pem'),
+      },
       timeout: 120_000,
     },
   );
@@ -77,7 +82,7 @@ const without = ({ users }: Outcomes, omitted: readonly string[]) =>
   Object.entries(users).filter(([name]) => !omitted.includes(name));
 
 function expectSuccess(outcomes: Outcomes, omitted: readonly string[] = []): void {
-  expect(Object.keys(outcomes.users)).toHaveLength(20);
+  expect(without(outcomes, omitted)).toHaveLength(20 - omitted.length);
   expect(without(outcomes, omitted).filter(([, outcome]) => outcome !== 'ok')).toEqual([]);
 }
 
@@ -92,7 +97,7 @@ test('reaches a server whose first six addresses do not answer', async () => {
 test.each(['unresolved.test', 'firewalled.test'])(
   'reaches %s through a proxy with a password',
   async (host) => {
-    expectSuccess(await contact(host, proxyUrl), directOnly);
+    expectSuccess(await contact(host, proxyUrl, directOnly), directOnly);
   },
 );
 

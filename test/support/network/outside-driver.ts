@@ -138,7 +138,9 @@ else {
   if (proxy)
     await store.commit([], [{ path: 'datacenter.cfg', text: `http_proxy: ${proxy}\n` }], { author: 'test' });
   const entries = await Promise.all(
-    Object.entries(users).map(async ([name, use]) => [name, await use().then(() => 'ok', messageOf)]),
+    Object.entries(users)
+      .filter(([name]) => !process.env.OMITTED_USERS?.split(',').includes(name))
+      .map(async ([name, use]) => [name, await use().then(() => 'ok', messageOf)]),
   );
   const outcomes: Outcomes = { users: Object.fromEntries(entries), proxyRequests };
   process.stdout.write(`\n${JSON.stringify(outcomes)}`, () => process.exit());

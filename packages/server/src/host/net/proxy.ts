@@ -173,7 +173,7 @@ function connectWithFallback(proxy: string, route: Route, payload: Payload, sign
     const text = msg(
       'network.noRoute',
     )`${route.server} cannot be reached directly (${first}) or through the proxy (${second})`;
-    return finalError ?? new RyokanError('failed', text, { cause: errors[0] });
+    return finalError ?? new RyokanError('failed', text, { cause: new AggregateError(errors) });
   });
 }
 
