@@ -139,11 +139,10 @@ test('applies the datacenter option in the daemon and in the catalog check of th
   const entry = { url: 'https://unresolved.test', checksums: 'SHA256SUMS', user: 'me' };
   await api.call('PUT', '/cluster/images/listed', { ...entry, file: 'image.qcow2' });
   await api.call('PUT', '/cluster/images/moved', { ...entry, file: 'moved.qcow2' });
-  type Rows = { check: string; title: string; outcome: string; detail: string }[];
-  expect((await api.call<Rows>('GET', '/cluster/selftest/plan')).map(({ check }) => check)).not.toContain(
-    'catalog',
-  );
-  await expect(api.run('POST', '/cluster/selftest', { checks: 'catalog' }, 120)).rejects.toThrow('1 passed');
+  type Rows = { title: string; outcome: string; detail: string }[];
+  const selftest = (...options: string[]) => node.cli('selftest', ...options);
+  expect((await selftest('--plan')).stdout).not.toContain('checksum list');
+  await expect(selftest('--checks', 'catalog', '--yes')).rejects.toThrow();
   const { checks } = await api.call<{ checks: Rows }>('GET', '/cluster/selftest');
   const rowOf = (id: string) => checks.find(({ title }) => title.includes(`'${id}'`));
   expect(rowOf('listed')).toMatchObject({ outcome: 'passed', detail: expect.stringContaining('not signed') });

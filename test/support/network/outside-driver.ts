@@ -108,7 +108,7 @@ const users: Record<string, () => Promise<unknown>> = {
       '/version',
     ),
   fingerprint: async () => assert.equal((await presentedFingerprint(server, 443)).toLowerCase(), fingerprint),
-  ipam: () => jsonClient({ type: 'netbox', url: `https://${server}` }, {}, signal)('GET', '/api'),
+  ipam: () => jsonClient({ id: 'test', type: 'netbox', url: `https://${server}` }, {}, signal)('GET', '/api'),
   'metrics-http': () => sendRequest(`https://${server}/write`, { method: 'POST', body: 'a', reach: 'any' }),
   installer: () =>
     fetchWithRetries(
