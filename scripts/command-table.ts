@@ -21,7 +21,7 @@ export const developmentCommands: CommandTable = [
         {
           usage: 'test [PATH...] [-t TITLE]',
           description:
-            'Runs the unit tests and a selection of integration tests, in up to 10 minutes. ' +
+            'Runs the quick tier: most unit tests and a few integration tests, in up to 10 minutes. ' +
             'With PATH, runs the test files whose path contains it. All but the unit tests need sudo',
         },
         {
@@ -29,10 +29,10 @@ export const developmentCommands: CommandTable = [
           description: `Runs the unit and integration tests of one area: ${Object.keys(areas).join(', ')}`,
         },
         {
-          usage: 'test remaining|release',
+          usage: 'test gate|labs|exploration [PATH...]',
           description:
-            'remaining runs the integration tests that the default selection omits. release runs all suites, ' +
-            'which takes hours',
+            'A release needs the gate, which takes up to 150 minutes, and the labs that are due. exploration ' +
+            'runs the long random tests with new seeds',
         },
         {
           usage: 'test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]',
@@ -42,32 +42,19 @@ export const developmentCommands: CommandTable = [
         },
         {
           usage: `test ${suites.map(({ name }) => name).join('|')} [PATH...]`,
-          description: 'Runs one suite. docs/testing.md describes the suites and their settings',
+          description: 'Runs one suite; see docs/testing.md',
         },
         {
           usage: 'test changed|ci [--since COMMIT]',
           description:
-            'changed runs the tests that the changes since COMMIT affect; default: main. ci runs what .ci/run ' +
-            'runs after the default selection',
+            'changed runs the unit tests and the areas that have changed since COMMIT; default: main. ci runs ' +
+            'the tests of .ci/run',
         },
         {
-          usage: 'test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]',
+          usage: 'test ... [--plan] [--resume] [--host]',
           description:
-            '--plan only prints the selection. --resume omits what has passed on this build. --budget starts no ' +
-            'file that would exceed the time. --shard runs one of several parts. --host does not use Debian 13',
-        },
-        {
-          usage: 'test status [AREA|SUITE|PATH...] [--accept-skips]',
-          description: 'Lists the tests that have not passed on this build',
-        },
-        {
-          usage: 'test save',
-          description:
-            'Writes the results of this build to .ci/results.jsonl, so that another machine can resume',
-        },
-        {
-          usage: 'test durations',
-          description: 'Writes the recorded durations to scripts/test/durations.json',
+            '--plan only prints the selection. --resume omits what has passed with these sources. --host does ' +
+            'not use Debian 13',
         },
       ],
       run: runTests,
@@ -126,10 +113,10 @@ export const developmentCommands: CommandTable = [
       name: 'release',
       help: [
         {
-          usage: 'release --output DIR --base-url URL [--key FILE] [--accept-skips]',
+          usage: 'release --output DIR --base-url URL [--key FILE]',
           description:
             'Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository, signed ' +
-            'checksums, bill of materials, manual and download page. The build must have passed all tests',
+            'checksums, bill of materials, manual and download page. The gate and the due labs must have passed',
         },
       ],
       needsRoot: true,

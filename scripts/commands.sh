@@ -57,21 +57,18 @@ lab up|down|status [--nodes N] [--ceph] [--output-format text|json]
 lab cut|heal|kill|start NODE
 test [PATH...] [-t TITLE]
 test AREA [PATH...]
-test remaining|release
+test gate|labs|exploration [PATH...]
 test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
-test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
+test unit|integration|ceph|lab [PATH...]
 test changed|ci [--since COMMIT]
-test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
-test status [AREA|SUITE|PATH...] [--accept-skips]
-test save
-test durations
+test ... [--plan] [--resume] [--host]
 check
 generate
 screenshots
 build [--packages]
 package [--key FILE] [--output DIR]
 iso [--output DIR] [--packages DIR] [--cache DIR]
-release --output DIR --base-url URL [--key FILE] [--accept-skips]
+release --output DIR --base-url URL [--key FILE]
 bench [NAME...]
 bench --against COMMIT [NAME...]'
 
@@ -214,30 +211,25 @@ END
     test) cat <<'END' ;;
 USAGE:
   ./ryokan test [PATH...] [-t TITLE]
-                             Runs the unit tests and a selection of integration tests, in up to 10 minutes. With PATH,
-                             runs the test files whose path contains it. All but the unit tests need sudo
+                             Runs the quick tier: most unit tests and a few integration tests, in up to 10 minutes. With
+                             PATH, runs the test files whose path contains it. All but the unit tests need sudo
   ./ryokan test AREA [PATH...]
                              Runs the unit and integration tests of one area: access, backup, browser, ceph, clients,
-                             cluster, containers, installer, migration, network, node, storage, vm
-  ./ryokan test remaining|release
-                             remaining runs the integration tests that the default selection omits. release runs all
-                             suites, which takes hours
+                             cluster, containers, installer, journeys, migration, network, node, storage, vm
+  ./ryokan test gate|labs|exploration [PATH...]
+                             A release needs the gate, which takes up to 150 minutes, and the labs that are due.
+                             exploration runs the long random tests with new seeds
   ./ryokan test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
                              Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a
                              throwaway system. --run runs a command or a shell there instead
-  ./ryokan test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
-                             Runs one suite. docs/testing.md describes the suites and their settings
+  ./ryokan test unit|integration|ceph|lab [PATH...]
+                             Runs one suite; see docs/testing.md
   ./ryokan test changed|ci [--since COMMIT]
-                             changed runs the tests that the changes since COMMIT affect; default: main. ci runs what
-                             .ci/run runs after the default selection
-  ./ryokan test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
-                             --plan only prints the selection. --resume omits what has passed on this build. --budget
-                             starts no file that would exceed the time. --shard runs one of several parts. --host does
-                             not use Debian 13
-  ./ryokan test status [AREA|SUITE|PATH...] [--accept-skips]
-                             Lists the tests that have not passed on this build
-  ./ryokan test save         Writes the results of this build to .ci/results.jsonl, so that another machine can resume
-  ./ryokan test durations    Writes the recorded durations to scripts/test/durations.json
+                             changed runs the unit tests and the areas that have changed since COMMIT; default: main. ci
+                             runs the tests of .ci/run
+  ./ryokan test ... [--plan] [--resume] [--host]
+                             --plan only prints the selection. --resume omits what has passed with these sources. --host
+                             does not use Debian 13
 END
     check) cat <<'END' ;;
 USAGE:
@@ -272,10 +264,10 @@ USAGE:
 END
     release) cat <<'END' ;;
 USAGE:
-  sudo ./ryokan release --output DIR --base-url URL [--key FILE] [--accept-skips]
+  sudo ./ryokan release --output DIR --base-url URL [--key FILE]
                              Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository,
-                             signed checksums, bill of materials, manual and download page. The build must have passed
-                             all tests
+                             signed checksums, bill of materials, manual and download page. The gate and the due labs
+                             must have passed
 END
     bench) cat <<'END' ;;
 USAGE:
@@ -395,30 +387,25 @@ END
 print_help_develop() {
   cat <<'END'
   ./ryokan test [PATH...] [-t TITLE]
-                             Runs the unit tests and a selection of integration tests, in up to 10 minutes. With PATH,
-                             runs the test files whose path contains it. All but the unit tests need sudo
+                             Runs the quick tier: most unit tests and a few integration tests, in up to 10 minutes. With
+                             PATH, runs the test files whose path contains it. All but the unit tests need sudo
   ./ryokan test AREA [PATH...]
                              Runs the unit and integration tests of one area: access, backup, browser, ceph, clients,
-                             cluster, containers, installer, migration, network, node, storage, vm
-  ./ryokan test remaining|release
-                             remaining runs the integration tests that the default selection omits. release runs all
-                             suites, which takes hours
+                             cluster, containers, installer, journeys, migration, network, node, storage, vm
+  ./ryokan test gate|labs|exploration [PATH...]
+                             A release needs the gate, which takes up to 150 minutes, and the labs that are due.
+                             exploration runs the long random tests with new seeds
   ./ryokan test debian13 [--mount DIR] [--install PACKAGE] [PATH...|--run [COMMAND...]]
                              Runs the integration tests, or those that PATH selects, on the programs of Debian 13 in a
                              throwaway system. --run runs a command or a shell there instead
-  ./ryokan test unit|integration|ceph|lab|cluster|fuzz|soak|backup-model|ha [PATH...]
-                             Runs one suite. docs/testing.md describes the suites and their settings
+  ./ryokan test unit|integration|ceph|lab [PATH...]
+                             Runs one suite; see docs/testing.md
   ./ryokan test changed|ci [--since COMMIT]
-                             changed runs the tests that the changes since COMMIT affect; default: main. ci runs what
-                             .ci/run runs after the default selection
-  ./ryokan test ... [--plan] [--resume] [--budget 40m] [--shard 1/3] [--host]
-                             --plan only prints the selection. --resume omits what has passed on this build. --budget
-                             starts no file that would exceed the time. --shard runs one of several parts. --host does
-                             not use Debian 13
-  ./ryokan test status [AREA|SUITE|PATH...] [--accept-skips]
-                             Lists the tests that have not passed on this build
-  ./ryokan test save         Writes the results of this build to .ci/results.jsonl, so that another machine can resume
-  ./ryokan test durations    Writes the recorded durations to scripts/test/durations.json
+                             changed runs the unit tests and the areas that have changed since COMMIT; default: main. ci
+                             runs the tests of .ci/run
+  ./ryokan test ... [--plan] [--resume] [--host]
+                             --plan only prints the selection. --resume omits what has passed with these sources. --host
+                             does not use Debian 13
   ./ryokan check             Checks types, lint, format, import rules and generated files
   ./ryokan generate          Writes docs/generated/ and scripts/commands.sh
   ./ryokan screenshots       Writes the images of the manual to docs/guide/images/
@@ -432,10 +419,10 @@ print_help_develop() {
                              Builds the installer ISO and its checksum; default: in dist. --packages takes the Debian
                              packages from a folder instead of building them. Debian is cached for a week; default: in
                              /var/cache/ryokan-iso
-  sudo ./ryokan release --output DIR --base-url URL [--key FILE] [--accept-skips]
+  sudo ./ryokan release --output DIR --base-url URL [--key FILE]
                              Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository,
-                             signed checksums, bill of materials, manual and download page. The build must have passed
-                             all tests
+                             signed checksums, bill of materials, manual and download page. The gate and the due labs
+                             must have passed
   ./ryokan bench [NAME...]   Runs the benchmarks
   ./ryokan bench --against COMMIT [NAME...]
                              Compares with an earlier commit

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { labTuning } from '@ryokan/server/ceph/lab-tuning.ts';
 import { inProject } from '../checkout.ts';
-import { SourceTree } from '../test/source-tree.ts';
+import { readSource, sourceFiles } from '../test/source-tree.ts';
 import { isTestCode, type SourceFile } from './imports.ts';
 
 const heading = '## Deviations from the shipped defaults';
@@ -31,10 +31,9 @@ export function unlistedDeviations(sources: readonly SourceFile[], page: string)
 }
 
 export async function checkDeviations(): Promise<string | undefined> {
-  const tree = new SourceTree();
-  const sources = tree.files
+  const sources = sourceFiles()
     .filter((path) => /\.(ts|sh)$/.test(path))
-    .map((path) => ({ path, text: tree.read(path) }));
+    .map((path) => ({ path, text: readSource(path) }));
   const unlisted = unlistedDeviations(sources, readFileSync(inProject('docs/testing.md'), 'utf8'));
   if (unlisted.length === 0) return undefined;
   return `Tests or labs set ${unlisted.join(', ')}. Use the default, or give the reason in docs/testing.md under '${heading}'`;

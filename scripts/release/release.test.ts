@@ -31,7 +31,7 @@ describe('the release command', () => {
   beforeEach(() => {
     vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     vi.spyOn(changed, 'uncommittedChanges').mockResolvedValue([]);
-    vi.spyOn(runTests, 'printReleaseStatus').mockResolvedValue(0);
+    vi.spyOn(runTests, 'printMissingForRelease').mockResolvedValue(0);
     vi.spyOn(checks, 'check').mockResolvedValue(0);
     vi.spyOn(packaging, 'preparePackaging').mockImplementation(() => writeFile('/dev/full', 'x'));
     return () => vi.restoreAllMocks().unstubAllEnvs();
@@ -44,9 +44,9 @@ describe('the release command', () => {
     await expect(release()).rejects.toThrow('uncommitted changes');
   });
 
-  test.each([1, 3])('refuses a build whose test status is %i', async (code) => {
-    vi.mocked(runTests.printReleaseStatus).mockResolvedValue(code);
-    await expect(release()).rejects.toThrow('has not passed all tests');
+  test('refuses a build that lacks a file of the gate or a due lab', async () => {
+    vi.mocked(runTests.printMissingForRelease).mockResolvedValue(1);
+    await expect(release()).rejects.toThrow('has not passed the tests above');
   });
 
   test('refuses a build that fails the static checks', async () => {

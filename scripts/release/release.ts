@@ -10,7 +10,7 @@ import { createScratchFolder, removeScratchFolder } from '../package/scratch-fol
 import { SigningKey } from '../package/signing-key.ts';
 import { shippedTinyImage } from '../package/tiny-image.ts';
 import { uncommittedChanges } from '../test/changed.ts';
-import { printReleaseStatus } from '../test/run-tests.ts';
+import { printMissingForRelease } from '../test/run-tests.ts';
 import { billOfMaterials } from './bill-of-materials.ts';
 import { downloadSources } from './debian-sources.ts';
 import { billName } from './layout.ts';
@@ -26,6 +26,7 @@ export interface ReleaseOptions {
 
 export async function releaseCommand(args: string[]): Promise<number> {
   const { values } = parseOptions(args, {
+    // Has no effect. The gate accepts skipped tests, unless a file skips all of them.
     'accept-skips': { type: 'boolean' },
     'base-url': { type: 'string' },
     key: { type: 'string' },
@@ -41,11 +42,9 @@ export async function releaseCommand(args: string[]): Promise<number> {
   const changes = await uncommittedChanges();
   if (changes.length > 0)
     throw new Problem(`the checkout has uncommitted changes; commit or remove them:\n${changes.join('\n')}`);
-  if ((await printReleaseStatus(values['accept-skips'] === true)) !== 0)
+  if ((await printMissingForRelease()) > 0)
     throw new Problem(
-      "this build has not passed all tests; run 'sudo ./ryokan test release --resume'. " +
-        'If only skipped tests remain, read their reasons and add --accept-skips. ' +
-        'A file that skips all its tests is never accepted',
+      "this build has not passed the tests above; run 'sudo ./ryokan test gate --resume' and 'sudo ./ryokan test labs'",
     );
   if ((await check()) !== 0) throw new Problem("this build fails './ryokan check'; fix the problems above");
   const output = resolve(values.output);

@@ -12,7 +12,6 @@ import { bundle } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import type { Launcher } from './run-vitest.ts';
 import { importedTestCode } from './source-tree.ts';
-import { assetPreparer } from './suites.ts';
 
 export interface Debian13Request {
   /** Folders of this machine to mount at the same path. */
@@ -126,7 +125,7 @@ async function prepareAssets(
   env: Record<string, string>,
   files: readonly string[],
 ): Promise<Record<string, string>> {
-  const source = inProject(assetPreparer);
+  const source = inProject('test/support/debian13/prepare-assets.ts');
   await bundle([{ in: source, out: 'prepare-assets' }], inProject('dist', 'scripts'));
   const program = inProject('dist', 'scripts', 'prepare-assets.js');
   const modules = importedTestCode(files);

@@ -1,93 +1,92 @@
-/** A job is one run of a test file: in its short or long form, with one seed, on one system. */
-import { readTextIfPresent } from '@ryokan/server/host/files.ts';
-import { durationName, readDurations } from './durations.ts';
-import { importedTestCode, isTestFile, type SourceTree } from './source-tree.ts';
-import {
-  debian13SafetyPaths,
-  isInPaths,
-  labGuestFolder,
-  longForms,
-  type Suite,
-  safetyTag,
-  suites,
-} from './suites.ts';
-
-export type System = 'host' | 'debian13';
+/** A job is one run of a test file: in its short or long form, with one seed, on one platform. */
+import { randomInt } from 'node:crypto';
+import { debianRelease } from '../build/debian.ts';
+import { importedTestCode, readSource } from './source-tree.ts';
+import { isInPaths, longForms, type Suite, safetyTag, suiteOf } from './suites.ts';
+import { testFiles } from './tiers.ts';
 
 export interface Job {
   readonly suite: Suite;
   /** Path relative to the checkout. */
   readonly file: string;
-  /** Undefined if the file has only one form. */
-  readonly form?: 'short' | 'long' | undefined;
-  readonly seed?: number | undefined;
   readonly env: Readonly<Record<string, string>>;
-  readonly system: System;
+  readonly system: 'host' | 'debian13';
+  readonly seesOnlyCgroup2: boolean;
   readonly isSafety: boolean;
-  /** Expected duration. */
-  readonly seconds: number;
+  /** The job is omitted if CI runs out of time. */
+  readonly isOptional?: boolean;
 }
 
-const hostIsDebian13 = /^VERSION_ID="13"/m.test(readTextIfPresent('/etc/os-release') ?? '');
+const integration = (...areas: string[]) => areas.map((area) => `test/integration/${area}/`);
+const helpers = (...names: string[]) => names.map((name) => `test/support/${name}.ts`);
 
-export const onSystem = (job: Job, system: System): Job => ({ ...job, system });
+/** Outside the gate too, these safety tests run on Debian 13, whose etcd and QEMU differ from older ones. */
+const debian13SafetyPaths = ['test/cluster/', ...integration('cluster', 'migration', 'vm')];
 
-export function labelOf({ file, form, seed, system }: Job): string {
-  const details = [form, seed !== undefined && `seed ${seed}`, system === 'debian13' && 'Debian 13'].filter(
-    Boolean,
-  );
+/** These files see only cgroup v2 in every tier. */
+export const cgroup2Files: readonly string[] = [];
+/** The gate adds these folders. */
+const gateCgroup2Paths = ['test/cluster/', ...integration('cluster', 'containers', 'migration')];
+/** These files change or measure limits. A controller that this machine has bound to v1 is missing from v2. */
+export const controllerFiles = testFiles('test/integration/containers', 'config-changes limits');
+
+/** Debian 13 has no network, so it cannot run the tests that download programs or build a second system. */
+export const downloadingCode: readonly string[] = [
+  ...helpers('debian13/layers', 'import/pve-ssh', 'metrics/receivers', 'network/acme-servers'),
+  ...helpers('node/ntfy', 'vmware/vcsim'),
+  'test/integration/backup/datastore-peer.test.ts',
+];
+
+const imports = (file: string, code: readonly string[]) =>
+  importedTestCode([file]).some((path) => code.includes(path));
+
+/** Returns true if the file downloads programs, or needs some that the runner does not install. */
+export const hasPrerequisites = (file: string): boolean =>
+  imports(file, [...downloadingCode, ...helpers('storage/object-store')]);
+
+export function labelOf({ file, env, system, seesOnlyCgroup2 }: Job): string {
+  const details = [
+    ...Object.entries(env).map(([name, value]) => `${name}=${value}`),
+    ...(system === 'debian13' ? ['Debian 13'] : []),
+    ...(seesOnlyCgroup2 ? ['cgroup v2'] : []),
+  ];
   return details.length > 0 ? `${file} (${details.join(', ')})` : file;
 }
 
-/** Variables in `env` override the lengths and seeds of the long forms. */
-export function allJobs(tree: SourceTree, env = process.env): Job[] {
-  const durations = readDurations();
-  // A resumed run needs the same seeds, and every new build should explore new ones.
-  const firstSeed = Number.parseInt(tree.sharedHash.slice(0, 5), 16);
-  return tree.files
-    .filter((file) => isTestFile(file) && !file.startsWith(labGuestFolder))
-    .flatMap((file) => {
-      const [suite, longSuite] = suites.filter(({ include }) => isInPaths(file, include));
-      if (!suite) return [];
-      const isSafety = tree.read(file).includes(`@module-tag ${safetyTag}`);
-      const needsDebian13 = isSafety && isInPaths(file, debian13SafetyPaths) && !hostIsDebian13;
-      const system = needsDebian13 && !startsDebian13(file) ? 'debian13' : 'host';
-      const job: Job = { suite, file, env: {}, system, isSafety, seconds: suite.defaultSeconds };
-      return longSuite ? formsOf(job, longSuite, firstSeed, env) : job;
-    })
-    .map((job) => ({ ...job, seconds: durations[durationName(job)] ?? job.seconds }));
+/** Returns the short form of a file. Variables of the caller override its seed. */
+export function jobOf(file: string, isGate = false): Job {
+  const suite = suiteOf(file);
+  if (!suite) throw new Error(`${file} is in no suite`);
+  const isSafety = suite.needsRoot && readSource(file).includes(`@module-tag ${safetyTag}`);
+  const wantsDebian13 = isGate
+    ? suite.name === 'integration'
+    : isSafety && isInPaths(file, debian13SafetyPaths);
+  const usesDebian13 = wantsDebian13 && debianRelease() !== '13' && !imports(file, downloadingCode);
+  const seesOnlyCgroup2 =
+    cgroup2Files.includes(file) ||
+    (isGate && isInPaths(file, gateCgroup2Paths) && !controllerFiles.includes(file));
+  const seeds = longForms[file]?.seeds;
+  const env = seeds ? { [seeds.variable]: process.env[seeds.variable] ?? String(seeds.short) } : {};
+  return { suite, file, env, system: usesDebian13 ? 'debian13' : 'host', seesOnlyCgroup2, isSafety };
 }
 
-function formsOf(job: Job, longSuite: Suite, firstSeed: number, env: NodeJS.ProcessEnv): Job[] {
-  const form = longForms[job.file];
-  if (!form) return [job];
-  const { seeds, seconds = longSuite.defaultSeconds } = form;
-  const lengths = Object.entries(form.env).map(([name, value]) => [name, env[name] ?? value]);
-  const short: Job = { ...job, form: 'short' };
-  const long: Job = { ...job, form: 'long', suite: longSuite, seconds, env: Object.fromEntries(lengths) };
-  if (!seeds) return [short, long];
-  const seeded = (base: Job, seed: number) => ({
-    ...base,
-    seed,
-    env: { ...base.env, [seeds.variable]: String(seed) },
-  });
+/** Returns the long runs of a file, with new seeds. Variables in `env` override their lengths and seeds. */
+export function longJobsOf(file: string, env = process.env): Job[] {
+  const job = jobOf(file);
+  const { env: lengths = {}, seeds } = longForms[file] ?? {};
+  const long = Object.fromEntries(Object.entries(lengths).map(([name, value]) => [name, env[name] ?? value]));
+  if (!seeds) return [{ ...job, env: long }];
   const chosen = env[seeds.variable];
-  if (chosen) return [short, long].map((base) => seeded(base, Number(chosen)));
-  return [
-    seeded(short, seeds.short),
-    ...Array.from({ length: seeds.count }, (_, index) => seeded(long, firstSeed + index)),
-  ];
+  const values = chosen ? [chosen] : Array.from({ length: seeds.count }, () => String(randomInt(1, 1e6)));
+  return values.map((seed) => ({ ...job, env: { ...long, [seeds.variable]: seed } }));
 }
-
-const startsDebian13 = (file: string) => importedTestCode([file]).includes('test/support/debian13/system.ts');
 
 /** Returns the reason why a job cannot run in this process, if there is one. */
 export function obstacleTo({ suite, file, system }: Job): string | undefined {
   if (!suite.needsRoot) return undefined;
   if (process.getuid?.() !== 0) return 'it needs root';
-  // Building a second system would need a network.
   const isInside = system === 'debian13' || process.env.RYOKAN_IN_DEBIAN13 === '1';
-  return isInside && startsDebian13(file)
+  return isInside && imports(file, helpers('debian13/system'))
     ? 'it starts its own Debian 13 system; run it without debian13'
     : undefined;
 }

@@ -14,10 +14,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { inProject } from '../checkout.ts';
 import type { Job } from './jobs.ts';
-import { ResultStore } from './result-store.ts';
 import { type RunContext, runJobs } from './run-jobs.ts';
 import { launchOnHost } from './run-vitest.ts';
-import { SourceTree } from './source-tree.ts';
 
 const header = `
   import { appendFileSync, readFileSync } from 'node:fs';
@@ -52,26 +50,40 @@ async function runFixtures(
   fixtures: Record<string, string>,
   context: Partial<RunContext> = {},
 ) {
-  const suite = { name: suiteName, include: [], needsRoot: suiteName !== 'unit', defaultSeconds: 1 };
+  const suite = { name: suiteName, include: [], needsRoot: suiteName !== 'unit' };
   const jobs = Object.entries(fixtures).map(([name, text]): Job => {
     const file = `${name}.test.ts`;
     writeFileSync(join(root, file), header + text);
-    return { suite, file, env: {}, system: 'host', isSafety: name.startsWith('safety'), seconds: 1 };
+    return {
+      suite,
+      file,
+      env: {},
+      system: 'host',
+      seesOnlyCgroup2: false,
+      isSafety: name.startsWith('safety'),
+      isOptional: true,
+    };
   });
-  const open = () =>
-    new ResultStore(join(root, 'results'), new SourceTree(root), { host: '12', debian13: '13' });
+  const states = jobs.map(() => 'not run');
   const launchers = { host: launchOnHost, debian13: launchOnHost };
-  const stdout = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  let output = '';
+  const stdout = vi.spyOn(process.stdout, 'write').mockImplementation((text) => {
+    output += text;
+    return true;
+  });
   const { results, omitted } = await runJobs(jobs, {
     root,
     launchers,
-    store: open(),
+    resultsFolder: root,
     options: [],
-    limitsOf: () => ({}),
+    isVerbose: false,
+    onResult: (job, { failed }) => {
+      states[jobs.indexOf(job)] = failed.length > 0 ? 'failed' : 'passed';
+    },
     ...context,
   }).finally(() => stdout.mockRestore());
   const failed = results.flatMap((result) => result.failed);
-  return { results, omitted, failed, states: jobs.map((job) => open().stateOf(job).name) };
+  return { results, omitted, failed, states, output };
 }
 
 test('records each unit file, with the reasons for skips and failures', { timeout }, async () => {
@@ -81,20 +93,20 @@ test('records each unit file, with the reasons for skips and failures', { timeou
     bad: `test('wrong', () => expect(1).toBe(2));`,
     broken: `import './missing.ts';`,
   });
-  expect(states).toEqual(['passed', 'skipped', 'failed', 'failed']);
+  expect(states).toEqual(['passed', 'passed', 'failed', 'failed']);
   expect(results[1]?.skipped).toEqual([{ name: 'skips.test.ts > skips', reason: 'no such hardware' }]);
   expect(results[2]?.errors).toEqual([expect.stringMatching(/^bad\.test\.ts:7: expected 1 to be 2/)]);
   expect(tries('bad')).toBe(1);
 });
 
-test('retries a failed file, reports it as flaky and keeps the log of the first try', {
+test('retries a failed file, reports that, and keeps the log of the first try', {
   timeout,
 }, async () => {
   const { results, states } = await runFixtures('integration', {
     flaky: `test('unsteady', () => { console.log('output of try ' + attempt); expect(attempt).toBe(2); });`,
   });
-  expect(states).toEqual(['flaky']);
-  expect(results).toMatchObject([{ passed: [], failed: [], flaky: ['flaky.test.ts > unsteady'] }]);
+  expect(states).toEqual(['passed']);
+  expect(results).toMatchObject([{ failed: [], retried: ['flaky.test.ts > unsteady'] }]);
   const log = readFileSync(join(results[0]?.logFolder ?? '', 'test.log'), 'utf8');
   expect(log).toContain('output of try 1');
   expect(log).toMatch(/failed after \d+ s: unsteady/);
@@ -109,7 +121,7 @@ test('fails a safety file whose worker is killed, without a second try', { timeo
   expect(tries('safety')).toBe(1);
 });
 
-test('records no full pass in a process with an unhandled rejection', { timeout }, async () => {
+test('records no pass in a process with an unhandled rejection', { timeout }, async () => {
   const { states, failed } = await runFixtures('unit', {
     innocent: passing,
     stray: `test('fine', async () => {
@@ -117,7 +129,7 @@ test('records no full pass in a process with an unhandled rejection', { timeout 
       await new Promise((resolve) => setTimeout(resolve, 20));
     });`,
   });
-  expect(states).toEqual(['partial', 'partial']);
+  expect(states).toEqual(['not run', 'not run']);
   expect(failed).toEqual(['error outside of a test: not awaited']);
 });
 
@@ -128,46 +140,20 @@ test('fails a file if vitest is killed', { timeout }, async () => {
   expect(failed).toEqual([expect.stringContaining('before the end of the run')]);
 });
 
-test('records no full pass for a run with a title filter, even if it matches every test', {
-  timeout,
-}, async () => {
-  const { states } = await runFixtures(
-    'unit',
-    { filtered: passing },
-    { options: ['-t', 'passes'], restriction: '-t' },
-  );
-  expect(states).toEqual(['partial']);
+test('shows the output of a file only if it fails', { timeout }, async () => {
+  const { output } = await runFixtures('integration', {
+    safetyQuiet: `test('passes', () => console.log('all is well'));`,
+    safetyLoud: `test('fails', () => expect('wrong').toBe('right'));`,
+  });
+  expect(output).toContain("expected 'wrong' to be 'right'");
+  expect(output).not.toContain('all is well');
 });
 
-test('records nothing if vitest rejects an option', { timeout }, async () => {
-  const { states, failed } = await runFixtures(
-    'integration',
-    { safetyUnstarted: passing },
-    { options: ['--resum'], restriction: '--resum' },
-  );
-  expect(states).toEqual(['not run']);
-  expect(failed).toEqual([expect.stringContaining("'--resum'")]);
-});
-
-test('does not start a file that would exceed the budget', async () => {
-  const { omitted } = await runFixtures(
-    'integration',
-    { late: passing },
-    { limitsOf: () => ({ endByMs: Date.now() }) },
-  );
+test('does not start an optional file after the time limit', async () => {
+  const limits = { startByMs: 0, cancelAtMs: Date.now() + timeout };
+  const { omitted } = await runFixtures('integration', { late: passing }, { limits });
   expect(omitted).toHaveLength(1);
   expect(existsSync(join(root, 'late.test.ts.tries'))).toBe(false);
-});
-
-test('does not retry a file if the second try would exceed the budget', { timeout }, async () => {
-  const slow = `test('fails late', () => new Promise((_, reject) => setTimeout(reject, 1000)));`;
-  const { states } = await runFixtures(
-    'integration',
-    { slow },
-    { limitsOf: () => ({ endByMs: Date.now() + 2000 }) },
-  );
-  expect(states).toEqual(['failed']);
-  expect(tries('slow')).toBe(1);
 });
 
 test('cancels a file at the time limit and reports it as omitted', { timeout }, async () => {
@@ -175,7 +161,7 @@ test('cancels a file at the time limit and reports it as omitted', { timeout }, 
   const outcome = await runFixtures(
     'integration',
     { endless },
-    { limitsOf: () => ({ cancelAtMs: Date.now() + 4000 }) },
+    { limits: { startByMs: Date.now() + timeout, cancelAtMs: Date.now() + 4000 } },
   );
   expect(outcome).toMatchObject({ results: [], omitted: [{ file: 'endless.test.ts' }], states: ['not run'] });
 });

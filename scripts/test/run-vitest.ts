@@ -1,23 +1,24 @@
-/** Runs jobs in one vitest process and records their results. */
+/** Runs jobs in one vitest process and collects their results. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
+import { printLine } from '@ryokan/admin/terminal.ts';
 import { linesOf } from '@ryokan/server/util/lines.ts';
+import { onlyCgroup2 } from '../../test/support/containers/only-cgroup2.ts';
 import { inProject, projectRoot } from '../checkout.ts';
-import type { Job, System } from './jobs.ts';
+import type { Job } from './jobs.ts';
 import { endLeftovers, killTree } from './leftover-processes.ts';
-import type { ResultStore } from './result-store.ts';
 import { cancelDescriptor, type FileResult, resultDescriptor } from './test-results.ts';
 
 /** Jobs that share a process. They have the same suite, system and variables. */
 export type Batch = readonly [Job, ...Job[]];
 
 interface Launch {
-  readonly command: readonly [string, ...string[]];
+  readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly logFolder: string;
 }
@@ -28,19 +29,22 @@ export type Launcher = (
   execute: (program: string, args: readonly string[]) => Promise<number>,
 ) => Promise<number>;
 
-export const launchOnHost: Launcher = ({ command: [program, ...args] }, execute) => execute(program, args);
+export const launchOnHost: Launcher = ({ command: [program = '', ...args] }, execute) =>
+  execute(program, args);
 
 export interface VitestContext {
   /** Folder with the vitest configuration. */
   readonly root: string;
-  readonly launchers: Readonly<Record<System, Launcher>>;
-  readonly store: ResultStore;
+  readonly resultsFolder: string;
+  readonly launchers: Readonly<Record<Job['system'], Launcher>>;
   /** Options for vitest. */
   readonly options: readonly string[];
-  /** Says why no result of this run is a full pass. */
-  readonly restriction?: string | undefined;
+  /** Shows all of vitest's output. Otherwise, only the end of a failed run's output is shown. */
+  readonly isVerbose: boolean;
 }
 
+const failureLineCount = 80;
+const progressIntervalMs = 30_000;
 /** Time that a cancelled file gets to stop its nodes. */
 const cleanupMs = 45_000;
 
@@ -51,66 +55,57 @@ export async function runVitest(
   interruption: AbortSignal,
   cancelAtMs?: number,
 ): Promise<FileResult[]> {
-  const { store } = context;
   const launch = launchOf(batch, context);
+  const log = join(launch.logFolder, 'test.log');
   const withLogs = (result: FileResult) =>
     result.failed.length > 0 ? { ...result, logFolder: launch.logFolder } : result;
   const isStopped = () => interruption.aborted || Date.now() >= (cancelAtMs ?? Number.POSITIVE_INFINITY);
-  const record = (result: FileResult, restriction: string | undefined) => {
-    const job = batch.find(({ file }) => file === result.file);
-    if (job) store.add(job, withLogs(result), restriction);
-  };
   const reported = new Map<string | undefined, FileResult>();
-  const onResult = (result: FileResult) => {
-    if (isStopped()) return;
-    reported.set(result.file, result);
-    // Vitest reports unhandled errors only when it ends, so a pass is not final yet.
-    record(result, 'vitest did not finish');
+  const onResult = (result: FileResult) => void (isStopped() || reported.set(result.file, result));
+  const onOutput = (text: string) => {
+    if (context.isVerbose) process.stdout.write(text);
+    appendFileSync(log, stripVTControlCharacters(text));
   };
-  const startedAtMs = performance.now();
-  const code = await context.launchers[batch[0].system](launch, (program, args) =>
-    execute(program, args, { ...launch, onResult, interruption, cancelAtMs }),
+  onOutput('');
+  const progress = setInterval(
+    () => batch.length > 1 && printLine(`        ${reported.size} of ${batch.length} files`),
+    progressIntervalMs,
   );
+  const code = await context.launchers[batch[0].system](launch, (program, args) =>
+    execute(program, args, { ...launch, onResult, onOutput, interruption, cancelAtMs }),
+  ).finally(() => clearInterval(progress));
   if (isStopped()) return [...reported.values()].map(withLogs);
 
   const errors = errorsOfRun(batch, reported, code);
-  // Vitest may have rejected an option, and a typing error must not fail a safety file for the whole build.
-  if (reported.size === 0 && context.options.length > 0) {
-    const failed = [`${errors[0]}; check the options '${context.options.join(' ')}'`];
-    return [withLogs({ passed: [], failed, skipped: [] })];
-  }
   const results =
     batch.length === 1
-      ? [soleResult(batch[0], reported, errors, (performance.now() - startedAtMs) / 1000)]
+      ? [soleResult(batch[0], reported, errors)]
       : [
           ...batch.flatMap(({ file }) => reported.get(file) ?? []),
           { passed: [], failed: errors, skipped: [] },
         ];
-  const edit = store.tree.wasEdited(batch.map(({ file }) => file))
-    ? 'the sources changed during the run'
-    : undefined;
-  for (const result of results) record(result, errors[0] ?? context.restriction ?? edit);
   if (results.every(({ failed }) => failed.length === 0))
     rmSync(launch.logFolder, { recursive: true, force: true });
+  else if (!context.isVerbose)
+    printLine(readFileSync(log, 'utf8').split('\n').slice(-failureLineCount).join('\n'));
   return results.map(withLogs);
 }
 
-function launchOf(batch: Batch, { root, store, options }: VitestContext): Launch {
-  const [{ suite, file, env }] = batch;
-  const logFolder = store.createLogFolder(batch.length === 1 ? file : suite.name);
+function launchOf(batch: Batch, { root, resultsFolder, options }: VitestContext): Launch {
+  const [{ suite, file, env, seesOnlyCgroup2 }] = batch;
+  const logFolder = mkdtempSync(
+    join(resultsFolder, `${batch.length === 1 ? file.replaceAll('/', '-') : suite.name}-`),
+  );
   return {
     command: [
+      ...(seesOnlyCgroup2 ? onlyCgroup2 : []),
       inProject('node_modules', '.bin', 'vitest'),
       ...['run', `--root=${root}`, `--project=${suite.name}`],
       ...['--reporter=default', `--reporter=${inProject('scripts', 'test', 'test-reporter.ts')}`],
       ...batch.map((job) => join(root, job.file)),
       ...options,
     ],
-    env: {
-      ...env,
-      RYOKAN_TEST_LOGS: logFolder,
-      RYOKAN_LAB_LOGS: logFolder,
-    },
+    env: { ...env, RYOKAN_TEST_LOGS: logFolder, RYOKAN_LAB_LOGS: logFolder },
     logFolder,
   };
 }
@@ -127,26 +122,22 @@ function errorsOfRun(batch: Batch, reported: Reported, code: number): readonly s
 }
 
 /** A file that has a process to itself is the cause of all errors of that process. */
-function soleResult(
-  { file }: Job,
-  reported: Reported,
-  errors: readonly string[],
-  seconds: number,
-): FileResult {
+function soleResult({ file }: Job, reported: Reported, errors: readonly string[]): FileResult {
   const result = reported.get(file) ?? { file, passed: [], failed: [], skipped: [] };
-  return { ...result, failed: [...result.failed, ...errors.map((error) => `${file}: ${error}`)], seconds };
+  return { ...result, failed: [...result.failed, ...errors.map((error) => `${file}: ${error}`)] };
 }
 
 interface Execution extends Launch {
   readonly interruption: AbortSignal;
   readonly cancelAtMs: number | undefined;
   onResult(result: FileResult): void;
+  onOutput(text: string): void;
 }
 
 async function execute(
   program: string,
   args: readonly string[],
-  { env, logFolder, onResult, interruption, cancelAtMs }: Execution,
+  { env, logFolder, onResult, onOutput, interruption, cancelAtMs }: Execution,
 ): Promise<number> {
   if (interruption.aborted) return 1;
   const child = spawn(program, args, {
@@ -166,11 +157,7 @@ async function execute(
   };
   if (cancelAtMs) timers.push(setTimeout(cancel, Math.max(0, cancelAtMs - Date.now()) + 100));
   interruption.addEventListener('abort', cancel);
-  for (const stream of [child.stdout, child.stderr])
-    stream?.setEncoding('utf8').on('data', (text: string) => {
-      process.stdout.write(text);
-      appendFileSync(join(logFolder, 'test.log'), stripVTControlCharacters(text));
-    });
+  for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', onOutput);
   linesOf(child.stdio[resultDescriptor] as Readable).on('data', (line: string) => {
     const result = parseResult(line);
     if (result) onResult(result);

@@ -1,232 +1,184 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { inProject, projectRoot } from '../checkout.ts';
-import { isAffectedBy } from './changed.ts';
-import { allJobs, type Job, labelOf } from './jobs.ts';
-import { ciSetupSeconds, ciTargetSeconds, planChanged, planCi, secondsOf, shardOf } from './plan.ts';
+import { inProject } from '../checkout.ts';
+import { affectedFiles, git } from './changed.ts';
+import {
+  cgroup2Files,
+  controllerFiles,
+  downloadingCode,
+  hasPrerequisites,
+  jobOf,
+  longJobsOf,
+} from './jobs.ts';
+import { dueLabs, provenPaths } from './labs.ts';
 import { parseRequest } from './request.ts';
-import { selectJobs } from './select-tests.ts';
-import { isTestFile, SourceTree } from './source-tree.ts';
-import { areas, foundationPaths, labGuestFolder, longForms, suites } from './suites.ts';
-import { quickBudgetSeconds, quickFiles, safetyInvariants } from './tiers.ts';
+import { allTestFiles, selectJobs } from './select-tests.ts';
+import { isTestFile, readSource, sourceFiles } from './source-tree.ts';
+import { areas, foundationPaths, labGuestFolder, longForms } from './suites.ts';
+import { packagesOf } from './system-packages.ts';
+import { explorationFiles, gateLabs, quickFiles, safetyFiles, slowUnitPaths, tierOf } from './tiers.ts';
 
-const tree = new SourceTree();
-const allFiles = tree.files.filter(isTestFile);
-const jobs = allJobs(tree, {});
-const filesOf = (selected: readonly Job[]) => selected.map(({ file }) => file);
+const files = allTestFiles();
+const select = async (...args: string[]) =>
+  (await selectJobs(parseRequest(args).words)).map(({ file }) => file);
+const isCheckout = existsSync(inProject('.git'));
 
-/** Returns the selected files by suite name. */
-function select(...args: string[]): Record<string, readonly string[]> {
-  const files: Record<string, string[]> = {};
-  for (const { suite, file } of selectJobs(parseRequest(args).words, jobs))
-    files[suite.name] = [...(files[suite.name] ?? []), file];
-  return files;
-}
-
-describe('suite table', () => {
-  test('runs every test file of the repository in the release tier', ({ skip }) => {
-    skip(!existsSync(inProject('.git')), 'this is not a git checkout');
+describe('the tables of tests', () => {
+  test('put every test file of the repository in a tier', async ({ skip }) => {
+    skip(!isCheckout, 'this is not a git checkout');
     // Ask git, so that test files outside the folders known to the runner are found too.
-    const args = [
-      '-c',
-      `safe.directory=${projectRoot}`,
+    const known = await git(
       'ls-files',
+      '-z',
       '--cached',
       '--others',
       '--exclude-standard',
+      '*.test.*',
+      '*.spec.*',
+    );
+    const inTiers = [
+      ...(await select('gate')),
+      ...(await select('exploration')),
+      ...(await dueLabs(files, [])).filter((file) => tierOf(file) === 'labs'),
     ];
-    const inRepository = execFileSync('git', [...args, '*.test.*', '*.spec.*'], {
-      cwd: projectRoot,
-      encoding: 'utf8',
-    })
-      .trim()
-      .split('\n')
-      .filter((file) => existsSync(inProject(file)) && !file.startsWith(labGuestFolder));
-    expect(new Set(Object.values(select('release')).flat())).toEqual(new Set(inRepository));
-    expect(Object.keys(select('release')).sort()).toEqual(suites.map((suite) => suite.name).sort());
+    expect(new Set(inTiers)).toEqual(
+      new Set(known.filter((file) => existsSync(inProject(file)) && !file.startsWith(labGuestFolder))),
+    );
   });
 
-  test('has a host-side test that launches each test file meant for a lab guest', () => {
-    const { lab = [], integration = [] } = select('release');
-    const sources = [...lab, ...integration].map((file) => readFileSync(inProject(file), 'utf8')).join('\n');
-    for (const file of allFiles.filter((path) => path.startsWith(labGuestFolder)))
+  test.each([
+    ['test/journeys/new.test.ts', 'gate'],
+    ['test/cluster/new.test.ts', 'gate'],
+    ['packages/server/src/new.test.ts', 'gate'],
+    ['test/lab/new.test.ts', 'labs'],
+  ])('put the new file %s in the tier %s', (file, tier) => expect(tierOf(file)).toBe(tier));
+
+  test('have a host-side test that launches each test file meant for a lab guest', () => {
+    const sources = files
+      .filter((file) => file.startsWith('test/'))
+      .map(readSource)
+      .join('\n');
+    for (const file of sourceFiles().filter((path) => isTestFile(path) && path.startsWith(labGuestFolder)))
       expect(new RegExp(`'${basename(file, '.test.ts')}(\\.test)?'`).test(sources), file).toBe(true);
   });
 
-  test('names only paths that exist', () => {
+  test('name only paths that exist', () => {
     const paths = [
-      ...suites.flatMap((suite) => suite.include),
-      ...Object.values(areas).flat(),
-      ...foundationPaths,
-    ];
-    expect(paths.filter((path) => !existsSync(inProject(path)))).toEqual([]);
-    expect(new Set(filesOf(jobs.filter(({ form }) => form === 'long')))).toEqual(
-      new Set(Object.keys(longForms)),
+      ...[quickFiles, safetyFiles, slowUnitPaths, gateLabs, explorationFiles, foundationPaths],
+      ...[cgroup2Files, controllerFiles, downloadingCode, Object.keys(longForms)],
+      ...Object.values(areas),
+      ...provenPaths.flat(),
+    ].flat();
+    // A journey spans several areas, and the folder exists only while it has a test.
+    expect(paths.filter((path) => path !== 'test/journeys/' && !existsSync(inProject(path)))).toEqual([]);
+  });
+});
+
+describe('the quick tier', () => {
+  test("runs on this machine's programs", async () => {
+    const jobs = (await selectJobs([])).filter(({ suite }) => suite.needsRoot);
+    expect(jobs.map(({ file, system }) => [file, system])).toEqual(
+      quickFiles.toSorted().map((file) => [file, 'host']),
     );
   });
 
-  test('assigns every file in test/integration to an area', () => {
-    const inAreas = Object.keys(areas).flatMap((area) => Object.values(select(area)).flat());
-    expect(
-      allFiles.filter((file) => file.startsWith('test/integration/') && !inAreas.includes(file)),
-    ).toEqual([]);
-  });
-
-  test('keeps the quick tier within its time budget and off Debian 13', () => {
-    const quick = jobs.filter(({ file }) => quickFiles.includes(file));
-    expect(quick.reduce((sum, { seconds }) => sum + seconds, 0)).toBeLessThanOrEqual(quickBudgetSeconds);
-    expect(filesOf(quick.filter(({ system }) => system !== 'host'))).toEqual([]);
-  });
-
-  test('cuts a long random run into jobs with different seeds, unless the user names one', () => {
-    const seeds = (from: readonly Job[]) =>
-      selectJobs(['backup-model'], from).flatMap(({ env }) => env.RYOKAN_SEED ?? []);
-    expect(new Set(seeds(jobs)).size).toBe(6);
-    expect(seeds(allJobs(tree, { RYOKAN_SEED: '7' }))).toEqual(['7']);
+  test('installs no server that only other tests need', () => {
+    const servers = (set: 'quick' | 'all') =>
+      packagesOf(set).filter((name) => /^(slapd|tgt|ceph-mon)$/.test(name));
+    expect(servers('all')).toHaveLength(3);
+    expect(servers('quick')).toEqual([]);
+    expect(packagesOf('quick')).toContain('chromium');
   });
 });
 
-describe('planCi', () => {
-  const quick = selectJobs([], jobs);
-  const unchanged = () => false;
-  const { required, optional, omitted } = planCi(jobs, unchanged, 'a');
+test('CI always runs the unit tests and the safety files, and nothing that has prerequisites', async () => {
+  const jobs = await selectJobs(['ci']);
+  const always = jobs.filter(({ isOptional }) => !isOptional).map(({ file }) => file);
+  expect(new Set(always)).toEqual(new Set([...(await select('unit')), ...quickFiles, ...safetyFiles]));
+  expect(jobs.filter(({ suite, file }) => suite.needsRoot && hasPrerequisites(file))).toEqual([]);
+  expect(jobs.filter(({ file }) => tierOf(file) !== 'gate')).toEqual([]);
+});
 
-  test('always runs the safety tests of every invariant', () => {
-    const always = filesOf([...quick, ...required].filter(({ isSafety }) => isSafety));
-    expect(
-      Object.values(safetyInvariants)
-        .flat()
-        .filter((file) => !always.includes(file)),
-    ).toEqual([]);
-  });
+test('the gate gives containers only cgroup v2, unless a test needs their limits', () => {
+  const sees = (name: string) => jobOf(`test/integration/containers/${name}.test.ts`, true).seesOnlyCgroup2;
+  expect([sees('operations'), sees('limits')]).toEqual([true, false]);
+});
 
-  test('always runs every unit test', () => {
-    expect([...optional, ...omitted].filter(({ suite }) => suite.name === 'unit')).toEqual([]);
-  });
+test('exploration uses new seeds, unless the user names one', () => {
+  const seeds = (env: NodeJS.ProcessEnv) =>
+    longJobsOf('test/stress/backup-model/backup-model.test.ts', env).map((job) => job.env.RYOKAN_SEED);
+  expect(seeds({})).toHaveLength(6);
+  expect(seeds({})).not.toEqual(seeds({}));
+  expect(seeds({ RYOKAN_SEED: '7' })).toEqual(['7']);
+});
 
-  test('either runs a job once or lists it as omitted', () => {
-    expect([...quick, ...required, ...optional, ...omitted].map(labelOf).sort()).toEqual(
-      jobs.map(labelOf).sort(),
-    );
-  });
+describe('dueLabs', () => {
+  const san = 'test/lab/san.test.ts';
 
-  test('stays within the target time', () => {
-    expect(Math.round(ciSetupSeconds + secondsOf([...quick, ...required, ...optional]))).toBeLessThanOrEqual(
-      ciTargetSeconds,
-    );
-  });
+  test.each([[[]], [[`${san} 12 HEAD`]], [[`${san} 13 0123456789ab`]]])(
+    'finds a lab due with the record %j',
+    async (record) => expect(await dueLabs([san], record)).toEqual([san]),
+  );
 
-  test('prefers changed files and rotates the others by the seed', () => {
-    const changed = omitted.find(({ seconds }) => seconds < 60);
-    expect(planCi(jobs, (job) => job === changed, 'a').optional[0]).toBe(changed);
-    expect(planCi(jobs, unchanged, 'a').optional).toEqual(optional);
-    expect(planCi(jobs, unchanged, 'b').optional).not.toEqual(optional);
+  test('finds a lab due only if a path that it proves has changed', async () => {
+    const dueAfter = (path: string) => dueLabs([san], [`${san} 13 abc`], async () => [path]);
+    expect(await dueAfter('packages/server/src/storage/san/a.ts')).toEqual([san]);
+    expect(await dueAfter(san)).toEqual([san]);
+    expect(await dueAfter('packages/server/src/storage/san/a.test.ts')).toEqual([]);
+    expect(await dueAfter('packages/server/src/backup/a.ts')).toEqual([]);
   });
 });
 
-test('puts each job in exactly one shard', () => {
-  const shards = [1, 2, 3].map((index) => shardOf(jobs, { index, count: 3 }));
-  expect(shards.flat().map(labelOf).sort()).toEqual(jobs.map(labelOf).sort());
-  for (const shard of shards) expect(secondsOf(shard) / secondsOf(jobs)).toBeCloseTo(1 / 3, 1);
-});
-
-test('lists a changed file of a slow suite as omitted', () => {
-  const files = ['test/cluster/moves.test.ts'];
-  expect(filesOf(planChanged(jobs, isAffectedBy(files, new Map())).omitted)).toEqual(files);
-});
-
-describe('isAffectedBy', () => {
-  const unit = 'packages/server/src/util/byte-reader.test.ts';
+describe('affectedFiles', () => {
   const network = 'test/integration/network/tap.test.ts';
   const vm = 'test/integration/vm/clone.test.ts';
-  const importers = new Map([
-    ['packages/server/src/network/a.ts', ['packages/server/src/network/b.ts']],
-    ['packages/server/src/network/b.ts', [unit]],
-    ['test/support/vm/helper.ts', [vm]],
-  ]);
 
   test.each([
-    ['docs/guide/index.md', []],
-    ['packages/server/src/network/a.ts', [unit, network]],
-    ['packages/server/src/host/a.ts', [network, vm]],
-    ['packages/server/src/unmapped/a.ts', [network, vm]],
-    ['package-lock.json', [unit, network, vm]],
-    ['test/support/vm/helper.ts', [vm]],
-    [network, [network]],
-  ])('selects the tests that depend on %s', (changed, expected) => {
-    const sample = jobs.filter(({ file }) => [unit, network, vm].includes(file));
-    expect(filesOf(sample.filter(isAffectedBy([changed], importers)))).toEqual(expected);
-  });
+    [['docs/guide/index.md'], []],
+    [['packages/server/src/network/a.ts'], [network]],
+    [['packages/server/src/host/a.ts'], [network, vm]],
+    [['packages/server/src/unmapped/a.ts'], [network, vm]],
+    [[vm], [vm]],
+    [
+      ['package-lock.json', vm],
+      [vm, network],
+    ],
+  ])('selects the tests that depend on %j, the changed ones first', (changed, expected) =>
+    expect(affectedFiles([network, vm], changed)).toEqual(expected),
+  );
 });
 
 describe('parseRequest', () => {
-  test('separates its own options from the paths', () => {
-    expect(parseRequest(['--resume', 'release', '--budget', '40m', '--shard=2/3'], {})).toMatchObject({
-      words: ['release'],
+  test("separates its own options from the paths and from vitest's", () => {
+    expect(
+      parseRequest(['--resume', 'lab', '-t', 'lvm', 'san', '--bail=1', '--since=main'], {}),
+    ).toMatchObject({
+      words: ['lab', 'san'],
+      vitestOptions: ['-t', 'lvm', '--bail=1'],
       resumes: true,
-      budgetSeconds: 2400,
-      shard: { index: 2, count: 3 },
-      restriction: undefined,
+      since: 'main',
+      isRestricted: true,
     });
   });
 
-  test('treats vitest options and test variables as restrictions', () => {
-    expect(parseRequest(['-t', 'x'], { RYOKAN_SOAK_SECONDS: '5', RYOKAN_TEST_CACHE: '/c' }).restriction).toBe(
-      'RYOKAN_SOAK_SECONDS -t x',
-    );
-  });
-
-  test('rejects an unknown option of a command that does not run vitest', () => {
-    expect(() => parseRequest(['status', '--accept-skip', 'unit'])).toThrow("no option '--accept-skip'");
-  });
-
-  test.each(['--budget', '--budget=40', '--shard=0/3', '--shard=4/3', '--shard=x'])('rejects %s', (arg) => {
-    expect(() => parseRequest([arg])).toThrow(/needs a value|is not a/);
+  test('treats a variable that changes a test as a restriction', () => {
+    expect(parseRequest([], { RYOKAN_SOAK_SECONDS: '5' }).isRestricted).toBe(true);
+    expect(parseRequest([], { RYOKAN_TEST_CACHE: '/c' }).isRestricted).toBe(false);
   });
 });
 
 describe('selectJobs', () => {
-  test('selects the fast unit tests and the quick tier by default', () => {
-    const { unit, integration = [], ...others } = select();
-    expect([unit, select('remaining').unit].flat().sort()).toEqual(select('unit').unit?.toSorted());
-    expect(integration.toSorted()).toEqual(quickFiles.toSorted());
-    expect(others).toEqual({});
-  });
+  test.each(['test/cluster/moves.test.ts', 'test/lab/ansible.test.ts', 'scripts/test/select-tests.test.ts'])(
+    'selects the file %s by any form of its path',
+    async (file) => {
+      for (const path of [file, `./${file}`, inProject(file)]) expect(await select(path)).toEqual([file]);
+    },
+  );
 
-  test("selects exactly the integration tests outside the quick tier for 'remaining'", () => {
-    const { integration = [], unit: _, ...others } = select('remaining');
-    expect([...integration, ...quickFiles].sort()).toEqual(select('integration').integration?.toSorted());
-    expect(others).toEqual({});
-  });
-
-  test("selects both the cluster integration tests and the long cluster suite for 'cluster'", () => {
-    const { integration, cluster } = select('cluster');
-    expect(integration).toContain('test/integration/cluster/fencing.test.ts');
-    expect(cluster).toContain('test/cluster/join.test.ts');
-    expect(integration).not.toContain('test/cluster/join.test.ts');
-  });
-
-  test.each([
-    ['test/cluster/faults.test.ts', 'integration'],
-    ['test/cluster/moves.test.ts', 'cluster'],
-    ['test/lab/ansible.test.ts', 'lab'],
-    ['packages/server/src/ha/simulator/random-run.test.ts', 'unit'],
-  ])('runs the path %s only in the suite %s', (file, suite) => {
-    for (const path of [file, `./${file}`, inProject(file)])
-      expect(select(path)).toEqual({ [suite]: [file] });
-  });
-
-  test('filters a named suite by path and passes options on', () => {
-    const args = ['lab', '-t', 'lvmthin', 'storage-backends', '--bail=1'];
-    expect(select(...args)).toEqual({ lab: ['test/lab/storage-backends.test.ts'] });
-    expect(parseRequest(args).vitestOptions).toEqual(['-t', 'lvmthin', '--bail=1']);
-  });
-
-  test('rejects a word that matches nothing and lists the valid names', () => {
-    expect(() => select('storag3')).toThrow(/'storag3'.*release.*storage.*soak/s);
-    expect(() => select('test/lab/ansible', 'constructor')).toThrow("'constructor'");
-    expect(() => select('unit', 'test/lab')).toThrow("no test file of 'unit'");
+  test('rejects a word that matches nothing and lists the valid names', async () => {
+    await expect(select('storag3')).rejects.toThrow(/'storag3'.*gate.*storage.*lab/s);
+    await expect(select('test/lab/ansible', 'constructor')).rejects.toThrow("'constructor'");
+    await expect(select('unit', 'test/lab')).rejects.toThrow("no test file of 'unit'");
   });
 });

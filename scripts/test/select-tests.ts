@@ -2,44 +2,76 @@
 import { isAbsolute, normalize, relative } from 'node:path';
 import { Problem } from '@ryokan/admin/terminal.ts';
 import { projectRoot } from '../checkout.ts';
-import type { Job } from './jobs.ts';
-import { areas, isInPaths, suites } from './suites.ts';
-import { quickFiles, slowUnitSeconds } from './tiers.ts';
+import { affectedFiles, changedSince, recentlyChanged } from './changed.ts';
+import { hasPrerequisites, type Job, jobOf, longJobsOf } from './jobs.ts';
+import { dueLabs } from './labs.ts';
+import { isTestFile, sourceFiles } from './source-tree.ts';
+import { areas, isInPaths, longForms, suiteOf, suites } from './suites.ts';
+import { isQuick, quickFiles, safetyFiles, tierOf } from './tiers.ts';
 
-type Selector = (job: Job) => boolean;
+export const tierNames = ['quick', 'ci', 'gate', 'labs', 'exploration'];
 
-const isQuick: Selector = ({ suite, file, seconds }) =>
-  suite.name === 'unit' ? seconds < slowUnitSeconds : quickFiles.includes(file);
-
-const tiers: Readonly<Record<string, Selector>> = {
-  quick: isQuick,
-  remaining: (job) => ['unit', 'integration'].includes(job.suite.name) && !isQuick(job),
-  release: () => true,
-};
+export const allTestFiles = (): string[] => sourceFiles().filter((file) => isTestFile(file) && suiteOf(file));
 
 /**
- * The first word can be a tier, an area or a suite. The other words are path fragments, and each must match a
- * file. If a word matches nothing, throws a `Problem` that lists the valid names.
+ * The first word can be a tier, an area, a suite or `changed`. The other words are path fragments, and each must
+ * match a file. If a word matches nothing, throws a `Problem` that lists the valid names.
  */
-export function selectJobs(words: readonly string[], jobs: readonly Job[], defaultTier = 'quick'): Job[] {
-  const named = namedSelector(words[0] ?? defaultTier);
-  const filters = named ? words.slice(1) : words;
-  const candidates = jobs.filter(named ?? (({ form }) => form !== 'long'));
-  for (const filter of filters) {
-    if (!candidates.some(({ file }) => matches(file, filter)))
-      throw noMatchProblem(filter, named ? words[0] : undefined);
-  }
-  const isCovered = (job: Job) =>
-    job.form === 'short' && candidates.some(({ file, form }) => file === job.file && form === 'long');
-  const isWanted = ({ file }: Job) => filters.length === 0 || filters.some((filter) => matches(file, filter));
-  return candidates.filter((job) => isWanted(job) && !isCovered(job));
+export async function selectJobs(words: readonly string[], since?: string): Promise<Job[]> {
+  const [name = 'quick', ...rest] = words;
+  const isName = [
+    ...tierNames,
+    'changed',
+    ...Object.keys(areas),
+    ...suites.map((suite) => suite.name),
+  ].includes(name);
+  const filters = isName ? rest : words;
+  const isWanted = (file: string) => filters.length === 0 || filters.some((filter) => matches(file, filter));
+  const jobs = await jobsNamed(isName ? name : undefined, allTestFiles().filter(isWanted), since);
+  const unmatched = filters.find((filter) => !jobs.some(({ file }) => matches(file, filter)));
+  if (unmatched !== undefined) throw noMatchProblem(unmatched, isName ? name : undefined);
+  return jobs;
 }
 
-function namedSelector(name: string): Selector | undefined {
-  if (Object.hasOwn(tiers, name)) return tiers[name];
-  const area = Object.hasOwn(areas, name) ? areas[name] : undefined;
-  if (!area && !suites.some((suite) => suite.name === name)) return undefined;
-  return ({ suite, file, form }) => suite.name === name || (form !== 'long' && isInPaths(file, area ?? []));
+async function jobsNamed(name: string | undefined, files: string[], since?: string): Promise<Job[]> {
+  const short = (selected: readonly string[]) => selected.map((file) => jobOf(file));
+  const inTier = (tier: string) => files.filter((file) => tierOf(file) === tier);
+  const inSuite = (suite: string) => files.filter((file) => suiteOf(file)?.name === suite);
+  switch (name) {
+    case undefined:
+      return short(files);
+    case 'quick':
+      return short(files.filter(isQuick));
+    case 'gate':
+      return inTier('gate').map((file) => jobOf(file, true));
+    case 'labs':
+      return short(await dueLabs(inTier('labs')));
+    case 'exploration':
+      return files
+        .filter((file) => file in longForms || tierOf(file) === 'exploration')
+        .flatMap((file) => longJobsOf(file));
+    case 'changed':
+      return short([
+        ...inSuite('unit'),
+        ...affectedFiles(inSuite('integration'), await changedSince(since ?? 'main')),
+      ]);
+    case 'ci': {
+      const fixed = files.filter((file) => quickFiles.includes(file) || safetyFiles.includes(file));
+      const others = inSuite('integration').filter(
+        (file) => tierOf(file) === 'gate' && !fixed.includes(file),
+      );
+      const affected = affectedFiles(others, await (since ? changedSince(since) : recentlyChanged()));
+      const optional = short(affected.filter((file) => !hasPrerequisites(file)));
+      return [
+        ...short([...inSuite('unit'), ...fixed]),
+        ...optional.map((job) => ({ ...job, isOptional: true })),
+      ];
+    }
+    default:
+      return short(
+        files.filter((file) => suiteOf(file)?.name === name || isInPaths(file, areas[name] ?? [])),
+      );
+  }
 }
 
 const matches = (file: string, filter: string): boolean =>
@@ -51,7 +83,7 @@ function noMatchProblem(filter: string, scope: string | undefined): Problem {
   return new Problem(
     [
       `no test file${scope ? ` of '${scope}'` : ''} matches '${filter}'. Give a part of a path, or one of these names first:`,
-      `  tiers:  ${Object.keys(tiers).join(' ')}`,
+      `  tiers:  ${tierNames.join(' ')}`,
       `  areas:  ${Object.keys(areas).join(' ')}`,
       `  suites: ${suites.map((suite) => suite.name).join(' ')}`,
     ].join('\n'),

@@ -10,8 +10,6 @@ export interface Suite {
   readonly needsRoot: boolean;
   /** The files run one at a time instead of two. */
   readonly isSerial?: boolean;
-  /** Assumed duration of a file that durations.json does not list. */
-  readonly defaultSeconds: number;
 }
 
 const clusterFile = (name: string) => `test/cluster/${name}.test.ts`;
@@ -19,7 +17,6 @@ const outagesFile = 'test/integration/cluster/outages.test.ts';
 const protocolFile = 'packages/server/src/cluster/fencing/protocol.test.ts';
 const simulatorFile = 'packages/server/src/ha/simulator/random-run.test.ts';
 
-/** A file in two suites runs in the first one, and its long form runs in the second. */
 export const suites: readonly Suite[] = [
   {
     name: 'unit',
@@ -28,58 +25,44 @@ export const suites: readonly Suite[] = [
       'scripts/',
     ],
     needsRoot: false,
-    defaultSeconds: 0.4,
   },
   {
     name: 'integration',
     include: [
-      'test/integration/',
-      'test/journeys/',
-      'test/browser/',
-      'test/stress/',
+      ...['browser', 'cluster', 'integration', 'journeys', 'stress'].map((name) => `test/${name}/`),
       'packages/web/test/',
-      // The other cluster tests take minutes each.
-      ...['acknowledgements', 'ceph', 'failover', 'faults', 'forced-leave'].map(clusterFile),
-      ...['history', 'invariants', 'join', 'leave'].map(clusterFile),
     ],
     needsRoot: true,
-    defaultSeconds: 35,
   },
   // Each of these files runs a Ceph cluster that keeps two cores busy for minutes.
-  { name: 'ceph', include: ['test/ceph/'], needsRoot: true, isSerial: true, defaultSeconds: 420 },
+  { name: 'ceph', include: ['test/ceph/'], needsRoot: true, isSerial: true },
   // Emulated machines that share a core miss the timeouts of systemd and etcd.
-  { name: 'lab', include: ['test/lab/'], needsRoot: true, isSerial: true, defaultSeconds: 1800 },
-  { name: 'cluster', include: ['test/cluster/', outagesFile], needsRoot: true, defaultSeconds: 300 },
-  { name: 'fuzz', include: ['test/stress/fuzz/'], needsRoot: true, defaultSeconds: 600 },
-  { name: 'soak', include: ['test/stress/soak/'], needsRoot: true, defaultSeconds: 1850 },
-  { name: 'backup-model', include: ['test/stress/backup-model/'], needsRoot: true, defaultSeconds: 650 },
-  { name: 'ha', include: [simulatorFile, protocolFile], needsRoot: false, defaultSeconds: 1500 },
+  { name: 'lab', include: ['test/lab/'], needsRoot: true, isSerial: true },
 ];
+
+export const suiteOf = (file: string): Suite | undefined =>
+  file.startsWith(labGuestFolder) ? undefined : suites.find(({ include }) => isInPaths(file, include));
 
 export interface LongForm {
   /** Variables that make the file run longer than it does by default. */
   readonly env: Readonly<Record<string, string>>;
-  /** Overrides the suite's `defaultSeconds`. */
-  readonly seconds?: number;
   /** The short form guards against regressions with the seed `short`. The long form explores `count` new seeds. */
   readonly seeds?: { readonly variable: string; readonly short: number; readonly count: number };
 }
 
 /** Random runs are cut into seeds of about ten minutes. Only the soak is longer, because leaks take time to show. */
 export const longForms: Readonly<Record<string, LongForm>> = {
-  [clusterFile('ceph')]: { env: { RYOKAN_CEPH_PROOF: 'full' }, seconds: 600 },
-  [clusterFile('failover')]: { env: { RYOKAN_FAILOVERS: '20' }, seconds: 900 },
-  [outagesFile]: { env: { RYOKAN_OUTAGE_SECONDS: '120' }, seconds: 450 },
+  [clusterFile('ceph')]: { env: { RYOKAN_CEPH_PROOF: 'full' } },
+  [clusterFile('failover')]: { env: { RYOKAN_FAILOVERS: '20' } },
+  [outagesFile]: { env: { RYOKAN_OUTAGE_SECONDS: '120' } },
   [clusterFile('join')]: { env: { RYOKAN_MEMBERSHIP: 'full' } },
   [clusterFile('leave')]: { env: { RYOKAN_MEMBERSHIP: 'full' } },
   [clusterFile('faults')]: {
     env: { RYOKAN_CLUSTER_SECONDS: '600' },
-    seconds: 650,
     seeds: { variable: 'RYOKAN_CLUSTER_SEED', short: 20812, count: 1 },
   },
   [clusterFile('invariants')]: {
     env: { RYOKAN_INVARIANT_SECONDS: '600' },
-    seconds: 650,
     seeds: { variable: 'RYOKAN_CLUSTER_SEED', short: 1, count: 12 },
   },
   'test/stress/fuzz/fuzz.test.ts': {
@@ -95,21 +78,12 @@ export const longForms: Readonly<Record<string, LongForm>> = {
     seeds: { variable: 'RYOKAN_SEED', short: 20812, count: 6 },
   },
   'test/stress/backup-model/calendar/daily-jobs.test.ts': { env: { RYOKAN_MODEL_DAYS: '730' } },
-  [protocolFile]: { env: { RYOKAN_HA_RUNS: '10000' }, seconds: 120 },
+  [protocolFile]: { env: { RYOKAN_HA_RUNS: '10000' } },
   [simulatorFile]: { env: { RYOKAN_HA_RUNS: '10000' } },
 };
 
 /** Tests in this folder do not run in vitest. Other tests bundle them and run them in a lab guest. */
 export const labGuestFolder = 'test/lab/inside/';
-
-/** This program fills the test cache. It calls only those helpers that the selected tests import themselves. */
-export const assetPreparer = 'test/support/debian13/prepare-assets.ts';
-/** No test runs these programs, so the helpers that they import matter only to the tests that import them too. */
-export const programsOutsideTests = [
-  assetPreparer,
-  'packages/web/test/shots.ts',
-  'packages/web/test/manual-screenshots.ts',
-];
 
 /**
  * Vitest tag for tests of a safety invariant: no data loss, fencing, no guest on two nodes, permissions, no
@@ -119,15 +93,9 @@ export const programsOutsideTests = [
  */
 export const safetyTag = 'safety';
 
-/** Safety tests in these folders run on Debian 13, because its etcd and QEMU behave differently from older ones. */
-export const debian13SafetyPaths: readonly string[] = [
-  'test/cluster/',
-  ...['cluster', 'migration', 'vm'].map((area) => `test/integration/${area}/`),
-];
-
 const server = (...modules: string[]) => modules.map((name) => `packages/server/src/${name}/`);
 
-/** The sources and tests of each area. `cluster` is also a suite, so it runs the long forms. */
+/** The sources and tests of each area. */
 export const areas: Readonly<Record<string, readonly string[]>> = {
   access: ['test/integration/access/', ...server('access')],
   backup: [
@@ -146,6 +114,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
     ...['test/integration/storage/installer-answer-partition.test.ts', 'packages/installer/'],
     ...['packaging/iso/', 'scripts/iso/'],
   ],
+  journeys: ['test/journeys/'],
   migration: [
     'test/integration/migration/',
     'packages/tunnel/',
@@ -165,13 +134,6 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
 export const foundationPaths: readonly string[] = [
   'packages/api/',
   ...server('api', 'config-store', 'daemon', 'guests/core', 'host', 'tasks'),
-];
-
-/** These tests read the sources, the other tests and the manual as text. */
-export const scannerPaths: readonly string[] = [
-  'scripts/check/',
-  'scripts/manual/',
-  'scripts/test/select-tests.test.ts',
 ];
 
 export const isInPaths = (file: string, paths: readonly string[]): boolean =>

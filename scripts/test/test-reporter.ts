@@ -73,8 +73,7 @@ function fileResult(module: TestModule): FileResult {
       const frame = stacks?.find((frame) => basename(frame.file) === basename(file));
       return `${file}${frame ? `:${frame.line}` : ''}: ${message.replace(/\s+/g, ' ').slice(0, maxErrorLength)}`;
     });
-  const { collectDuration, duration } = module.diagnostic();
-  return { file, passed, failed, errors, skipped, seconds: (collectDuration + duration) / 1000 };
+  return { file, passed, failed, errors, skipped };
 }
 
 /** Returns the test or suite to which `skipIf` was applied. */

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { type FinalResult, failIfSkipped, mergeRetry, printTestSummary } from './test-results.ts';
+import { type FileResult, failIfSkipped, mergeRetry, printTestSummary } from './test-results.ts';
 
-const result = (parts: Partial<FinalResult>): FinalResult => ({
+const result = (parts: Partial<FileResult>): FileResult => ({
   passed: [],
   failed: [],
   skipped: [],
@@ -15,17 +15,17 @@ describe('mergeRetry', () => {
       result({ passed: ['y'], failed: ['x'] }),
       result({ passed: ['x'], failed: ['y'] }),
     );
-    expect(merged).toMatchObject({ passed: [], failed: ['y'], flaky: ['x'] });
+    expect(merged).toMatchObject({ passed: ['x'], failed: ['y'], retried: ['x'] });
   });
 
   test('keeps the failure of a test that the second try skips', () => {
     const merged = mergeRetry(result({ failed: ['x'] }), result({ skipped }));
-    expect(merged).toMatchObject({ failed: ['x'], skipped: [], flaky: [] });
+    expect(merged).toMatchObject({ failed: ['x'], skipped: [], retried: [] });
   });
 
-  test('reports a cleanup hook that failed only on the first try as flaky', () => {
+  test('reports a cleanup hook that failed only on the first try', () => {
     const merged = mergeRetry(result({ passed: ['x'], failed: ['file: busy'] }), result({ passed: ['x'] }));
-    expect(merged).toMatchObject({ passed: ['x'], failed: [], flaky: ['file: busy'] });
+    expect(merged).toMatchObject({ passed: ['x'], failed: [], retried: ['file: busy'] });
   });
 });
 
@@ -41,7 +41,9 @@ describe('printTestSummary', () => {
   afterEach(() => vi.restoreAllMocks());
 
   test('totals the files and lists skipped tests with their reasons', () => {
-    expect(printTestSummary([result({ passed: ['a', 'b'], skipped }), result({ passed: ['c'] })])).toBe(0);
+    expect(
+      printTestSummary([result({ file: 'x', passed: ['a', 'b'], skipped }), result({ passed: ['c'] })]),
+    ).toBe(0);
     expect(output).toMatch(/x: no device mapper\n\n3 passed, 0 failed, 1 skipped\n$/);
   });
 
@@ -50,9 +52,9 @@ describe('printTestSummary', () => {
     expect(output).toMatch(/x > y\n\n1 passed, 1 failed, 0 skipped\n$/);
   });
 
-  test('prints the flaky count just above the totals line and does not fail the run', () => {
-    expect(printTestSummary([result({ passed: ['a'], flaky: ['x > y'], logFolder: '/logs' })])).toBe(0);
-    expect(output).toMatch(/x > y.*\/logs\n\n1 flaky\n1 passed, 0 failed, 0 skipped\n$/s);
+  test('lists a test that needed a second try, and does not fail the run', () => {
+    expect(printTestSummary([result({ passed: ['a'], retried: ['x > y'], logFolder: '/logs' })])).toBe(0);
+    expect(output).toMatch(/x > y.*\/logs\n\n1 passed, 0 failed, 0 skipped\n$/s);
   });
 
   test('fails a run in which no test ran or all were skipped', () => {

@@ -20,70 +20,48 @@ export interface FileResult {
   /** One line for each error of a failed test, so that the end of a long log is enough to diagnose it. */
   readonly errors?: readonly string[];
   readonly skipped: readonly SkippedTest[];
-  readonly seconds?: number;
   /** Folder with the logs of a failed file. */
   readonly logFolder?: string;
+  /** The failures of a first try that the second one did not repeat. */
+  readonly retried?: readonly string[];
 }
 
-export interface FinalResult extends FileResult {
-  /** Tests that passed only on the second try. They count neither as passed nor as failed. */
-  readonly flaky?: readonly string[];
-}
-
-/** Combines both tries of a file. `logFolder` of the result refers to the first try. */
-export function mergeRetry(first: FileResult, retry: FileResult): FinalResult {
-  const wasSkipped = ({ skipped }: FileResult, test: string) => skipped.some(({ name }) => name === test);
-  // A failed `beforeAll` hook skips the tests. Tests that were skipped on the first try and pass on the
-  // second therefore also count as flaky.
-  const isFlaky = (name: string) => first.failed.includes(name) || wasSkipped(first, name);
-  const failed = [...retry.failed, ...first.failed.filter((name) => wasSkipped(retry, name))];
-  const flaky = retry.passed.filter(isFlaky);
+/** Combines both tries of a file. A test that has failed and is then skipped stays failed. */
+export function mergeRetry(first: FileResult, retry: FileResult): FileResult {
+  const skippedFailures = retry.skipped.filter(({ name }) => first.failed.includes(name));
+  const failed = [...retry.failed, ...skippedFailures.map(({ name }) => name)];
   return {
     ...first,
-    passed: retry.passed.filter((name) => !isFlaky(name)),
+    passed: retry.passed,
     failed,
     errors: [...new Set([...(first.errors ?? []), ...(retry.errors ?? [])])],
-    skipped: retry.skipped.filter(({ name }) => !failed.includes(name)),
-    // If no individual test failed on the first try, the failure came from an `afterAll` hook.
-    flaky: failed.length + flaky.length === 0 ? first.failed : flaky,
+    skipped: retry.skipped.filter((test) => !skippedFailures.includes(test)),
+    retried: first.failed.filter((name) => !failed.includes(name)),
   };
 }
 
 /** Counts each of the `required` files in which no test ran as a failure. */
-export const failIfSkipped = (results: readonly FinalResult[], required: readonly string[]): FinalResult[] =>
+export const failIfSkipped = (results: readonly FileResult[], required: readonly string[]): FileResult[] =>
   results.map((result) => {
-    const { file = '', passed, failed, flaky = [] } = result;
-    if (!required.includes(file) || passed.length + failed.length + flaky.length > 0) return result;
-    return { ...result, failed: [`${file}: no test of this safety invariant ran; see the reasons above`] };
+    const { file = '', passed, failed } = result;
+    if (!required.includes(file) || passed.length + failed.length > 0) return result;
+    return { ...result, failed: [`${file}: this file is required, but skipped all its tests`] };
   });
 
-/**
- * Prints the summary and returns the exit code. A run in which no test ran counts as a failure. `earlier` holds the
- * counts of a preceding run that belong in the totals.
- */
-export function printTestSummary(
-  results: readonly FinalResult[],
-  earlier = { passed: 0, skipped: 0 },
-): number {
-  const passed = results.flatMap((result) => result.passed).length;
-  const failed = results.flatMap((result) => result.failed);
-  const flaky = results.flatMap((result) => result.flaky ?? []);
-  const skipped = results.flatMap((result) => result.skipped).map(({ name, reason }) => `${name}: ${reason}`);
-  printList('Skipped', skipped);
-  printList('Flaky (passed only on the second try)', flaky);
-  printList('Failed', failed);
-  printList(
-    'Errors',
-    results.flatMap((result) => result.errors ?? []),
-  );
-  printList('Logs of the first try', [...new Set(results.flatMap((result) => result.logFolder ?? []))]);
-  const anyRan = passed + failed.length + flaky.length > 0;
-  printLine(anyRan ? '' : '\nNo test ran.\n');
-  if (flaky.length > 0) printLine(`${flaky.length} flaky`);
-  printLine(
-    `${passed + earlier.passed} passed, ${failed.length} failed, ${skipped.length + earlier.skipped} skipped`,
-  );
-  return anyRan && failed.length === 0 ? 0 : 1;
+/** Prints the summary and returns the exit code. A run in which no test ran counts as a failure. */
+export function printTestSummary(results: readonly FileResult[]): number {
+  const all = (key: 'passed' | 'failed' | 'retried' | 'errors' | 'logFolder') =>
+    results.flatMap((result) => result[key] ?? []);
+  const skipped = results.flatMap(({ file, skipped }) => skipped.map(({ reason }) => `${file}: ${reason}`));
+  printList('Skipped', [...new Set(skipped)]);
+  printList('Passed only on the second try', all('retried'));
+  printList('Failed', all('failed'));
+  printList('Errors', all('errors'));
+  printList('Logs', [...new Set(all('logFolder'))]);
+  const [passed, failed] = [all('passed').length, all('failed').length];
+  printLine(passed + failed > 0 ? '' : '\nNo test ran.\n');
+  printLine(`${passed} passed, ${failed} failed, ${skipped.length} skipped`);
+  return passed > 0 && failed === 0 ? 0 : 1;
 }
 
 export function printList(title: string, lines: readonly string[]): void {

@@ -2,7 +2,7 @@
  * Runs an HA guest on the pool of `./ryokan lab up --ceph`, with the firewall on. The guest writes checksummed
  * records while it is migrated and its node loses power, and no reported record may be lost.
  *
- * With RYOKAN_CEPH_PROOF=full, as in `./ryokan test cluster`, a disk is also replaced and all daemons are restarted.
+ * With RYOKAN_CEPH_PROOF=full, as in `./ryokan test exploration`, a disk is also replaced and all daemons are restarted.
  *
  * @module-tag safety
  */

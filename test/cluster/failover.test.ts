@@ -2,7 +2,7 @@
  * Fails the node that runs an HA guest. The guest must run on another node within 20 s, never run on two
  * nodes at once, and keep every record that it reported as written.
  *
- * A normal test run covers one power loss. `./ryokan test cluster` runs 20 failovers across all kinds of
+ * A normal test run covers one power loss. `./ryokan test exploration` runs 20 failovers across all kinds of
  * faults. RYOKAN_FAILOVERS sets the number of failovers.
  *
  * @module-tag safety

@@ -3,7 +3,7 @@
  * all nodes. After each fault, the nodes must converge within 5 s without violating any consistency
  * guarantee.
  *
- * The integration suite takes one minute, and `./ryokan test cluster` takes ten. Environment variables:
+ * The integration suite takes one minute, and `./ryokan test exploration` takes ten. Environment variables:
  * - RYOKAN_CLUSTER_SEED reproduces the random choices of an earlier run.
  * - RYOKAN_CLUSTER_SECONDS sets the duration.
  * - RYOKAN_CLUSTER_FAULTS is a regular expression that selects faults by name.

@@ -6,7 +6,7 @@
  * 4. Within 60 s after a fault has healed, no lock, task or HA state is stuck.
  * 5. No guest restarts or loses writes unless its own node failed or was fenced.
  *
- * The integration suite plays three minutes with a fixed seed. `./ryokan test cluster` plays twelve seeds of ten
+ * The integration suite plays three minutes with a fixed seed. `./ryokan test exploration` plays twelve seeds of ten
  * minutes; a cluster with an even seed begins on release cf882228 and is upgraded. Environment variables:
  * - RYOKAN_INVARIANT_SECONDS sets the duration, and adds outages of all nodes. Their names begin with "outage".
  * - RYOKAN_CLUSTER_SEED repeats the choices of an earlier run, though not its timing.

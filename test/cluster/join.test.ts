@@ -3,7 +3,7 @@
  * working. Once powered on again, the node must become a full member, even if the join command has to be
  * repeated.
  *
- * The short form cuts the power twice. `./ryokan test cluster` sets RYOKAN_MEMBERSHIP=full.
+ * The short form cuts the power twice. `./ryokan test exploration` sets RYOKAN_MEMBERSHIP=full.
  *
  * @module-tag safety
  */

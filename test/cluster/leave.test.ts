@@ -2,7 +2,7 @@
  * Each of three nodes, including the etcd leader, leaves the cluster in turn. The other two must keep
  * working, and the node must be able to rejoin.
  *
- * In the short form, two nodes leave once. `./ryokan test cluster` sets RYOKAN_MEMBERSHIP=full.
+ * In the short form, two nodes leave once. `./ryokan test exploration` sets RYOKAN_MEMBERSHIP=full.
  *
  * @module-tag safety
  */

@@ -1,6 +1,6 @@
 /**
  * Injects every kind of fault at every step of snapshots, rollbacks and suspend to disk. About 170 steps with
- * six faults each take 45 minutes, so this runs only with `./ryokan test lab`.
+ * six faults each take 45 minutes, so this runs only with `./ryokan test exploration`.
  *
  * @module-tag safety
  */

@@ -3,7 +3,7 @@
  * each step, an oracle that shares no code with the product reads every volume and every backup and compares them
  * with a model. "OK" must mean that the data is there, and a failed step must lose nothing.
  *
- * The integration suite takes one minute, and `./ryokan test backup-model` runs six seeds of ten minutes. Set
+ * The integration suite takes one minute, and `./ryokan test exploration` runs six seeds of ten minutes. Set
  * RYOKAN_MODEL_SECONDS to set the duration and RYOKAN_SEED to repeat the same random decisions. A repeated run can
  * diverge where the effect of a fault depends on timing. RYOKAN_MODEL_FS selects the file system of the backup
  * storages: ext4, xfs or btrfs.

@@ -3,7 +3,7 @@
  * hang, returns only documented errors, creates no files outside the data directory, and can still read all
  * documents afterwards.
  *
- * By default it sends 2,000 requests with a seed that changes daily. `./ryokan test fuzz` sends 20,000. Set
+ * By default it sends 2,000 requests with a seed that changes daily. `./ryokan test exploration` sends 20,000. Set
  * RYOKAN_FUZZ_SEED to reproduce a run and RYOKAN_FUZZ_CALLS to change the number of requests.
  *
  * @module-tag safety

@@ -3,7 +3,7 @@
  * and the test checks that every acknowledged change is present, nothing is left over and every state is
  * correct.
  *
- * The integration suite takes two minutes, and `./ryokan test soak` runs for half an hour. Set RYOKAN_SOAK_SEED
+ * The integration suite takes two minutes, and `./ryokan test exploration` runs for half an hour. Set RYOKAN_SOAK_SEED
  * to repeat the same random decisions and RYOKAN_SOAK_SECONDS to set the duration.
  *
  * @module-tag safety

@@ -3,7 +3,7 @@ import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { fingerprint } from '../../../scripts/build/build.ts';
-import { SourceTree } from '../../../scripts/test/source-tree.ts';
+import { sourceFiles } from '../../../scripts/test/source-tree.ts';
 import { cachedAsset, sha256File, testCacheDir } from '../images/asset-cache.ts';
 import { projectRoot } from '../node/node.ts';
 
@@ -11,7 +11,7 @@ import { projectRoot } from '../node/node.ts';
 const weekMs = 7 * 86_400_000;
 
 export async function cachedIso(): Promise<string> {
-  const sources = new SourceTree().files.filter((file) => !/^bench\/|(^|\/)test\/|\.test\.tsx?$/.test(file));
+  const sources = sourceFiles().filter((file) => !/^bench\/|(^|\/)test\/|\.test\.tsx?$/.test(file));
   const folder = await cachedAsset(testCacheDir(), {
     name: 'ryokan-iso',
     inputs: { revision: 1, sources: fingerprint(sources), week: Math.floor(Date.now() / weekMs) },
