@@ -2,7 +2,7 @@
  * Tests SANs against the kernel's iSCSI and NVMe targets, with Debian 13's initiators. The tests build on each other.
  * Those with two nodes or with path faults are in inside/san.test.ts. The others use a real daemon.
  */
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { copyProgramFiles, programFiles } from '../../packages/admin/src/program-files.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
@@ -202,10 +202,7 @@ test('reboots although I/O may wait indefinitely', async () => {
     printf '%s\\n' 'freeze: 1' 'kvm: 0' 'memory: 16' 'onboot: 1' 'startup: down=10' 'vga: none' \\
       'virtio0: iscsi:vm-200-disk-0' 'virtio1: nvmeof:vm-200-disk-0' >qemu-server/200.conf`);
   await onBothDisks("qemu-io -f raw -c 'write -P 7 1M 1M' $disk");
-  // The status queries of these storages saturate the emulated CPU. A starting daemon copies the Web UI between them,
-  // at less than one file per second, and would exceed its start timeout. The remaining tests need no Web UI.
-  await rm(inProject(`${program}/web`), { recursive: true });
-  await mkdir(inProject(`${program}/web`));
+  // The status queries of these storages saturate the emulated CPU, and the daemon must start nevertheless.
   await reboot();
 });
 

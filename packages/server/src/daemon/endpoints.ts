@@ -72,7 +72,7 @@ export async function runGateway({ core, services, certificate, webCertificate }
   const gateway = await startGateway({
     settings,
     paths,
-    files: await installGatewayFiles(paths.gatewayFiles),
+    files: installGatewayFiles(paths.gatewayFiles),
     dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
       const { cert, key } = certificate;

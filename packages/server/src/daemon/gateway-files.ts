@@ -2,8 +2,18 @@
  * Copies the gateway's files to a location that the gateway user can read. That user cannot access a checkout
  * inside a home directory (mode 0700 on Debian) or one built with a strict umask.
  */
-import { chmod, copyFile, mkdir, readdir, rm } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  utimesSync,
+} from 'node:fs';
+import { join } from 'node:path';
 import { installedPath } from '../host/install-layout.ts';
 
 export interface GatewayFiles {
@@ -14,40 +24,53 @@ export interface GatewayFiles {
 }
 
 /**
- * Copies `dist/gateway.js` and `dist/web/` to `folder`, replacing any earlier copies. The copies are
+ * Makes `folder` hold copies of `dist/gateway.js` and `dist/web/`, and copies only what differs. The copies are
  * world-readable and writable only by root, regardless of the umask. Rebuilding the checkout while the node
  * is running does not affect them, so a restarted gateway stays compatible with its daemon.
+ *
+ * The calls are synchronous. On a saturated CPU, each of a thousand files would otherwise wait for several turns of the
+ * event loop, behind the services that are already running.
  */
-export async function installGatewayFiles(folder: string): Promise<GatewayFiles> {
+export function installGatewayFiles(
+  folder: string,
+  built: GatewayFiles = { program: installedPath('gateway.js'), webRoot: installedPath('web') },
+): GatewayFiles {
   // The .mjs extension marks the file as an ES module. In dist/, a package.json does that, but it is not
   // copied.
   const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
-  await rm(folder, { recursive: true, force: true });
-  await makeFolder(folder);
-  await copy(installedPath('gateway.js'), placed.program);
-  await makeFolder(placed.webRoot);
-  const source = installedPath('web');
-  for (const path of await listFilesRecursively(source)) {
-    const target = join(placed.webRoot, relative(source, path));
-    await makeFolder(dirname(target));
-    await copy(path, target);
-  }
+  makeFolder(folder);
+  updateFile(built.program, placed.program);
+  updateFolder(built.webRoot, placed.webRoot);
   return placed;
 }
 
-async function copy(from: string, to: string): Promise<void> {
-  await copyFile(from, to);
-  await chmod(to, 0o644);
+function updateFolder(source: string, target: string): void {
+  makeFolder(target);
+  const entries = existsSync(source) ? readdirSync(source, { withFileTypes: true }) : [];
+  const names = new Set(entries.map(({ name }) => name));
+  for (const name of readdirSync(target))
+    if (!names.has(name)) rmSync(join(target, name), { recursive: true });
+  for (const entry of entries) {
+    const paths = [join(source, entry.name), join(target, entry.name)] as const;
+    if (entry.isDirectory()) updateFolder(...paths);
+    else if (entry.isFile()) updateFile(...paths);
+  }
 }
 
-async function makeFolder(path: string): Promise<void> {
-  await mkdir(path, { recursive: true });
-  await chmod(path, 0o755);
+/** The modification time is set last, so an interrupted copy is repeated. */
+function updateFile(source: string, target: string): void {
+  const { size, mtime } = statSync(source);
+  const copy = lstatSync(target, { throwIfNoEntry: false });
+  if (copy?.size === size && copy.mtime.getTime() === mtime.getTime() && (copy.mode & 0o7777) === 0o644)
+    return;
+  if (copy) rmSync(target, { recursive: true });
+  copyFileSync(source, target);
+  chmodSync(target, 0o644);
+  utimesSync(target, mtime, mtime);
 }
 
-async function listFilesRecursively(folder: string): Promise<string[]> {
-  const entries = await readdir(folder, { withFileTypes: true, recursive: true }).catch(() => []);
-  return entries
-    .filter((entry) => entry.isFile())
-    .map((entry) => join(entry.parentPath ?? entry.path, entry.name));
+function makeFolder(path: string): void {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === false) rmSync(path);
+  mkdirSync(path, { recursive: true });
+  chmodSync(path, 0o755);
 }
