@@ -30,8 +30,8 @@ bool tls_send(SSL *session, const uint8_t *data, int length) {
     if (!was_interrupted(session, result))
       return finish(false);
   BIO *buffer = SSL_get_wbio(session);
-  while (BIO_ctrl(buffer, BIO_CTRL_FLUSH, 0, NULL) <= 0)
-    if (!BIO_test_flags(buffer, BIO_FLAGS_SHOULD_RETRY))
+  while (BIO_flush(buffer) <= 0)
+    if (!BIO_should_retry(buffer))
       return finish(false);
   return true;
 }

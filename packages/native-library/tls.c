@@ -41,10 +41,9 @@ static SSL *new_session(bool is_server, const char *cipher_suites) {
     /* No authority is trusted, so a server cannot present a certificate in place of the key. */
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
   }
-  SSL_CTX_ctrl(context, SSL_CTRL_SET_READ_AHEAD, 1, NULL);
+  SSL_CTX_set_read_ahead(context, 1);
   SSL_CTX_set_default_read_buffer_len(context, BATCH_BYTES);
-  bool is_set_up = SSL_CTX_ctrl(context, SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_3_VERSION, NULL) &&
-                   SSL_CTX_set_ciphersuites(context, cipher_suites);
+  bool is_set_up = SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) && SSL_CTX_set_ciphersuites(context, cipher_suites);
   SSL *session = is_set_up ? SSL_new(context) : NULL;
   /* The session keeps a reference. */
   SSL_CTX_free(context);
@@ -60,7 +59,7 @@ static bool attach_socket(SSL *session, int socket) {
   SSL_set0_rbio(session, BIO_new_socket(socket, BIO_NOCLOSE));
   BIO_push(buffer, BIO_new_socket(socket, BIO_NOCLOSE));
   return SSL_get_rbio(session) != NULL && BIO_next(buffer) != NULL &&
-         BIO_ctrl(buffer, BIO_C_SET_BUFF_SIZE, BATCH_BYTES + BATCH_BYTES / 64, NULL) > 0;
+         BIO_set_buffer_size(buffer, BATCH_BYTES + BATCH_BYTES / 64) > 0;
 }
 
 SSL *tls_open(int socket, bool is_server, const unsigned char key[KEY_BYTES], const char *cipher_suites) {

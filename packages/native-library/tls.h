@@ -1,7 +1,8 @@
 /* TLS sessions between nodes. Both the library and ryokan-tunnel contain tls.c. */
-#include "libssl.h"
-
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Bytes that are encrypted and sent at once. With larger batches, the buffers no longer stay in the cache. */
 #define BATCH_BYTES (64 * 1024)

@@ -72,8 +72,8 @@ static enum step send_some(struct connection *c) {
     return ADVANCED;
   case FLUSHING:
   case FLUSHING_CLOSE:
-    if (BIO_ctrl(buffer, BIO_CTRL_FLUSH, 0, NULL) <= 0)
-      return BIO_test_flags(buffer, BIO_FLAGS_SHOULD_RETRY) ? wait_for(&c->network_events, POLLOUT) : failed("sending");
+    if (BIO_flush(buffer) <= 0)
+      return BIO_should_retry(buffer) ? wait_for(&c->network_events, POLLOUT) : failed("sending");
     c->sending = c->sending == FLUSHING ? READING : CLOSED;
     return ADVANCED;
   default:

@@ -24,6 +24,7 @@ import type { BuildOptions } from 'esbuild';
 import { buildCli, networkDefaults } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { manualScript, manualSources, renderManual, type Site } from '../manual/render.ts';
+import { compile, hardeningFlags, type NativeProgram, nativePrograms } from './native.ts';
 
 /** Programs in dist/ and their entry points. */
 const programs = {
@@ -84,33 +85,6 @@ const webSources = [
   'package-lock.json',
 ];
 
-const opensslFlags = ['-l:libssl.so.3', '-l:libcrypto.so.3'] as const;
-
-const nativeLibrary = {
-  name: 'library',
-  file: 'libryokan.so',
-  sources: ['packages/native-library'],
-  linkFlags: ['-shared', '-fPIC', ...opensslFlags],
-} as const;
-
-/** C programs in dist/, with their sources and linker flags. */
-const nativePrograms = [
-  // Linked statically, so that it does not have to read any file while the rest of the system hangs.
-  { name: 'guard', file: 'ryokan-guard', sources: ['packages/guard'], linkFlags: ['-static'] },
-  // Linked dynamically, so that security updates of the host's crypt(3) apply.
-  { name: 'helper', file: 'ryokan-helper', sources: ['packages/native-helper'], linkFlags: ['-lcrypt'] },
-  {
-    name: 'tunnel',
-    file: 'ryokan-tunnel',
-    sources: [
-      'packages/tunnel',
-      ...['tls.c', 'tls.h', 'libssl.h'].map((name) => `packages/native-library/${name}`),
-    ],
-    linkFlags: opensslFlags,
-  },
-  nativeLibrary,
-] as const;
-
 /** Native modules and esbuild itself are loaded from node_modules at run time. Everything else is bundled. */
 const external = ['@photostructure/sqlite', '@lydell/node-pty', 'koffi', 'esbuild'];
 
@@ -139,10 +113,10 @@ interface Part {
 
 const adminPart: Part = { name: 'admin', sources: adminSources, make: buildAdmin };
 
-const nativePart = (program: (typeof nativePrograms)[number], packages?: Promise<unknown>): Part => ({
-  name: program.name,
+const nativePart = (name: string, program: NativeProgram, packages?: Promise<unknown>): Part => ({
+  name,
   sources: program.sources,
-  make: () => buildNative(program, packages),
+  make: () => buildNative(name, program, packages),
 });
 
 /** Brings dist/ up to date. */
@@ -154,7 +128,7 @@ export async function build(request: BuildRequest = {}): Promise<void> {
     { name: 'messages', sources: [`${japaneseMessages}.ts`, japaneseMessages], make: buildMessages },
     { name: 'cli', sources: cliSources, make: buildClient },
     { name: 'web', sources: webSources, make: buildWeb },
-    ...nativePrograms.map((program) => nativePart(program, request.packages)),
+    ...Object.entries(nativePrograms).map(([name, program]) => nativePart(name, program, request.packages)),
   ];
   await Promise.all(parts.map((part) => buildPart(part, { force: request.force })));
   // The manual is stored in dist/web. It is a part of its own, so that editing it does not rebuild the Web UI.
@@ -177,7 +151,7 @@ export const buildAdminOnly = (): Promise<void> => buildPart(adminPart, { quiet:
 
 /** Brings only the C library up to date, which the unit tests load. */
 export const buildLibraryOnly = (packages: Promise<unknown>): Promise<void> =>
-  buildPart(nativePart(nativeLibrary, packages), { quiet: true });
+  buildPart(nativePart('library', nativePrograms.library, packages), { quiet: true });
 
 async function buildPart(
   { name, sources, make }: Part,
@@ -329,20 +303,20 @@ async function describeFailure(error: unknown): Promise<never> {
 }
 
 async function buildNative(
-  { name, file, sources, linkFlags }: (typeof nativePrograms)[number],
+  name: string,
+  { file, sources, linkFlags }: NativeProgram,
   packages: Promise<unknown> = Promise.resolve(),
 ): Promise<void> {
   await packages;
   const target = inProject('dist', file);
   const fresh = `${target}.${process.pid}`;
-  const files = sources.flatMap((path) => filesBelow(inProject(path))).filter((path) => path.endsWith('.c'));
   try {
-    await run('gcc', ['-O2', '-Wall', '-Wextra', '-o', fresh, ...files, ...linkFlags]);
+    await compile(sources, [...hardeningFlags, ...linkFlags], fresh);
     renameSync(fresh, target);
   } catch (error) {
     const text = error instanceof ExecError ? error.stderr.trim() || error.message : String(error);
     throw new Problem(
-      `the ${name} does not build (it needs the packages gcc, libc6-dev and libcrypt-dev):\n${text}`,
+      `the ${name} does not build (it needs the packages gcc, libc6-dev, libcrypt-dev and libssl-dev):\n${text}`,
     );
   }
 }

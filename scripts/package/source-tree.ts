@@ -16,7 +16,7 @@ import { thirdPartyLicenses } from './third-party-licenses.ts';
 import { addTinyImage } from './tiny-image.ts';
 
 /** The entries of debian-packages.txt that only a checkout needs. The package contains compiled programs. */
-export const compilerPackages = ['gcc', 'libc6-dev', 'libcrypt-dev'];
+export const compilerPackages = ['gcc', 'libc6-dev', 'libcrypt-dev', 'libssl-dev'];
 
 export async function writeSourceTree(root: string, key: SigningKey): Promise<void> {
   const { SOURCE_DATE_EPOCH } = process.env;

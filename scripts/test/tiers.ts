@@ -63,7 +63,7 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
   'users and guests stay within their permissions': [
     ...integration('access', 'permission-matrix limited-permissions'),
     ...integration('containers', 'unpack'),
-    ...integration('node', 'hardening'),
+    ...integration('node', 'hardening native-programs'),
   ],
   'a network change does not lock the administrator out': integration(
     'network',

@@ -21,12 +21,17 @@ import { join } from 'node:path';
 import { cgroupMounts } from '@ryokan/server/host/process/cgroup.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { processStat } from '@ryokan/server/host/process/procfs.ts';
-import { afterEach, beforeEach, expect, test } from 'vitest';
-import { projectRoot } from '../../support/node/node.ts';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
+import { buildSanitized } from '../../support/native/sanitized.ts';
 import { signal } from '../../support/node/signal.ts';
 import { sleep, waitFor } from '../../support/node/wait.ts';
 
-const program = join(projectRoot, 'dist', 'ryokan-guard');
+/** A memory error or undefined behavior ends this guard, which fails the test. The tests of fencing use the shipped one. */
+const buildFolder = mkdtempSync('/tmp/ryokan-guard-build-');
+const program = join(buildFolder, 'ryokan-guard');
+beforeAll(() => buildSanitized('guard', program));
+afterAll(() => rmSync(buildFolder, { recursive: true }));
+
 const { v1, v2 } = cgroupMounts();
 const mounts = [...new Set(v1.cpu ? [v1.cpu, v1.freezer] : [v2?.path])].filter(
   (mount) => mount !== undefined,

@@ -25,7 +25,8 @@ export async function debian13Layers(root: Debian13Root): Promise<string[]> {
     return addLayer(root, await debian13Layers('minimal'), [
       'nodejs',
       'udev',
-      ...listed('packaging/debian-packages.txt'),
+      // Only the root `tests` builds this checkout, and its npm depends on these headers.
+      ...listed('packaging/debian-packages.txt').filter((name) => name !== 'libssl-dev'),
     ]);
   const tests = await addLayer(root, await debian13Layers('node'), listed('test/packages.txt'));
   // test/packages.txt cannot list npm, which comes with Node.js on other machines.

@@ -1,0 +1,54 @@
+/* Gives the guard random requests and heartbeat lines. It reaches no guest, process or watchdog. */
+#include "fuzz.h"
+
+#include <signal.h>
+
+#define kill(pid, number) ((void)0)
+#define main guard_main
+#include "../../../packages/guard/main.c"
+
+bool add_group_parent(const char *folder) { return folder; }
+bool kill_guest(unsigned vmid) { return vmid % 7 > 0 || below(2); }
+bool guest_has_processes(unsigned vmid) { return vmid % 2; }
+bool freeze_guest(unsigned vmid) { return vmid % 3; }
+void thaw_guest(unsigned vmid) { (void)vmid; }
+bool guest_is_frozen(unsigned vmid) { return vmid % 5 == 0; }
+bool hold_nfs(bool wanted) { return wanted; }
+bool is_nfs_held(void) { return false; }
+const char *open_watchdog(struct watchdog *device, const char *path, int timeout) { return (void)device, (void)timeout, path; }
+void feed_watchdog(struct watchdog *device) { (void)device; }
+bool close_watchdog(struct watchdog *device) { return device; }
+void reset_now(const struct watchdog *device) { (void)device; }
+int enter(int argc, char **argv) { return (void)argv, argc; }
+
+static void fuzz_once(void) {
+  static const char *const words[] = {"guests", "announce ", "abandon", "enter ", "status", "end open", "end fenced", "sent ",
+                                      "acknowledged ", "limit ", "kill ", "fenced", "ended", " 100", " 101!", " 102*", " 103~", " "};
+  static char line[LINE];
+  /* A heartbeat process that seems to run keeps the guard from starting one. */
+  heartbeat = 1;
+  phase = below(COUNT(phase_names));
+  char *text = random_text(words, COUNT(words));
+  int ends[2];
+  CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends) == 0);
+  CHECK(dprintf(ends[1], "%s\n", text) > 0);
+  struct stream *client = clients;
+  client->fd = ends[0];
+  client->length = 0;
+  CHECK(receive(client));
+  if (below(2)) {
+    while (next_line(client, line)) handle_heartbeat_line(line);
+    CHECK(client->length == 0);
+  } else {
+    CHECK(next_line(client, line));
+    handle_request(client, line);
+    /* Only `end` is answered later. */
+    ssize_t length = read(ends[1], line, LINE);
+    CHECK(is_ending || (length > 0 && line[length - 1] == '\n'));
+  }
+  if (client->fd >= 0) close(client->fd);
+  if (below(100) == 0) guest_count = 0;
+  is_ending = false;
+  close(ends[1]);
+  free(text);
+}
