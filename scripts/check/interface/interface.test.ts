@@ -40,6 +40,11 @@ const commandLines = {
     'cluster update plan --data D --nodes N --reboot auto --shutdown-guests --allow-removals --no-refresh --yes --detach --output-format json',
     'lab up --data D --nodes 3 --ceph --output-format json',
   ],
+  df0cbc99: [
+    'cluster shutdown --data D --timeout 5 --resume-on-mains',
+    'rename-node N --data D',
+    'restore-node FILE --data D --force',
+  ],
 };
 
 describe.each(Object.entries(commandLines))('release %s', (release, lines) => {

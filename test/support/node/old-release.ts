@@ -15,6 +15,8 @@ export const releaseCommits = {
   format2: 'cf8822282ee5d4c81ba77c623c7e95c379bf0f37',
   /** Adds guest identities, saved dirty bitmaps, health records and managed Ceph. */
   format3: 'ce00d67d76550f4c99aef6d5d57025cafa539535',
+  /** Release 0.2.0, with the fixes that followed it. */
+  format4: 'df0cbc99132379f836e5cc10db89249713d6d849',
 } as const;
 
 /**
