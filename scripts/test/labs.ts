@@ -22,11 +22,11 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
   [labs('active-directory'), server('access/realms/directory/')],
   [labs('ansible terraform terraform-sdn'), ['packages/api/src/methods/']],
   [labs('backup-browser backup-hung-fleecing'), server('backup/')],
-  [labs('backup-debian cloud-init-debian debian-browser debian-cli'), server('guests/qemu/cloud-init/')],
+  [labs('debian-guest'), server('guests/qemu/cloud-init/')],
   [labs('freeze-limit'), server('guests/qemu/agent/')],
   [labs('launch-debian'), server('launch/')],
   [labs('container-debian container-flow'), server('guests/lxc/setup/ guests/lxc/template/')],
-  [labs('debian-machine'), server('guests/lxc/limits.ts guests/lxc/lxc-config.ts host/process/cgroup.ts')],
+  [labs('kvm-machine'), server('guests/lxc/limits.ts guests/lxc/lxc-config.ts host/process/cgroup.ts')],
   [labs('kvm-machine'), server('host/hardware/')],
   [labs('cluster-update'), server('node/updates/')],
   [labs('disk-replacement'), server('storage/disks/')],
@@ -45,7 +45,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     server('storage/drivers/lvm/ storage/tools/lvm.ts'),
   ],
   [labs('storage-network'), server('storage/drivers/network/ storage/drivers/iscsi.ts')],
-  [labs('installer/cluster installer/interactive installer/serial installer/unattended'), installer],
+  [labs('installer/interactive installer/layouts installer/serial'), installer],
   [labs('installer/release'), [...installer, 'packaging/', 'scripts/package/', 'scripts/release/']],
 ];
 

@@ -1,6 +1,6 @@
 /**
  * End-to-end test of the README's main workflow in the browser, from the login page to an installer's screen.
- * test/lab/debian-browser.test.ts boots a full Debian system the same way.
+ * test/lab/debian-guest.test.ts uses a full Debian system.
  */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

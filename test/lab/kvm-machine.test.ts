@@ -5,9 +5,11 @@
 import { cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { zfsModules } from '../support/lab/kvm/assets.ts';
 import { diskDevice, KvmMachine, macOf, outsideAddress } from '../support/lab/kvm/machine.ts';
 import { waitFor } from '../support/node/wait.ts';
+import { containerWizardParams } from '../support/package/wizard-defaults.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';
 
 vi.setConfig({ testTimeout: 7_200_000, hookTimeout: 3_600_000 });
@@ -124,6 +126,67 @@ test("a Debian 13 container with the CLI's defaults boots under AppArmor without
   await machine.run('pct stop 200');
 });
 
+const initPid = (vmid: number) => machine.run(`lxc-info --name ${vmid} --pid --no-humanize`);
+const readCgroup = (vmid: number, files: string) =>
+  machine.run(`cd /sys/fs/cgroup/ryokan-machine13/${vmid}; cat ${files}`);
+
+test("a container with the wizard's defaults has cgroup v2 limits, which can change, and can be frozen", async () => {
+  const logShutdown = "trap 'echo stopped >>/starts; exit 0' PWR TERM\nsleep 86400 & wait\n";
+  await writeBusyboxTemplate(join(machine.shared, 'logging.tar.gz'), logShutdown);
+  const choices = { vmid: '203', template: '/shared/logging.tar.gz', onboot: true };
+  const { node: _node, ...params } = await containerWizardParams(choices);
+  const options = Object.entries(params).map(([name, value]) => `--${name} '${value}'`);
+  await machine.run(`pvesh create ${node}/lxc ${options.join(' ')}`);
+  expect(await readCgroup(203, 'memory.max memory.swap.max')).toBe(`${512 * 1024 ** 2}\n${512 * 1024 ** 2}`);
+  // The AppArmor profile must allow mounting proc, which nested containers need.
+  expect(await machine.run("pct exec 203 -- sh -c 'mount -t proc proc /tmp && echo mounted'")).toBe(
+    'mounted',
+  );
+  // LXC would log any setting that this version does not recognize or support.
+  expect(await machine.run('cat /var/lib/ryokan/log/lxc/203.log')).not.toMatch(/ (?:WARN|ERROR) /);
+  await machine.run('pct set 203 --memory 128 --cpulimit 0.5; pct suspend 203');
+  expect(await readCgroup(203, 'memory.max cpu.max cgroup.freeze')).toBe(
+    `${128 * 1024 ** 2}\n50000 100000\n1`,
+  );
+  await machine.run('pct resume 203');
+  expect(await readCgroup(203, 'cgroup.freeze')).toBe('0');
+});
+
+test('a container survives a restart of the service', async () => {
+  const before = await initPid(203);
+  await machine.run('systemctl restart ryokan');
+  expect(await machine.run('pct status 203')).toContain('running');
+  expect(await initPid(203)).toBe(before);
+});
+
+test('a VM has its CPU limit, and regains a USB device after udev has created a new device file for it', async () => {
+  const plug = () => machine.monitor('device_add', { driver: 'usb-tablet', id: 'tablet' });
+  await plug();
+  // With this OS type, the device is on an xHCI controller, which accepts every speed.
+  await machine.run(
+    'qm create 104 --memory 64 --ostype l26 --tablet 0 --cpulimit 0.5 --usb0 host=0627:0001 --start 1',
+  );
+  expect(await readCgroup(104, 'cpu.max')).toBe('50000 100000');
+  const pid = await machine.run("cut -d ' ' -f 1 /var/lib/ryokan/run/qemu/104.pid");
+  // find fails if QEMU closes a file during the search.
+  const find = `find /proc/${pid}/fd -lname '/dev/bus/usb/*' -printf '%l\\n' 2>/dev/null || true`;
+  const openedDevice = (former?: string) =>
+    waitFor(
+      async () => (await machine.run(find)).split('\n').find((file) => /\d$/.test(file) && file !== former),
+      {
+        timeout: 900,
+        every: 3000,
+        what: 'QEMU to open the tablet',
+      },
+    );
+  const first = await openedDevice();
+  await machine.monitor('device_del', { id: 'tablet' });
+  await machine.run(`while [ -e ${first} ]; do sleep 1; done`);
+  await plug();
+  await openedDevice(first);
+  await machine.run('qm stop 104');
+});
+
 test('a container on krbd is snapshotted, rolled back and destroyed without leaving a mapping', async ({
   onTestFinished,
 }) => {
@@ -161,6 +224,12 @@ test('a VM and a container on a ZFS pool start with their data after a reboot', 
   await machine.run('lxc-wait --name 202 --state RUNNING --timeout 600');
   expect(await machine.run('pct exec 202 -- cat /file')).toBe('kept');
   await machine.run('qm stop 105; pct stop 202');
+});
+
+test('the reboot has shut a container down cleanly and started it again', async () => {
+  await machine.run('lxc-wait --name 203 --state RUNNING --timeout 600');
+  expect(await machine.run('pct exec 203 -- cat /starts')).toBe('started\nstopped\nstarted');
+  await machine.run('pct stop 203');
 });
 
 const onSecond = '--data /var/lib/second';

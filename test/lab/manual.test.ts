@@ -15,7 +15,7 @@ import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
 /** Commands that are skipped, each with a reason. The first matching pattern applies. */
 const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] = [
-  [/^sudo .*\b(systemctl|install-service)\b/, 'needs systemd: test/lab/debian-machine.test.ts'],
+  [/^sudo .*\b(systemctl|install-service)\b/, 'needs systemd: test/lab/kvm-machine.test.ts'],
   [/^(sudo )?\.\/ryokan lab\b/, 'starts three machines: test/integration/cluster/lab-command.test.ts'],
   [/^sudo |^\.\/ryokan |^ryokan status/, 'works on the service of the whole machine: ryokan-command.test.ts'],
   [/^pvecm |\/cluster\/config\/| pve2\b/, 'needs several nodes: test/cluster'],

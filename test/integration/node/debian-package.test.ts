@@ -1,7 +1,7 @@
 /**
  * Follows the Debian package through its life on Debian 13 with systemd. Each test continues where the previous
  * one ended. Containers need the memory controller of cgroup v2, which this system may lack, so
- * test/lab/debian-machine.test.ts covers them under systemd.
+ * test/lab/kvm-machine.test.ts covers them under systemd.
  *
  * @module-tag safety
  */

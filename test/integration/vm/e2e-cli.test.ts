@@ -1,6 +1,6 @@
 /**
- * End-to-end test of the main workflow with the CLI, run as root. test/lab/debian-cli.test.ts covers the
- * second workflow, a full Debian system.
+ * End-to-end test of the main workflow with the CLI, run as root. e2e-rest.test.ts covers the second workflow, a full
+ * Debian system.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';

@@ -1,4 +1,8 @@
-/** A release folder on a local web server, and a node from its ISO that gets the next version from there. */
+/**
+ * A release folder on a local web server, and a node from its ISO that gets the next version from there.
+ *
+ * @module-tag safety
+ */
 import { spawn } from 'node:child_process';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,14 +13,8 @@ import { publish } from '../../../scripts/package/repository.ts';
 import { SigningKey } from '../../../scripts/package/signing-key.ts';
 import { buildRelease } from '../../../scripts/release/release.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
-import {
-  addressOf,
-  answerFor,
-  bootNode,
-  hourMs,
-  InstallerLab,
-  installUnattended,
-} from '../../support/installer/lab.ts';
+import { defaultInstallationTests } from '../../support/installer/default-installation.ts';
+import { addressOf, bootNode, hourMs, InstallerLab } from '../../support/installer/lab.ts';
 import type { TestMachine } from '../../support/installer/machine.ts';
 import { buildNextVersion } from '../../support/package/debian-packages.ts';
 
@@ -68,13 +66,10 @@ test('refuses to replace a released version', { timeout: hourMs }, async () => {
   await expect(release()).rejects.toThrow('a released version must not change');
 });
 
-test('installs a node from the ISO', { timeout: 2 * hourMs }, async () => {
-  machine = await lab.addMachine({
-    firmware: 'bios',
-    disks: [{ serial: 'SYSTEM', sizeGiB: 32, bus: 'virtio' }],
-  });
-  const answer = answerFor(1, { 'disk-setup': { filesystem: 'ext4', filter: { ID_SERIAL: 'SYSTEM' } } });
-  await installUnattended(machine, { cd: await lab.isoWithAnswer(machine, answer) });
+const installedMachine = defaultInstallationTests(lab);
+
+test('boots the installed node on a CPU with KVM', { timeout: 2 * hourMs }, async () => {
+  machine = installedMachine();
   // The machine's clock falls behind after the boot, and apt rejects a signature from the future.
   await publishNextVersion();
   await bootNode(machine, { kvmEmulatorRoot });

@@ -30,7 +30,7 @@ export async function cachedIso(): Promise<string> {
 
 /** Returns a folder that is empty at first, and that the tests fill step by step. */
 export async function savedDisksFolder(iso: string): Promise<string> {
-  const steps = fingerprint(['test/support/installer', 'test/lab/installer/cluster.test.ts']);
+  const steps = fingerprint(['test/support/installer', 'test/lab/installer/layouts.test.ts']);
   const inputs = { revision: 1, iso: await sha256File(iso), steps };
   return cachedAsset(testCacheDir(), { name: 'installed-disks', inputs, build: async () => {} });
 }

@@ -187,15 +187,6 @@ export class DebianMachine {
     return runInGuest(this.#qemu.agentPath, script, timeout, agentPollIntervalMs);
   }
 
-  /** Plugs an emulated tablet with the IDs 0627:0001 into the machine. */
-  async plugUsbTablet(): Promise<void> {
-    await this.#qemu.command('device_add', { driver: 'usb-tablet', id: 'tablet' });
-  }
-
-  async unplugUsbTablet(): Promise<void> {
-    await this.#qemu.command('device_del', { id: 'tablet' });
-  }
-
   /** Pulls one of the empty disks out of the running machine. */
   async unplugDisk(name: string): Promise<void> {
     await this.#qemu.command('device_del', { id: name });

@@ -75,7 +75,7 @@ const emulatorArguments = [
   ]),
   ...[...tap('virtio'), '-device', 'virtio-net-pci,netdev=virtio,addr=0xa'],
   ...[...drive('root'), '-device', 'virtio-blk-pci,drive=root'],
-  ...['-device', 'virtio-rng-pci'],
+  ...['-device', 'virtio-rng-pci', '-device', 'qemu-xhci'],
   ...['-virtfs', 'local,path=/mnt/shared,mount_tag=shared,security_model=none,readonly=on'],
 ];
 
@@ -159,8 +159,9 @@ export class KvmMachine {
       throw new Error(`the emulator has died: ${readFileSync(join(this.folder, 'emulator.log'), 'utf8')}`);
   }
 
-  private monitor(command: string): Promise<unknown> {
-    return qmp(join(this.folder, 'qmp'), command);
+  /** Sends a QMP command to the emulator. */
+  monitor(command: string, args?: Record<string, unknown>): Promise<unknown> {
+    return qmp(join(this.folder, 'qmp'), command, args);
   }
 
   private async powerOn(): Promise<void> {

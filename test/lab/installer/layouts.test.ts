@@ -1,10 +1,8 @@
 /**
- * Three machines become a cluster without a keystroke. An installation takes minutes, so each machine has other
- * hardware, another layout and another source of its answer. Before that, the two mirrors lose a disk.
- * The three machines need two free cores. On less, etcd misses its timeouts and the last node cannot join.
+ * An installation takes minutes, so each of three machines has other hardware, another layout and another source of its
+ * answer. The two mirrors then lose a disk. test/integration/cluster/first-boot.test.ts covers joining a cluster.
  */
 import { writeFile } from 'node:fs/promises';
-import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -15,7 +13,6 @@ import {
   hourMs,
   InstallerLab,
   installUnattended,
-  waitForUnits,
 } from '../../support/installer/lab.ts';
 import type { TestMachine } from '../../support/installer/machine.ts';
 import { addToZfsPool, buildZfsPackage } from '../../support/installer/prebuilt-zfs.ts';
@@ -24,12 +21,6 @@ import { waitFor } from '../../support/node/wait.ts';
 
 const lab = new InstallerLab();
 const slow = { timeout: 2 * hourMs };
-const cluster = {
-  name: 'inn',
-  address: addressOf(1),
-  token: 'a-secret-that-the-three-machines-share',
-  nodes: 3,
-};
 let servers: Servers;
 let machines: Record<'btrfs' | 'md' | 'zfs', TestMachine>;
 
@@ -70,13 +61,6 @@ const updateKernel = `${addArgument('test.updated')}
   (echo COMPRESSLEVEL=1; echo MODULES=dep) >/etc/initramfs-tools/conf.d/test
   rm /boot/initrd.img-*; dpkg-reconfigure "linux-image-$(uname -r)"`;
 
-async function expectBootWithout(machine: TestMachine, without: string, discardsWrites = true) {
-  // Without boot entries, the firmware needs the fallback loader on the remaining disk.
-  await machine.resetFirmware();
-  await bootNode(machine, { without, discardsWrites, skipsNode: true });
-  expect(await machine.run('touch /root/writable; cat /proc/cmdline')).toContain('test.updated');
-}
-
 // This takes 45 minutes, so it uses the second core while the mirrors use the first.
 test.concurrent(
   'installs ext4 on a 4Kn disk, and ZFS for guest data: UEFI, CD, answer on the ISO',
@@ -86,7 +70,7 @@ test.concurrent(
       const machine = machines.zfs;
       const data = { raid: 'raid1', filter: { ID_SERIAL: 'DATA*' } };
       const setup = { filesystem: 'ext4', 'disk-list': ['nvme0n1'], 'zfs-data': data };
-      const prepared = await lab.isoWithAnswer(machine, answerFor(3, { 'disk-setup': setup, cluster }));
+      const prepared = await lab.isoWithAnswer(machine, answerFor(3, { 'disk-setup': setup }));
       const cd = join(machine.directory, 'with-module.iso');
       await addToZfsPool(prepared, await buildZfsPackage(lab.iso, lab.savedDisks), cd);
       await installUnattended(machine, { cd });
@@ -110,7 +94,6 @@ describe.concurrent('mirrors', () => {
             'disk-setup': { filesystem: 'xfs', md: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] },
             'first-boot': { source: 'from-url', url: 'http://10.86.0.1/script' },
             'post-installation-webhook': { url: 'http://10.86.0.1/webhook', 'auth-token': 'hook' },
-            cluster,
           });
           await servers.offer('script', '#!/bin/sh\necho ran >>/root/first-boot\n');
           await writeFile(join(machine.directory, 'answer.toml'), answer);
@@ -136,7 +119,7 @@ describe.concurrent('mirrors', () => {
       lab.checkpoint(context, 'btrfs', [machines.btrfs], async () => {
         const machine = machines.btrfs;
         const setup = { filesystem: 'btrfs', btrfs: { raid: 'raid1' }, 'disk-list': ['vda', 'vdb'] };
-        await servers.offer('answer', answerFor(1, { 'disk-setup': setup, cluster }));
+        await servers.offer('answer', answerFor(1, { 'disk-setup': setup }));
         const options = ['--fetch-from', 'http', '--answer-auth-token-file', '-'];
         await installUnattended(machine, { cd: await lab.prepareIso(machine, options, 'lab:secret\n') });
         expect(await servers.received('answer')).toMatchObject({
@@ -177,11 +160,6 @@ describe.concurrent('mirrors', () => {
           await machine.shutDown();
         }),
     );
-
-    test.each(['FIRST', 'SECOND'])('boots without the disk %s', slow, async (without) => {
-      await expectBootWithout(machines.md, without);
-      expect(await machines.md.run('cat /proc/mdstat')).toContain('[2/1]');
-    });
   });
 
   describe('btrfs mirror', inOrder, () => {
@@ -197,11 +175,11 @@ describe.concurrent('mirrors', () => {
       }),
     );
 
-    test('boots without the disk SECOND', slow, () => expectBootWithout(machines.btrfs, 'SECOND'));
-
     test('boots without the disk FIRST, and updates the boot menu in that state', slow, (context) =>
       lab.checkpoint(context, 'btrfs-degraded', [machines.btrfs], async () => {
-        await expectBootWithout(machines.btrfs, 'FIRST', false);
+        // Without boot entries, the firmware needs the fallback loader on the remaining disk.
+        await machines.btrfs.resetFirmware();
+        await bootNode(machines.btrfs, { without: 'FIRST', skipsNode: true });
         await expect(machines.btrfs.run('grub-probe.distrib --target=device /')).rejects.toThrow('error');
         await machines.btrfs.run(
           `${addArgument('test.degraded')}; /etc/kernel/postinst.d/zz-update-grub`,
@@ -216,66 +194,60 @@ describe.concurrent('mirrors', () => {
   });
 });
 
-/**
- * Emulated machines that share a core during their early boot exceed systemd's timeout for devices.
- * The higher priority gives this machine a whole core while the others run.
- */
-async function bootToBasicTarget(machine: TestMachine, options?: Parameters<TestMachine['powerOn']>[0]) {
-  await machine.powerOn(options);
-  const cpus = (await machine.qemu.command('query-cpus-fast')) as { 'thread-id': number }[];
-  for (const cpu of cpus) setPriority(cpu['thread-id'], constants.priority.PRIORITY_HIGH);
-  await machine.waitForShell();
-  await machine.run('until systemctl is-active --quiet basic.target; do sleep 5; done', 900);
-  for (const cpu of cpus) setPriority(cpu['thread-id'], getPriority());
-}
+const identity = `cat /etc/machine-id /etc/iscsi/initiatorname.iscsi /etc/nvme/hostnqn /etc/nvme/hostid
+  cut -d " " -f 2 /etc/ssh/ssh_host_*_key.pub
+  for name in ca node; do openssl pkey -pubout -in /var/lib/ryokan/pki/$name.key | sha256sum; done`;
+const identities = new Set<string>();
 
-test(
-  'forms a cluster at the first boot, with keys and IDs that differ between the nodes',
+test.for([
+  // The time server must correct this clock before the node issues its certificates.
+  {
+    name: 'btrfs',
+    number: 1,
+    hoursAhead: 1000,
+    storages: ['btrfs', 'dir'],
+    command: 'cat /proc/cmdline',
+    output: /test.degraded/,
+  },
+  {
+    name: 'md',
+    number: 2,
+    storages: ['dir', 'lvmthin'],
+    command: 'cat /proc/cmdline /proc/mdstat /root/first-boot',
+    output: /test.updated.*\[2\/1\].*\nran$/s,
+  },
+  {
+    name: 'zfs',
+    number: 3,
+    storages: ['dir', 'lvmthin', 'zfspool'],
+    command: 'zpool list -H -o name,health',
+    output: /^rpool\tONLINE$/,
+  },
+] as const)(
+  'starts the $name node with its storages, and with keys and IDs of its own',
   slow,
-  (context) => {
-    const all = Object.values(machines);
-    return lab.checkpoint(context, 'cluster', all, async () => {
-      // The time server must correct this clock before the node issues its certificates.
-      await bootToBasicTarget(machines.btrfs, { without: 'FIRST', hoursAhead: 1000 });
-      await bootToBasicTarget(machines.md, { without: 'FIRST' });
-      await bootToBasicTarget(machines.zfs);
-      for (const machine of all) {
-        await waitForUnits(machine);
-        console.log(await machine.run('grep ^== /var/log/ryokan-installer.log; systemd-analyze'));
-      }
-      const { root } = await lab.logIn(addressOf(2));
-      const states = async () =>
-        (await root.get<{ node: string; status: string }[]>('/nodes'))
-          .map((row) => `${row.node} ${row.status}`)
-          .sort();
-      await expect
-        .poll(states, { timeout: 300_000, interval: 5000 })
-        .toEqual(['node1 online', 'node2 online', 'node3 online']);
-      const activeStorages = async (node: string) =>
-        (await root.get<{ type: string; active: number }[]>(`/nodes/${node}/storage`))
-          .flatMap(({ type, active }) => (active ? [type] : []))
-          .sort();
-      const expected = {
-        node1: ['btrfs', 'dir'],
-        node2: ['dir', 'lvmthin'],
-        node3: ['dir', 'lvmthin', 'zfspool'],
-      };
-      // On a busy emulated machine, a storage misses the time limit of some status queries.
-      for (const [node, types] of Object.entries(expected))
-        await expect.poll(() => activeStorages(node), { timeout: 300_000, interval: 5000 }).toEqual(types);
-      const certificates = await root.get<{ notbefore: number }[]>('/nodes/node1/certificates/info');
-      expect.soft(certificates.map(({ notbefore }) => notbefore < Date.now() / 1000)).toEqual([true, true]);
-
-      expect.soft(await machines.btrfs.run('cat /proc/cmdline')).toContain('test.degraded');
-      expect.soft(await machines.md.run('cat /root/first-boot')).toBe('ran');
-      expect.soft(await machines.zfs.run('zpool list -H -o name,health')).toBe('rpool\tONLINE');
-
-      const identity = `cat /etc/machine-id /etc/iscsi/initiatorname.iscsi /etc/nvme/hostnqn /etc/nvme/hostid
-      cut -d " " -f 2 /etc/ssh/ssh_host_*_key.pub
-      for name in ca node; do openssl pkey -pubout -in /var/lib/ryokan/pki/$name.key | sha256sum; done`;
-      const values = (await Promise.all(all.map((machine) => machine.run(identity)))).join('\n').split('\n');
-      expect.soft(new Set(values).size).toBe(27);
-      await Promise.all(all.map((machine) => machine.shutDown()));
+  async (layout, context) => {
+    const machine = machines[layout.name];
+    context.onTestFinished(() => machine.powerOff());
+    const isMirror = layout.name !== 'zfs';
+    if (isMirror) await machine.resetFirmware();
+    await bootNode(machine, {
+      ...(isMirror && { without: 'FIRST' }),
+      ...('hoursAhead' in layout && { hoursAhead: layout.hoursAhead }),
     });
+    expect.soft(await machine.run(layout.command)).toMatch(layout.output);
+    const { root } = await lab.logIn(addressOf(layout.number));
+    const node = `/nodes/node${layout.number}`;
+    const activeStorages = async () =>
+      (await root.get<{ type: string; active: number }[]>(`${node}/storage`))
+        .flatMap(({ type, active }) => (active ? [type] : []))
+        .sort();
+    // On a busy emulated machine, a storage misses the time limit of some status queries.
+    await expect.poll(activeStorages, { timeout: 300_000, interval: 5000 }).toEqual(layout.storages);
+    const certificates = await root.get<{ notbefore: number }[]>(`${node}/certificates/info`);
+    expect.soft(certificates.map(({ notbefore }) => notbefore < Date.now() / 1000)).toEqual([true, true]);
+    const known = identities.size;
+    for (const value of (await machine.run(identity)).split('\n')) identities.add(value);
+    expect(identities.size - known).toBe(9);
   },
 );

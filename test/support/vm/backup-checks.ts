@@ -1,25 +1,19 @@
-/**
- * Checks backup consistency with a Debian guest that continuously writes numbered, checksummed records to its
- * file system. This is a lab test because it needs two boots of about 60 s each.
- */
+/** Checks the consistency of backups of a Debian guest that continuously writes numbered, checksummed records. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { run } from '../../packages/server/src/host/process/exec.ts';
-import { testCacheDir } from '../support/images/asset-cache.ts';
-import { buildDebianImage } from '../support/images/debian-image.ts';
-import type { ApiSession } from '../support/node/api-session.ts';
-import { jsonOf } from '../support/node/http-client.ts';
-import { startNode, type TestNode } from '../support/node/node.ts';
-import { waitFor } from '../support/node/wait.ts';
-import { shell, waitForGuestAgent } from '../support/vm/agent-checks.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import type { ApiSession } from '../node/api-session.ts';
+import type { TestNode } from '../node/node.ts';
+import { waitFor } from '../node/wait.ts';
+import { shell } from './agent-checks.ts';
 
 let node: TestNode;
 let admin: ApiSession;
 let folder: string;
+let vmid: number;
 
-const vmid = 520;
 /**
  * Shell script that appends records of the form `NUMBER TEXT CHECKSUM`, where the checksum is the SHA-256 of
  * the first two fields. Each record is synced to disk before the next is written.
@@ -31,28 +25,10 @@ const inGuest = (script: string) => shell({ session: admin, path: `${node.path}/
 /** Returns the number of the last record that was synced to disk. */
 const lastSyncedRecord = async () => Number(await inGuest('cat /run/written'));
 
-beforeAll(async () => {
-  const image = await buildDebianImage(testCacheDir());
-  node = await startNode({ name: 'records1' });
+async function startWriting(): Promise<void> {
   admin = await node.admin();
   folder = await mkdtemp('/var/tmp/ryokan-records-');
   await node.addStorage({ storage: 'store', type: 'dir', path: folder, content: 'backup', deduplicate: 1 });
-  const response = await admin.uploadFile(`${node.path}/storage/local/upload`, image.path, {
-    content: 'import',
-  });
-  expect((await admin.waitForTask(jsonOf<string>(response).data, 300)).exitstatus).toBe('OK');
-  await admin.run('POST', `${node.path}/qemu`, {
-    vmid,
-    name: 'records',
-    memory: 512,
-    cores: 2,
-    agent: 1,
-    boot: 'order=scsi0',
-    scsihw: 'virtio-scsi-pci',
-    scsi0: 'local:0,import-from=local:import/debian.qcow2',
-  });
-  await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
-  await waitForGuestAgent({ session: admin, path: `${node.path}/qemu/${vmid}` }, 900);
   // Run the script from a file, because systemd would expand the variables in a command line.
   await inGuest(`cat >/run/writer <<'END'\n${writer}\nEND\nsystemd-run --unit=records bash /run/writer`);
   await waitFor(async () => (await lastSyncedRecord().catch(() => 0)) > 5, {
@@ -60,11 +36,7 @@ beforeAll(async () => {
     every: 1000,
     what: 'the first records',
   });
-}, 1_800_000);
-afterAll(async () => {
-  await node?.stop();
-  if (folder) await rm(folder, { recursive: true });
-});
+}
 
 /**
  * Backs up the guest while it is writing. Returns the backup's volume ID and the number of the last record
@@ -82,7 +54,7 @@ async function backUp(storage: string): Promise<{ readonly volid: string; readon
 
 /** Restores a backup, asserts that its file system is clean and returns the records in it. */
 async function recordsIn(volid: string): Promise<string[]> {
-  const copy = vmid + 1;
+  const copy = vmid + 20;
   await admin.run('POST', `${node.path}/qemu`, { vmid: copy, archive: volid, unique: 1 }, 600);
   const image = join(folder, 'disk.raw');
   const { scsi0 = '' } = await admin.get<{ scsi0?: string }>(`${node.path}/qemu/${copy}/config`);
@@ -120,19 +92,32 @@ function expectComplete(records: readonly string[], before: number): void {
   }
 }
 
-test('an archive has a clean file system and all records written before the backup started', async () => {
-  const { volid, before } = await backUp('local');
-  expectComplete(await recordsIn(volid), before);
-}, 900_000);
+/** Defines the tests for a running VM whose agent responds. */
+export function backupTests(getNode: () => TestNode, guest: number): void {
+  beforeAll(() => {
+    [node, vmid] = [getNode(), guest];
+    return startWriting();
+  });
+  afterAll(async () => {
+    await inGuest('systemctl stop records');
+    await node.cli('pvesm', 'remove', 'store');
+    await rm(folder, { recursive: true });
+  });
 
-test('full and incremental deduplicated backups have a clean file system and all earlier records', async () => {
-  for (let round = 0; round < 2; round++) {
-    const { volid, before } = await backUp('store');
+  test('an archive has a clean file system and all records written before the backup started', async () => {
+    const { volid, before } = await backUp('local');
     expectComplete(await recordsIn(volid), before);
-  }
-}, 900_000);
+  }, 900_000);
 
-test('the guest agent responds in a boot test of the backup', async () => {
-  const { volid } = await backUp('store');
-  await admin.run('POST', `${node.path}/vzdump/boot-test`, { volume: volid, timeout: 600 }, 700);
-}, 900_000);
+  test('full and incremental deduplicated backups have a clean file system and all earlier records', async () => {
+    for (let round = 0; round < 2; round++) {
+      const { volid, before } = await backUp('store');
+      expectComplete(await recordsIn(volid), before);
+    }
+  }, 900_000);
+
+  test('the guest agent responds in a boot test of the backup', async () => {
+    const { volid } = await backUp('store');
+    await admin.run('POST', `${node.path}/vzdump/boot-test`, { volume: volid, timeout: 600 }, 700);
+  }, 900_000);
+}

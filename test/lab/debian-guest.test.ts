@@ -2,10 +2,12 @@
  * Tests cloud-init with a real Debian guest, which takes its user, SSH key, host name, network and DNS
  * settings from the image that the node generates. The results are read through the guest agent.
  *
- * This is a lab test because it needs three boots of about 60 s each. The guest agent tests reuse the first
- * boot.
+ * This is a lab test because it needs three boots of about 60 s each. The tests of the Web UI, of backups and of
+ * the guest agent reuse the first boot.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { logInByForm, waitForTerminalText } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildDebianImage } from '../support/images/debian-image.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
@@ -20,6 +22,7 @@ import {
   shell,
   waitForGuestAgent,
 } from '../support/vm/agent-checks.ts';
+import { backupTests } from '../support/vm/backup-checks.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -130,6 +133,32 @@ describe('nocloud', () => {
     expect(await node.namespace.pings(`${network}.9`)).toBe(true);
   });
 });
+
+test('the Web UI allows a login on the serial console, and shows the address', async ({ onTestFinished }) => {
+  const browser = await openBrowser();
+  onTestFinished(() => browser.close());
+  const { page, problems } = await openPage(browser, { colorScheme: 'dark' });
+  await logInByForm(page, node);
+  await page.goto(`${node.url}/qemu/500/serial`);
+  await page.locator('.xterm').click();
+  // The prompt was printed before the console connected.
+  await expect
+    .poll(() => page.keyboard.press('Enter').then(() => waitForTerminalText(page, /login:/, 10)), {
+      timeout: 120_000,
+    })
+    .toContain('login:');
+  await page.keyboard.type('gast\n');
+  await waitForTerminalText(page, /Password:/, 30);
+  await page.keyboard.type('Geheimnis: #1\n');
+  await waitForTerminalText(page, /gast@web:~\$/, 60);
+  await screenshot(page, 'e2e/6-debian-serial');
+  await page.goto(`${node.url}/qemu/500/summary`);
+  await page.getByText(`${network}.9`).first().waitFor({ timeout: 30_000 });
+  await screenshot(page, 'e2e/7-debian-summary');
+  expect(problems).toEqual([]);
+}, 600_000);
+
+describe('backup', () => backupTests(() => node, 500));
 
 describe('guest agent', () => {
   agentTests(() => guest(500));
