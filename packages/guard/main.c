@@ -447,9 +447,13 @@ struct lease {
 
 /* Parses `SENT [DEADLINE-MS]`. SENT is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
 static struct lease parse_lease(char *text) {
-  int64_t sent = strtoll(text, &text, 10) + time_asleep();
-  int64_t deadline = strtoll(text, NULL, 10) * MILLISECOND;
-  return (struct lease){sent, sent + (deadline > 0 ? deadline : default_deadline)};
+  int64_t sent = strtoll(text, &text, 10);
+  int64_t deadline_ms = strtoll(text, NULL, 10);
+  /* Numbers that would overflow count as a lease that has expired. */
+  if (sent < 0 || sent > INT64_MAX / 4 || deadline_ms > INT64_MAX / 4 / MILLISECOND)
+    return (struct lease){0, 0};
+  sent += time_asleep();
+  return (struct lease){sent, sent + (deadline_ms > 0 ? deadline_ms * MILLISECOND : default_deadline)};
 }
 
 static void handle_heartbeat(struct lease lease) {
