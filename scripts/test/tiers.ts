@@ -30,11 +30,11 @@ export const slowUnitPaths: readonly string[] = [
     'scripts/check/patterns.test.ts',
   ],
   ...['packages/cli/src/program.test.ts', 'packages/server/src/ha/simulator/'],
-  ...['backup/container', 'backup/vzdump', 'ceph/safety', 'storage/datastore'].map(
+  ...['backup/container', 'ceph/safety', 'storage/datastore'].map(
     (folder) => `packages/server/src/${folder}/`,
   ),
   ...server(
-    'status/peers guests/ceph-wait node/updates/rolling/run node/certificates/adoption tasks/worker-pool',
+    'backup/take/vzdump status/peers guests/ceph-wait node/updates/rolling/run node/certificates/adoption tasks/worker-pool',
   ),
 ];
 

@@ -4,7 +4,8 @@
  *
  * @module-tag safety
  */
-import { readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { request } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -206,3 +207,11 @@ test("the gateway's user cannot read secrets or guest data, or connect to intern
     expect(stdout.trim(), socket).toBe('out');
   }
 }, 60_000);
+
+test('the daemon restarts a crashed gateway, and removes its partial uploads', async () => {
+  const partial = join(node.dataDir, 'spool', 'pveupload-partial');
+  await writeFile(partial, 'half');
+  process.kill(gatewayPid, 'SIGKILL');
+  await expect.poll(() => existsSync(partial), { timeout: 60_000 }).toBe(false);
+  await expect.poll(() => admin.get('/version'), { timeout: 60_000 }).toHaveProperty('version');
+});
