@@ -1,12 +1,14 @@
 /** Runs the users of the connector against distant servers and behind a proxy, each time in a new network namespace. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { bundle } from '../../../scripts/build/build.ts';
 import type { Outcomes } from '../../support/network/outside-driver.ts';
 import { proxyUrl } from '../../support/network/outside-servers.ts';
-import { projectRoot } from '../../support/node/node.ts';
+import { projectRoot, startNode } from '../../support/node/node.ts';
 
 const hosts = `127.0.0.1 localhost
 192.0.2.80 far.test
@@ -118,4 +120,36 @@ test('names the option to correct if the proxy rejects the password, without sho
   ]))
     expect(outcome, name).toMatch(/status 407.*http_proxy/);
   expect(JSON.stringify(outcomes)).not.toContain('hunter2');
+});
+
+test('applies the datacenter option in the daemon and in the catalog check of the self-test', async () => {
+  const node = await startNode({ natBridge: true, env: { SSL_CERT_FILE: join(folder, 'server.pem') } });
+  onTestFinished(() => node.stop());
+  const [program = '', ...args] = [...node.namespace.prefix, ...driver];
+  const servers = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  onTestFinished(() => void servers.kill());
+  await once(servers.stdout, 'data');
+  const api = await node.admin();
+  const realm = { realm: 'sso', type: 'openid', 'issuer-url': 'http://unresolved.test', 'client-id': 'id' };
+  const addRealm = () => api.call('POST', '/access/domains', { ...realm, 'check-connection': 1 });
+  await expect(addRealm()).rejects.toThrow('cannot be resolved');
+  await api.call('PUT', '/cluster/options', { http_proxy: proxyUrl });
+  await addRealm();
+
+  const entry = { url: 'https://unresolved.test', checksums: 'SHA256SUMS', user: 'me' };
+  await api.call('PUT', '/cluster/images/listed', { ...entry, file: 'image.qcow2' });
+  await api.call('PUT', '/cluster/images/moved', { ...entry, file: 'moved.qcow2' });
+  type Rows = { title: string; outcome: string; detail: string }[];
+  const selftest = (...options: string[]) => node.cli('selftest', ...options);
+  expect((await selftest('--plan')).stdout).not.toContain('checksum list');
+  await expect(selftest('--checks', 'catalog', '--yes')).rejects.toThrow();
+  const { checks } = await api.call<{ checks: Rows }>('GET', '/cluster/selftest');
+  const rowOf = (id: string) => checks.find(({ title }) => title.includes(`'${id}'`));
+  expect(rowOf('listed')).toMatchObject({ outcome: 'passed', detail: expect.stringContaining('not signed') });
+  expect(rowOf('moved')).toMatchObject({
+    outcome: 'failed',
+    detail: expect.stringContaining('does not list'),
+  });
+  // The proxy leads to the imitation, whose certificate does not have the publisher's name.
+  expect(rowOf('debian-13')).toMatchObject({ outcome: 'failed', detail: expect.stringContaining('ALTNAME') });
 });
