@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findCycles } from './cycles.ts';
+import { findCycles, typeCycleProblems } from './cycles.ts';
 
 const cyclesIn = (files: Record<string, string>) =>
   findCycles(Object.entries(files).map(([path, text]) => ({ path, text })));
@@ -27,4 +27,20 @@ test('accepts two files that import the same file', () => {
     'c.ts': '',
   });
   expect(cycles).toEqual([]);
+});
+
+const typeCycle = [
+  { path: 'packages/server/src/ha/a.ts', text: "import { b } from './b.ts';" },
+  { path: 'packages/server/src/ha/b.ts', text: "import type { A } from './a.ts';" },
+];
+
+test('reports a cycle through a type import in the server, unless it is listed', () => {
+  expect(typeCycleProblems(typeCycle, [])).toEqual([expect.stringMatching(/a\.ts -> .*b\.ts -> .*a\.ts$/)]);
+  expect(typeCycleProblems(typeCycle, ['ha/b.ts -> ha/a.ts'])).toEqual([]);
+});
+
+test('reports a listed type import that no longer exists', () => {
+  expect(typeCycleProblems(typeCycle.slice(0, 1), ['ha/b.ts -> ha/a.ts'])).toEqual([
+    expect.stringContaining("remove 'ha/b.ts -> ha/a.ts'"),
+  ]);
 });

@@ -62,6 +62,9 @@ export const serverModules: readonly string[] = [
   'util',
 ];
 
+/** The parts of backup/. A part may import only the parts that come after it. */
+const backupParts = ['take/', 'check/', 'keep/', 'restore/', 'strategies.ts', 'vm/', 'container/', 'core/'];
+
 /**
  * Unprivileged code that parses untrusted input. Each entry lists the only parts of the server that the code
  * may import.
@@ -193,7 +196,11 @@ function serverRule(from: Location, to: Location): string | undefined {
   // Tests may import higher modules, because they assemble the code under test.
   if (from.isTest) return entryPointRule(to);
   return (
-    entryPointRule(to) ?? confinementRule(from, to) ?? orderRule(from, to) ?? encapsulationRule(from, to)
+    entryPointRule(to) ??
+    confinementRule(from, to) ??
+    orderRule(from, to) ??
+    backupRule(from, to) ??
+    encapsulationRule(from, to)
   );
 }
 
@@ -215,6 +222,15 @@ function orderRule(from: Location, to: Location): string | undefined {
   const isGuestLayer = isAmong(from, ['guests/core/', 'guests/qemu/', 'guests/lxc/']);
   return isGuestLayer && /^guests\/[^/]+$/.test(to.path)
     ? 'guests/core, qemu and lxc may not import the files directly in guests/, which are above them'
+    : undefined;
+}
+
+function backupRule(from: Location, to: Location): string | undefined {
+  const [importer = -1, imported = -1] = [from, to].map(({ path }) =>
+    backupParts.findIndex((part) => path.startsWith(`backup/${part}`)),
+  );
+  return imported >= 0 && imported < importer
+    ? `backup/${backupParts[importer]} may not import backup/${backupParts[imported]}, which is above it`
     : undefined;
 }
 

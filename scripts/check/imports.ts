@@ -11,12 +11,13 @@ const staticImport =
   /^[ \t]*(?:import|export)\s+(type\s+)?(?:[\w$*{][^;'"`]*?\bfrom\s*)?['"]([^'"\n]+)['"]/gm;
 const dynamicImport = /\bimport\(\s*(?:\/\*[^*]*\*\/\s*)?['"]([^'"\n]+)['"]/g;
 
+/** Returns the specifiers of all import and export statements, including those of types. */
+export const staticImportsOf = (text: string): string[] =>
+  [...text.matchAll(staticImport)].map((match) => match[2] ?? '');
+
 /** Returns the specifiers of all imports, re-exports and dynamic imports. */
 export function importsOf(text: string): string[] {
-  return [
-    ...[...text.matchAll(staticImport)].map((match) => match[2] ?? ''),
-    ...[...text.matchAll(dynamicImport)].map((match) => match[1] ?? ''),
-  ];
+  return [...staticImportsOf(text), ...[...text.matchAll(dynamicImport)].map((match) => match[1] ?? '')];
 }
 
 /**

@@ -61,10 +61,18 @@ test.each([0, 1])(
 
 /** Resolves with the UPID once the first chunk is written. */
 async function startSlowBackup(storage: string, path: string) {
-  const upid = await admin.call<string>('POST', `${node.path}/vzdump`, { storage, vmid: 100, bwlimit: 1000 });
+  const upid = await admin.call<string>('POST', `${node.path}/vzdump`, {
+    storage,
+    vmid: 100,
+    bwlimit: 1000,
+  });
+  await waitForFirstChunk(path);
+  return upid;
+}
+
+async function waitForFirstChunk(path: string) {
   const files = () => readdir(join(path, 'dump/.chunks'), { recursive: true });
   await expect.poll(files, { timeout: 60_000 }).toContainEqual(expect.stringMatching(/[0-9a-f]{64}$/));
-  return upid;
 }
 
 test('keeps the disk busy until the job has succeeded', async () => {
@@ -72,6 +80,23 @@ test('keeps the disk busy until the job has succeeded', async () => {
   const upid = await startSlowBackup('busy', path);
   await expect.poll(() => run('umount', [path]), { timeout: 60_000, interval: 5 }).toBeDefined();
   expect((await admin.waitForTask(upid)).exitstatus).toBe('OK');
+});
+
+test('keeps the disk busy between the phases of a hook script', async () => {
+  const path = await addDisk('scripted', 1);
+  const backup = node.cli(
+    'vzdump',
+    '100',
+    '--storage',
+    'scripted',
+    '--bwlimit',
+    '1000',
+    '--script',
+    '/bin/true',
+  );
+  await waitForFirstChunk(path);
+  for (let i = 0; i < 5; i++) await expect(run('umount', [path])).rejects.toThrow('busy');
+  await backup;
 });
 
 test('stops and names the storage if its disk is detached during a backup', async () => {

@@ -4,12 +4,12 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
+import { snapshotUndo } from './core/new-backup.ts';
 import type { BackupServices } from './core/services.ts';
 import { dropGuest, dropGuestUndo } from './restore/temporary-guest.ts';
 import { backupStrategies } from './strategies.ts';
 import { releaseGuest, unlockUndo } from './take/guest-lock.ts';
 import { restartAfterBackup, restartAfterBackupUndo } from './take/restart-guest.ts';
-import { snapshotUndo } from './take/write-backup.ts';
 
 export function backupUndos(undos: UndoTable, services: BackupServices): void {
   const { log, store } = services;

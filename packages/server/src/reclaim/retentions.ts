@@ -2,10 +2,9 @@
 import { keepsAll, type Retention } from '@ryokan/api/retention.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
-import { selectionIn, selectionOf } from '../backup/core/job-selection.ts';
+import { jobSectionType, selectionIn, selectionOf } from '../backup/core/job-selection.ts';
 import { retentionOf } from '../backup/core/options.ts';
 import { planRun } from '../backup/core/run-plan.ts';
-import { jobSectionType } from '../backup/take/jobs.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';

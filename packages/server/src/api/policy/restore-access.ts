@@ -6,6 +6,7 @@
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { BackupGuest } from '../../backup/core/job-selection.ts';
 import { guestTypeOf, withBackup } from '../../backup/core/source.ts';
 import {
   assertReplaceable,
@@ -13,7 +14,6 @@ import {
   configToRestore,
   targetStorages,
 } from '../../backup/restore/preflight.ts';
-import type { BackupGuest } from '../../backup/take/run.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';

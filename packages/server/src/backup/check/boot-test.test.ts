@@ -1,4 +1,5 @@
 /** Tests that a guest does not inherit the boot tests of an earlier guest with its VMID. */
+
 import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { backupScreenshot } from '@ryokan/api/methods/backup/backup-verification.ts';
@@ -12,8 +13,10 @@ import { guestOwner, registerGuest, usedVmids } from '../../guests/core/guest-st
 import { testTask } from '../../node/testing/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { backupState, updateBackupState } from '../core/guest-state.ts';
+import { planRun } from '../core/run-plan.ts';
 import { withBackup } from '../core/source.ts';
 import { backupGuest } from '../take/backup-guest.ts';
+import { destinationOf } from '../take/destination/destinations.ts';
 import { screenshotPath } from '../vm/boot-tester.ts';
 import { bootTest } from './boot-test.ts';
 import { testNewest } from './run-tests.ts';
@@ -136,7 +139,12 @@ test('boot tests and the limit of remove=0 ignore the backups of a guest that a 
   ).rejects.toThrow();
   expect(backupState(store, 100).test).toBeUndefined();
 
-  const settings = { storage: 'local', remove: false, retention: { 'keep-last': 1 } };
+  const settings = planRun({ storage: 'local', remove: false, 'prune-backups': 'keep-last=1' }, {}).settings(
+    services.storage,
+  );
+  const destination = destinationOf(services, settings);
   const hook = () => Promise.reject(new Error('the backup has started'));
-  await expect(backupGuest(services, guest, partial(settings), hook, task)).rejects.toThrow('has started');
+  await expect(backupGuest(services, guest, { settings, destination, hook }, task)).rejects.toThrow(
+    'has started',
+  );
 });

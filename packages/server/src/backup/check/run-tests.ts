@@ -7,15 +7,15 @@ import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/sche
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { currentIdentity } from '../../guests/core/identity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { type GuestResult, hasFailed } from '../core/guest-result.ts';
 import { updateBackupState } from '../core/guest-state.ts';
+import type { BackupGuest } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 import { withBackup } from '../core/source.ts';
 import { readBackupIdentity } from '../keep/backup-identity.ts';
 import { BackupOwners, type OwnedBackup } from '../keep/backup-owner.ts';
 import { findDamagedParts } from '../keep/verify.ts';
 import { strategyFor } from '../strategies.ts';
-import { type GuestResult, hasFailed } from '../take/report.ts';
-import type { BackupGuest } from '../take/run.ts';
 import { bootTest } from './boot-test.ts';
 
 /** Maximum time that a guest may take to boot. */

@@ -2,7 +2,8 @@
 
 import type { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupMode } from '../core/options.ts';
-import type { PauseHooks } from '../take/hook.ts';
+import type { PauseHooks } from '../core/strategy.ts';
+import type { CopiedTree } from './copied-tree.ts';
 
 /** Destination of the archive: a file or a datastore. */
 export interface ArchiveOutput {
@@ -42,4 +43,20 @@ export interface ArchiveContainerOptions {
    * quick.
    */
   readonly isShort?: boolean;
+}
+
+export interface TreeSteps {
+  /** Runs on the original files while they cannot change. */
+  choose(root: string): Promise<void>;
+  /** Writes the files to `output`. */
+  archive(tree: ReadableTree): Promise<void>;
+  /** Writes the files to `spool` without a rate limit, and without reading the last backup. */
+  spool(root: string, spool: ArchiveOutput): Promise<void>;
+  readonly output: ArchiveOutput;
+}
+
+/** The mounted volumes or a temporary copy of their files. */
+export interface ReadableTree {
+  readonly root: string;
+  readonly copy?: CopiedTree;
 }

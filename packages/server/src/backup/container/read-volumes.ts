@@ -20,31 +20,14 @@ import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { nestedSubvolumeWithFiles } from '../../storage/tools/btrfs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { nameToLatin1 } from '../../util/file-name.ts';
-import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
+import type { ArchiveContainerOptions, TreeSteps } from './archive-options.ts';
 import { volumesInBackup } from './backed-up-volumes.ts';
-import type { CopiedTree } from './copied-tree.ts';
 import { rulesFor } from './excludes.ts';
 import { CopyFilter } from './suspend/copy-filter.ts';
 import { readSuspended } from './suspend/read-suspended.ts';
 
 /** Name of the temporary volume snapshots that the backup reads from. */
 const snapshotName = 'vzdump';
-
-export interface TreeSteps {
-  /** Runs on the original files while they cannot change. */
-  choose(root: string): Promise<void>;
-  /** Writes the files to `output`. */
-  archive(tree: ReadableTree): Promise<void>;
-  /** Writes the files to `spool` without a rate limit, and without reading the last backup. */
-  spool(root: string, spool: ArchiveOutput): Promise<void>;
-  readonly output: ArchiveOutput;
-}
-
-/** The mounted volumes or a temporary copy of their files. */
-export interface ReadableTree {
-  readonly root: string;
-  readonly copy?: CopiedTree;
-}
 
 /** Provides a consistent state of the volumes, using a snapshot, a copy or a suspended container. */
 export async function readVolumes(

@@ -8,12 +8,11 @@ import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
+import type { ArchiveContainerOptions, ArchiveOutput, ReadableTree } from './archive-options.ts';
 import { configFolder, writeConfig } from './archived-config.ts';
 import { namesFile } from './changes/last-archive.ts';
 import { excludeOptions, lostAndFoundPatterns } from './excludes.ts';
 import { longPathDetector } from './long-paths.ts';
-import type { ReadableTree } from './read-volumes.ts';
 
 export async function writeTrees(
   owner: VolumeOwner,

@@ -59,7 +59,7 @@ async function archiveOptions(
     mode,
     limit: new RateLimit(rate),
     exclude: patternsOf(settings),
-    targetFolder: await targetFolder(storage, settings),
+    targetFolder: await targetFolder(storage, settings.destination),
     scratch: tmpdir,
     hooks,
     onVolumeExcluded,

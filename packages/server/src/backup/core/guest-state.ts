@@ -36,14 +36,22 @@ export interface Adoption {
   readonly volumes: readonly string[];
 }
 
+/** The backups and copies of a guest to one storage. */
+export interface DestinationRecord {
+  /** The last attempt, if it failed. */
+  readonly failure?: BackupRecord | undefined;
+  /** Time of the last success, in seconds since the epoch. */
+  readonly storedAt?: number | undefined;
+  /** Whether one disk failure would destroy both the guest and these backups. Undefined if unknown. */
+  readonly sharesDisk?: boolean | undefined;
+}
+
 export interface BackupState {
   readonly backup?: BackupRecord | undefined;
   /** Time of the last successful backup, if `backup` failed. */
   readonly lastGood?: number | undefined;
-  /** The storages on which the last backup or copy failed. A backup to another storage does not hide them. */
-  readonly failedOn?: Readonly<Record<string, BackupRecord | undefined>> | undefined;
-  /** Time of the last successful backup or copy to each storage. */
-  readonly storedOn?: Readonly<Record<string, number>> | undefined;
+  /** By storage ID, so that a backup to one storage does not hide a failure on another. */
+  readonly destinations?: Readonly<Record<string, DestinationRecord>> | undefined;
   /** The default storage of the node that made the last attempt. Each node has its own /etc/vzdump.conf. */
   readonly defaultStorage?: string;
   readonly test?: BootTestRecord | undefined;
@@ -55,8 +63,6 @@ export interface BackupState {
   readonly earlierTests?: readonly BootTestRecord[];
   /** True if the backup is on the same disk as the guest, so a disk failure would destroy both. */
   readonly sameDisk?: boolean;
-  /** Like `sameDisk`, for the last backup or copy to each storage. Lacks those for which it is not known. */
-  readonly sameDiskOn?: Readonly<Record<string, boolean | undefined>> | undefined;
   /** Config keys of the volumes whose files are all excluded from the backup with the ID `volume`. */
   readonly excluded?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
   /** Config keys of the disks that the backup with the ID `volume` has covered. Absent for those of older releases. */
@@ -72,7 +78,50 @@ export interface BackupState {
     | undefined;
 }
 
-const stateDocument = catalog.backupState.as<BackupState>();
+/** The document has one map by storage ID for each field of `DestinationRecord`. Earlier releases read it too. */
+export interface StoredBackupState extends Omit<BackupState, 'destinations'> {
+  readonly failedOn?: Readonly<Record<string, BackupRecord>> | undefined;
+  readonly storedOn?: Readonly<Record<string, number>> | undefined;
+  readonly sameDiskOn?: Readonly<Record<string, boolean>> | undefined;
+}
+
+export function fromStoredState({
+  failedOn,
+  storedOn,
+  sameDiskOn,
+  ...state
+}: StoredBackupState): BackupState {
+  const rows = new Map<string, DestinationRecord>();
+  const columns = { storedAt: storedOn, failure: failedOn, sharesDisk: sameDiskOn };
+  for (const [field, column] of Object.entries(columns))
+    for (const [storage, value] of Object.entries(column ?? {}))
+      rows.set(storage, { ...rows.get(storage), [field]: value });
+  return rows.size > 0 ? { ...state, destinations: Object.fromEntries(rows) } : state;
+}
+
+export function toStoredState({ destinations = {}, ...state }: BackupState): StoredBackupState {
+  const column = <Value>(cellOf: (row: DestinationRecord) => Value | undefined) => {
+    const cells = Object.entries(destinations).flatMap(([storage, row]) => {
+      const value = cellOf(row);
+      return value === undefined ? [] : [[storage, value] as const];
+    });
+    return cells.length > 0 ? Object.fromEntries(cells) : undefined;
+  };
+  return {
+    ...state,
+    failedOn: column(({ failure }) => failure),
+    storedOn: column(({ storedAt }) => storedAt),
+    sameDiskOn: column(({ sharesDisk }) => sharesDisk),
+  };
+}
+
+/** Returns each storage that has received a backup or copy, with the time of the last one. */
+export const storedTimes = ({ destinations = {} }: BackupState): [storage: string, time: number][] =>
+  Object.entries(destinations).flatMap(([storage, { storedAt }]) =>
+    storedAt === undefined ? [] : [[storage, storedAt]],
+  );
+
+const stateDocument = catalog.backupState.as<StoredBackupState>();
 
 type RestoreRecords = Pick<BackupState, 'liveRestore' | 'replaced' | 'restoringFrom'>;
 
@@ -80,7 +129,7 @@ type RestoreRecords = Pick<BackupState, 'liveRestore' | 'replaced' | 'restoringF
 export const backupState = (
   store: Pick<ConfigStore, 'get'>,
   vmid: number,
-): Omit<BackupState, keyof RestoreRecords> => inspectState(store, vmid).value ?? {};
+): Omit<BackupState, keyof RestoreRecords> => fromStoredState(inspectState(store, vmid).value ?? {});
 
 /** Returns the records that protect data. Throws 'state' if the document is damaged. */
 export const restoreRecords = (store: Pick<ConfigStore, 'get'>, vmid: number): RestoreRecords =>
@@ -93,10 +142,11 @@ export const lastGoodTime = ({ backup, lastGood }: BackupState): number | undefi
   backup?.problem === undefined ? backup?.time : lastGood;
 
 /** Returns the storage of the last successful backup. Its copies to other storages have later times. */
-export function lastGoodStorage({ backup, lastGood, storedOn = {} }: BackupState): string | undefined {
+export function lastGoodStorage(state: BackupState): string | undefined {
+  const { backup, lastGood } = state;
   if (backup?.volume !== undefined) return parseVolumeId(backup.volume).storage;
   if (backup === undefined || lastGood === undefined) return undefined;
-  return Object.entries(storedOn)
+  return storedTimes(state)
     .filter(([, time]) => time >= lastGood)
     .sort((a, b) => a[1] - b[1])[0]?.[0];
 }
@@ -167,6 +217,7 @@ export const pruneRecords = (store: ConfigStore) => ({
   adoptionOf: (vmid: number) => adoptionOf(store, vmid),
 });
 
+/** Sets the fields of `change`. Rows of `destinations` are merged field by field, and `undefined` removes all rows. */
 export async function updateBackupState(
   store: ConfigStore,
   vmid: number,
@@ -175,17 +226,31 @@ export async function updateBackupState(
   await stateDocument.update(
     store,
     [vmid],
-    (present = {}) => {
+    (stored = {}) => {
+      const present = fromStoredState(stored);
       const lastGood = change.backup?.problem === undefined ? undefined : lastGoodTime(present);
-      return {
+      return toStoredState({
         ...present,
         ...('backup' in change ? { lastGood } : {}),
         ...testHistory(present, change),
         ...change,
-      };
+        ...mergedDestinations(present, change),
+      });
     },
     { author: 'backup' },
   );
+}
+
+function mergedDestinations(
+  { destinations: present }: BackupState,
+  { destinations }: BackupState,
+): BackupState {
+  if (!destinations) return {};
+  const rows = Object.entries(destinations).map(([storage, row]) => [
+    storage,
+    { ...present?.[storage], ...row },
+  ]);
+  return { destinations: { ...present, ...Object.fromEntries(rows) } };
 }
 
 const keptTests = 30;
@@ -207,23 +272,5 @@ export function bootTestFinder(store: ConfigStore) {
     if (!found) return undefined;
     const { volume: _volume, ...result } = found;
     return found === test && node !== undefined ? { ...result, node } : result;
-  };
-}
-
-/**
- * Returns the change of the state after a backup or copy to `storage`. `failure` is undefined after a success.
- * `defaultStorage` is that of the node that made the backup.
- */
-export function resultOn(
-  { failedOn, storedOn }: BackupState,
-  storage: string | undefined,
-  failure: BackupRecord | undefined,
-  defaultStorage?: string,
-): BackupState {
-  if (storage === undefined) return {};
-  return {
-    ...(failure || failedOn?.[storage] ? { failedOn: { ...failedOn, [storage]: failure } } : {}),
-    ...(failure ? {} : { storedOn: { ...storedOn, [storage]: Math.floor(Date.now() / 1000) } }),
-    ...(defaultStorage === undefined ? {} : { defaultStorage }),
   };
 }

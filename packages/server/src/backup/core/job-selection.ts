@@ -1,6 +1,8 @@
 /** Determines which guests are included in a backup request or in a backup job from `jobs.cfg`. */
+
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
 
 export interface Candidate {
   readonly vmid: number;
@@ -80,3 +82,11 @@ export const vmidsIn = (text = ''): Set<number> =>
       .filter(Boolean)
       .map(Number),
   );
+
+/** Section type of a backup job in `jobs.cfg`. */
+export const jobSectionType = 'vzdump';
+
+export interface BackupGuest {
+  readonly type: GuestType;
+  readonly vmid: number;
+}

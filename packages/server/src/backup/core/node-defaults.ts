@@ -88,3 +88,12 @@ export const nodeDefaultsCheck: HealthCheck = {
       }),
     ),
 };
+
+/** Returns no defaults if their file is unreadable, because that may be the failure to report. */
+export function readableDefaults(): BackupOptions {
+  try {
+    return readNodeDefaults().options;
+  } catch {
+    return {};
+  }
+}

@@ -17,13 +17,13 @@ import { assertValidNotesTemplate } from './notes.ts';
 
 export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
+/** Where a run sends its backups: to a storage, to the folder of `--dumpdir`, or to the FIFO behind `--stdout`. */
+export type DestinationAddress =
+  | { readonly kind: 'storage'; readonly storage: string }
+  | { readonly kind: 'folder' | 'pipe'; readonly path: string };
+
 export interface BackupSettings {
-  /** ID of the storage. With `dumpdir` or `pipe`, it is only a name for messages. */
-  readonly storage: string;
-  /** Folder that receives the archives instead of a storage. */
-  readonly dumpdir: string | undefined;
-  /** FIFO that receives the archive instead of a storage. */
-  readonly pipe: string | undefined;
+  readonly destination: DestinationAddress;
   readonly mode: BackupMode;
   readonly compression: Compression;
   /** Number of zstd threads, or 0 for half of the CPUs. */
@@ -83,15 +83,18 @@ const compressionNames: Readonly<Record<string, Compression>> = {
   zstd: 'zstd',
 };
 
-export const usesStorage = ({ dumpdir, pipe }: Partial<Pick<BackupSettings, 'dumpdir' | 'pipe'>>): boolean =>
-  dumpdir === undefined && pipe === undefined;
+export function destinationAddress({ storage, dumpdir, pipe }: RunOptions): DestinationAddress {
+  if (pipe !== undefined) return { kind: 'pipe', path: pipe };
+  if (dumpdir !== undefined) return { kind: 'folder', path: resolve(dumpdir) };
+  return { kind: 'storage', storage: storage ?? defaultOptions.storage };
+}
 
 /** Throws if the options name several destinations, or one that does not support the other options. */
 export function assertValidDestination(options: RunOptions): void {
   const { storage, dumpdir, pipe } = options;
   if (dumpdir !== undefined && !dumpdir.startsWith('/'))
     throw new ParameterError({ dumpdir: msg('backup.relativeDumpdir')`specify an absolute path` });
-  if (usesStorage(options)) return;
+  if (destinationAddress(options).kind === 'storage') return;
   const name = pipe === undefined ? 'dumpdir' : 'stdout';
   const conflicts = {
     storage: storage !== undefined,
@@ -121,7 +124,7 @@ export function backupSettings(
   { options, storage }: { options: RunOptions; storage: string | undefined },
   storages: StorageManager,
 ): BackupSettings {
-  const { dumpdir, pipe, bwlimit } = options;
+  const { pipe, bwlimit } = options;
   assertValidDestination(options);
   if (storage !== undefined) storages.assertContentAllowed(storage, 'backup');
   // Notes and protection need a storage. Without one, they can only come from the node's defaults.
@@ -134,9 +137,7 @@ export function backupSettings(
     options.performance === undefined ? {} : parsePropertyString(Performance, options.performance);
   if (fleecing.storage !== undefined) storages.assertContentAllowed(fleecing.storage, 'images');
   return {
-    storage: storage ?? (pipe === undefined ? 'dumpdir' : 'stdout'),
-    dumpdir: dumpdir === undefined ? undefined : resolve(dumpdir),
-    pipe,
+    destination: destinationAddress(options),
     mode: options.mode ?? defaultOptions.mode,
     compression: compressionNames[compress] ?? 'zstd',
     threads: options.zstd ?? defaultOptions.zstd,

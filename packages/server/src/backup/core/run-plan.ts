@@ -1,8 +1,9 @@
 /** Resolves the options of a run, so that permission checks, hooks, records and the run itself agree on them. */
+
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import type { StorageManager } from '../../storage/manager.ts';
-import { joinedExcludes, type RunOptions, readNodeDefaults } from './node-defaults.ts';
-import { type BackupSettings, backupSettings, defaultOptions, usesStorage } from './options.ts';
+import { joinedExcludes, type RunOptions, readableDefaults, readNodeDefaults } from './node-defaults.ts';
+import { type BackupSettings, backupSettings, defaultOptions, destinationAddress } from './options.ts';
 
 export interface RunPlan {
   /** The request, completed by the node's defaults. */
@@ -18,7 +19,8 @@ export interface RunPlan {
 
 export function planRun(request: RunOptions, defaults = readNodeDefaults().options): RunPlan {
   const options = withNodeDefaults(request, defaults);
-  const storage = usesStorage(options) ? (options.storage ?? defaultOptions.storage) : undefined;
+  const destination = destinationAddress(options);
+  const storage = destination.kind === 'storage' ? destination.storage : undefined;
   return {
     options,
     storage,
@@ -42,3 +44,6 @@ function withNodeDefaults(request: RunOptions, defaults: BackupOptions): RunOpti
     fallbackRetention,
   };
 }
+
+/** Returns the storage that this node uses for a run that names none. */
+export const defaultStorage = (): string => readableDefaults().storage ?? defaultOptions.storage;

@@ -14,10 +14,9 @@ import type { Datastore, NewBackup } from '../../storage/datastore/datastore.ts'
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
-import type { PauseHooks } from '../take/hook.ts';
 import type { CompressedFile } from './compress.ts';
-import type { FoundFile } from './files/file-system.ts';
 import type { FolderArchive } from './files/folder-archive.ts';
+import type { FoundFile } from './files/found-file.ts';
 import type { BackupSettings } from './options.ts';
 import type { BackupServices } from './services.ts';
 import type { BackupSource } from './source.ts';
@@ -62,7 +61,7 @@ export interface BackupWriter {
   writeDeduplicated(
     services: GuestServices,
     request: WriteRequest,
-    target: { readonly datastore: Datastore; readonly backup: NewBackup },
+    target: { readonly storage: string; readonly datastore: Datastore; readonly backup: NewBackup },
     task: TaskContext,
   ): Promise<void>;
 }
@@ -232,3 +231,13 @@ export interface BackupEntry extends Omit<FoundFile, 'type'> {
 
 /** A file descriptor for the content of a file, or an archive that receives a directory recursively. */
 export type ExtractTarget = { readonly file: number } | { readonly archive: FolderArchive };
+
+/** The phases around the moment at which the state of a running guest is captured. */
+export interface PauseHooks {
+  /** Runs `pre-stop`, and rejects if it fails. */
+  beforePause(): Promise<void>;
+  /** Runs `pre-restart`, once for each successful `beforePause`. A failure is a warning. */
+  beforeResume(): Promise<void>;
+  /** Like `beforeResume`, and then runs `post-restart` in the same way. */
+  afterResume(): Promise<void>;
+}

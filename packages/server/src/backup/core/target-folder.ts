@@ -1,12 +1,13 @@
 /** Locates the destination of a run on this node. */
 import { backupFolder } from '../../storage/backup-folder.ts';
 import type { StorageManager } from '../../storage/manager.ts';
-import { type BackupSettings, usesStorage } from './options.ts';
+import type { DestinationAddress } from './options.ts';
 
 /** Returns the folder that receives the backups, or undefined for a server or a pipe. */
 export async function targetFolder(
   storages: StorageManager,
-  settings: BackupSettings,
+  destination: DestinationAddress,
 ): Promise<string | undefined> {
-  return usesStorage(settings) ? backupFolder(await storages.driver(settings.storage)) : settings.dumpdir;
+  if (destination.kind === 'storage') return backupFolder(await storages.driver(destination.storage));
+  return destination.kind === 'folder' ? destination.path : undefined;
 }

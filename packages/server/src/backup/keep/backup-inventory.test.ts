@@ -100,7 +100,7 @@ async function withBackups(backups: readonly { ctime: number; verified?: 'ok' | 
   const volumeOf = (ctime: number) => `local:backup/vzdump-qemu-100-${ctime}.vma`;
   await updateBackupState(store, 100, {
     backup: { time: now, volume: volumeOf(now) },
-    storedOn: { local: now },
+    destinations: { local: { storedAt: now } },
   });
   const list = async () =>
     backups.map((backup) => ({ volid: volumeOf(backup.ctime), vmid: 100, size: 1, ...backup }));

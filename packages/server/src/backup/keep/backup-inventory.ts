@@ -12,7 +12,7 @@ import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/manager.ts';
 import { readStorageConfig } from '../../storage/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/storage-config.ts';
-import { type BackupState, backupState } from '../core/guest-state.ts';
+import { type BackupState, backupState, storedTimes } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
 import { latestWithLostChunks } from './lost-chunks.ts';
@@ -22,12 +22,17 @@ export interface CheckedBackupState extends BackupState {
   readonly lack?: 'backup-missing' | 'backup-unreadable';
   /** Set with `backup-unreadable` if the remaining backups are known to be damaged, and not just out of reach. */
   readonly isDamaged?: true;
-  /** Time of the newest usable backup on each storage of `storedOn` that could be listed, or 0 if none is left. */
-  readonly newestOn?: Readonly<Record<string, number>>;
-  /** By storage of `newestOn`, the volume ID of a damaged backup that is newer than all usable ones. */
-  readonly damagedOn?: Readonly<Record<string, string>>;
-  /** The enabled storages of `storedOn` whose listing has failed on at least one node. */
-  readonly unlisted?: readonly string[];
+  /** What the listings say about the storages that have received a backup, by storage ID. */
+  readonly listed?: Readonly<Record<string, ListedDestination>>;
+}
+
+interface ListedDestination {
+  /** Time of the newest usable backup, or 0 if none is left. Absent unless all listings are complete and current. */
+  readonly newest?: number;
+  /** Volume ID of a damaged backup that is newer than all usable ones. */
+  readonly damaged?: string | undefined;
+  /** True if the storage is enabled, and its listing has failed on at least one node. */
+  readonly isUnlisted?: boolean;
 }
 
 interface ListedBackup extends OwnedBackup {
@@ -75,8 +80,8 @@ export class BackupInventory {
     const { store } = this.services;
     const lastBackups = new Set(
       [...usedVmids(store)].flatMap((vmid) => {
-        const { backup, storedOn = {} } = backupState(store, vmid);
-        return [backup?.volume, ...Object.entries(storedOn).map((entry) => storedKey(vmid, ...entry))];
+        const state = backupState(store, vmid);
+        return [state.backup?.volume, ...storedTimes(state).map((entry) => storedKey(vmid, ...entry))];
       }),
     );
     const places = await Promise.all(
@@ -221,32 +226,23 @@ function withNewestBackups(
   state: BackupState,
   places: readonly { storage: string; recorded: CachedListing['recorded']; listing: Listing }[],
 ): CheckedBackupState {
-  if (!state.storedOn) return state;
-  const entries = Object.entries(state.storedOn).flatMap(([storage, time]) => {
+  const listedOn = (storage: string, time: number): ListedDestination => {
     const own = places.filter((place) => place.storage === storage);
+    if (own.some(({ listing }) => !listing)) return { isUnlisted: true };
     const key = storedKey(vmid, storage, time);
-    if (own.length === 0 || !own.every(({ listing, recorded }) => listing && recorded.has(key))) return [];
-    const usable = own.flatMap(({ listing }) => listing?.get(vmid) ?? []).filter(({ isUsable }) => isUsable);
-    return [[storage, Math.max(0, ...usable.map(({ ctime }) => ctime || time))] as const];
-  });
-  const damaged = entries.flatMap(([storage, newestUsable]) => {
-    const newer = places
-      .flatMap((place) => (place.storage === storage && place.listing?.get(vmid)) || [])
-      .find(
-        ({ isUsable, unreadable, ctime = 0 }) =>
-          !isUsable && unreadable === undefined && ctime > newestUsable,
-      );
-    return newer ? [[storage, newer.volid] as const] : [];
-  });
-  const unlisted = Object.keys(state.storedOn).filter((storage) =>
-    places.some((place) => place.storage === storage && !place.listing),
-  );
-  return {
-    ...state,
-    newestOn: Object.fromEntries(entries),
-    damagedOn: Object.fromEntries(damaged),
-    unlisted,
+    if (own.length === 0 || !own.every(({ recorded }) => recorded.has(key))) return {};
+    const backups = own.flatMap(({ listing }) => listing?.get(vmid) ?? []);
+    const newest = Math.max(
+      0,
+      ...backups.filter(({ isUsable }) => isUsable).map(({ ctime }) => ctime || time),
+    );
+    const damaged = backups.find(
+      ({ isUsable, unreadable, ctime = 0 }) => !isUsable && unreadable === undefined && ctime > newest,
+    );
+    return { newest, damaged: damaged?.volid };
   };
+  const rows = storedTimes(state).map(([storage, time]) => [storage, listedOn(storage, time)] as const);
+  return rows.length > 0 ? { ...state, listed: Object.fromEntries(rows) } : state;
 }
 
 const isUsable = (

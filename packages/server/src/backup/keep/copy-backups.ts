@@ -19,22 +19,15 @@ import type { StreamAddress } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { pruneRecords } from '../core/guest-state.ts';
+import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
 import { guestTypeOf } from '../core/source.ts';
-import { beginSnapshot } from '../take/write-backup.ts';
 import { identityIn, readBackupIdentity } from './backup-identity.ts';
 import { knownDamage } from './known-damage.ts';
 import { latestWithLostChunks } from './lost-chunks.ts';
 import { hasRecoveryKey, storeNodeCopy } from './node-config/node-copy.ts';
 import { pruneBackups } from './prune.ts';
-import { otherNodeOf, sendBackups } from './send-backups.ts';
-
-export interface BackupCopyRequest {
-  readonly from: string;
-  readonly to: string;
-  /** Guests whose backups are copied. Defaults to all guests. */
-  readonly vmids?: ReadonlySet<number> | undefined;
-}
+import { type BackupCopyRequest, otherNodeOf, sendBackups } from './send-backups.ts';
 
 type ListedBackup = Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>;
 

@@ -16,7 +16,6 @@ import { serveFolder } from '../../storage/datastore/node-folder.ts';
 import { isForNode } from '../../storage/storage-config.ts';
 import { waitForCopy } from '../../storage/streams/node-copy.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { BackupCopyRequest } from './copy-backups.ts';
 
 /** Returns a node on which the storage is available, or undefined if it is available on this node. */
 export function otherNodeOf(
@@ -52,4 +51,11 @@ export async function sendBackups(
   } finally {
     served.close();
   }
+}
+
+export interface BackupCopyRequest {
+  readonly from: string;
+  readonly to: string;
+  /** Guests whose backups are copied. Defaults to all guests. */
+  readonly vmids?: ReadonlySet<number> | undefined;
 }

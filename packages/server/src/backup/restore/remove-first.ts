@@ -21,7 +21,7 @@ import { classifyOldVolumes } from '../core/replaced-volumes.ts';
 import type { PlannedVolume, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
 import { isLost, planReplacement, removeOldVolumes } from './replaced-guest.ts';
-import type { RestoreRequest } from './restore-guest.ts';
+import type { RestoreRequest } from './restore-request.ts';
 import { findShortage } from './target-space.ts';
 
 interface RemoveFirstParams {

@@ -1,4 +1,5 @@
 /** @module-tag safety */
+
 import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,9 +20,11 @@ import { archiveContainer } from '../container/archive-container.ts';
 import { restoredMounts } from '../container/replaced-mounts.ts';
 import { containerRestorer } from '../container/restore-container.ts';
 import { backupsInUse, restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { planRun } from '../core/run-plan.ts';
 import { withBackup } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
 import { backupGuest } from '../take/backup-guest.ts';
+import { destinationOf } from '../take/destination/destinations.ts';
 import { removeExpired } from './replaced-guest.ts';
 import { restoreConfig } from './restore-config.ts';
 import { commitRestore, withRestoreOptions } from './restore-guest.ts';
@@ -153,12 +156,15 @@ test.each([
   ['ignores the backups of an earlier guest', 'new', 'started'],
 ])('the backup limit with remove=0 %s', async (_title, hostname, outcome) => {
   await register(`hostname: ${hostname}\n`);
-  const settings = { storage: 'local', remove: false, retention: { 'keep-last': 1 } };
+  const settings = planRun({ storage: 'local', remove: false, 'prune-backups': 'keep-last=1' }, {}).settings(
+    bed.services.storage,
+  );
+  const destination = destinationOf(bed.services, settings);
   const hook = async (phase: string) => {
     if (phase === 'backup-start') throw new Error('started');
   };
   await expect(
-    backupGuest(bed.services, { type: 'lxc', vmid: 100 }, partial(settings), hook, task),
+    backupGuest(bed.services, { type: 'lxc', vmid: 100 }, { settings, destination, hook }, task),
   ).rejects.toThrow(outcome);
 });
 

@@ -6,13 +6,7 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { makeTemplate } from '../../guests/core/copy/template.ts';
 import { type GuestLock, guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import {
-  type GuestType,
-  lockOf,
-  readGuest,
-  requireGuestOwner,
-  writeGuest,
-} from '../../guests/core/guest-store.ts';
+import { lockOf, readGuest, requireGuestOwner, writeGuest } from '../../guests/core/guest-store.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { identityOf, isSameGuest, withRestoredIdentity } from '../../guests/core/identity.ts';
 import { reserveConfig } from '../../guests/core/quota/reserve.ts';
@@ -30,18 +24,7 @@ import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { removeReplacedFirst } from './remove-first.ts';
 import { keepOldVolumes, planReplacement, removeOldSnapshots, removeOldVolumes } from './replaced-guest.ts';
-
-export interface RestoreRequest
-  extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated' | 'identity' | 'beforeAllocate'> {
-  readonly type: GuestType;
-  readonly vmid: number;
-  /** Volume ID of the backup, or the path of an archive. */
-  readonly archive: string;
-  /** Removes the replaced disks before the new ones are created. See remove-first.ts. */
-  readonly removesFirst?: boolean | undefined;
-  /** Returns the bandwidth limit in bytes per second for the storages that the restore writes to. */
-  readonly limitFor: (storages: readonly string[]) => number | undefined;
-}
+import type { RestoreRequest } from './restore-request.ts';
 
 /** Restores into a VMID that is either reserved or belongs to a stopped guest, which is replaced. */
 export async function restoreGuest(
@@ -189,8 +172,7 @@ export async function commitRestore(
       backup: undefined,
       test: undefined,
       earlierTests: [],
-      storedOn: undefined,
-      sameDiskOn: undefined,
+      destinations: undefined,
     });
   // If the replaced disks are gone already, a refusal would leave the guest without any.
   const recordsFact =

@@ -3,48 +3,36 @@
  * older backups.
  */
 
-import { stat } from 'node:fs/promises';
-import { hostname } from 'node:os';
-import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
-import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { currentIdentity } from '../../guests/core/identity.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { backupLogOf } from '../../storage/backup-log.ts';
-import type { Datastore } from '../../storage/datastore/datastore.ts';
-import { prepareBackupKeys } from '../../storage/driver-host.ts';
-import { assertBelowProtectedBackupLimit } from '../../storage/protection-limit.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { pruneRecords } from '../core/guest-state.ts';
-import { notesFrom } from '../core/notes.ts';
-import { type BackupSettings, usesStorage } from '../core/options.ts';
+import type { GuestResult } from '../core/guest-result.ts';
+import type { BackupGuest } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { WriteRequest } from '../core/strategy.ts';
-import { BackupOwners } from '../keep/backup-owner.ts';
-import { assertNoInheritedDamage, knownDamage } from '../keep/known-damage.ts';
-import { markedBackups, pruneBackups } from '../keep/prune.ts';
 import { backupStrategies } from '../strategies.ts';
-import { destinationOf } from './dump-folder.ts';
+import type { CreatedBackup } from './destination/destination.ts';
+import { padTwoDigits } from './destination/write-archive.ts';
 import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
-import { type Hook, type HookGuest, pauseHooks } from './hook.ts';
-import type { GuestResult } from './report.ts';
+import { type HookGuest, pauseHooks } from './hook.ts';
+import type { OpenRun } from './job-hooks.ts';
 import { type GuestPause, guestPause } from './restart-guest.ts';
-import type { BackupGuest } from './run.ts';
-import { archivePath, padTwoDigits, sendArchive, writeArchive, writeSnapshot } from './write-backup.ts';
 
 export async function backupGuest(
   services: BackupServices,
   guest: BackupGuest,
-  settings: BackupSettings,
-  hook: Hook,
+  run: OpenRun,
   task: TaskContext,
 ): Promise<Pick<GuestResult, 'name' | 'size' | 'volid' | 'excluded'>> {
   const { type, vmid } = guest;
+  const { settings, destination, hook } = run;
   const { label } = guestDrivers[type];
   const begin = new Date();
   const own = new GuestLog(guestLogFolder(services.paths), type, vmid);
@@ -59,19 +47,19 @@ export async function backupGuest(
   const excluded: string[] = [];
   const onVolumeExcluded = (key: string) => void excluded.push(key);
   try {
-    // Protected backups do not count for the retention. They have a limit of their own.
-    if (settings.protected) await assertBelowProtectedBackupLimit(services.storage, settings.storage, [vmid]);
-    else await assertBelowRetentionLimit(services, guest, settings, task.signal);
+    await destination.assertBelowLimits?.(guest, task.signal);
+    // Only a script needs the prediction, which lists the storage.
     if (settings.script !== undefined)
-      facts = { ...facts, ...(await plannedBackup(services, guest, settings, begin)) };
+      facts = { ...facts, ...(await plannedBackup(services, guest, run, begin)) };
     await hook('backup-start', facts);
     const pause = guestPause(services, guest, pauseHooks(hook, facts, log), log);
     try {
-      const volid = await makeBackup(services, guest, settings, pause, { begin, onVolumeExcluded }, log);
-      // A script may rely on the guest being stopped in `backup-end`, for example to copy its bind mounts.
+      const id = await writeBackup(services, guest, run, pause, { begin, onVolumeExcluded }, log);
+      // The guest need not wait for the retention, unless a script relies on it being stopped in `backup-end`.
       if (settings.script === undefined) await pause.end();
-      created = volid === undefined ? {} : await completeBackup(services, facts, settings, volid, log);
-      if (created.target !== undefined) facts = { ...facts, ...hookFiles(created.target) };
+      created = await destination.complete(facts, id, log);
+      if (settings.remove && !keepsAll(settings.retention)) await destination.prune?.(guest, id, log);
+      facts = { ...facts, ...hookFiles(created.target) };
       await hook('backup-end', facts);
     } finally {
       await pause.end();
@@ -90,85 +78,33 @@ export async function backupGuest(
   const { volid, size } = created;
   if (facts.log !== undefined)
     await writeFileAtomic(facts.log, own.text, { mode: 0o600 }).catch(warnOfFailure);
-  else if (volid !== undefined) await saveLog(services, volid, own.text).catch(warnOfFailure);
+  else if (volid !== undefined) await destination.saveLog?.(volid, own.text).catch(warnOfFailure);
   await hook('log-end', { ...facts, log: facts.log ?? own.path }).catch(warnOfFailure);
   return { name, volid, size, ...(excluded.length > 0 ? { excluded } : {}) };
-}
-
-interface CreatedBackup extends Pick<GuestResult, 'size' | 'volid'> {
-  /** Path of the backup, or its name on a storage without local files. */
-  readonly target?: string;
-}
-
-/** Sets the notes and the protection of a new backup, and applies the retention. */
-async function completeBackup(
-  services: BackupServices,
-  { type, vmid, name }: HookGuest,
-  settings: BackupSettings,
-  volid: string,
-  log: TaskContext,
-): Promise<CreatedBackup> {
-  const destination = destinationOf(services.storage, settings);
-  if (settings.notes !== undefined) {
-    const node = services.settings.node;
-    const cluster = services.membership.members?.name ?? hostname();
-    const uid = currentIdentity(services.store, vmid)?.uid ?? '';
-    const notes = notesFrom(settings.notes, { cluster, guestname: name, node, uid, vmid: String(vmid) });
-    await services.storage
-      .setAttributes(volid, { notes })
-      .catch((error: unknown) =>
-        log.warn(
-          msg(
-            'backup.notesNotSet',
-          )`the backup is complete, but its notes could not be stored: ${textOf(error)}`,
-        ),
-      );
-  }
-  if (settings.protected) await services.storage.setAttributes(volid, { protected: true });
-  if (usesStorage(settings) && isDeduplicated(volid)) await assertNoInheritedDamage(services, volid, log);
-  const filter = {
-    type,
-    vmid,
-    sameGuestAs: volid,
-    ...pruneRecords(services.store),
-    knownDamage: usesStorage(settings) ? knownDamage(services, log) : undefined,
-  };
-  if (settings.remove && !keepsAll(settings.retention))
-    await pruneBackups(destination, settings.storage, settings.retention, filter, log);
-  if (!usesStorage(settings)) {
-    const target = await destination.path(volid);
-    return { target, size: (await stat(target)).size };
-  }
-  const { size, ctime = 0 } = await services.storage.info(volid);
-  if (ctime * 1000 > Date.now() + maxTimeLeadMs)
-    log.warn(
-      msg(
-        'backup.datedInFuture',
-      )`'${volid}' is dated in the future, because an earlier backup of this guest is. Retention treats all such backups as made on the same day. Check the clock, and remove the backups with a wrong date`,
-    );
-  return { volid, size, target: await targetOf(services, volid) };
 }
 
 /** Returns what the hook script learns about a backup before it is written. */
 async function plannedBackup(
   services: BackupServices,
   guest: BackupGuest,
-  settings: BackupSettings,
+  { settings, destination }: OpenRun,
   begin: Date,
 ): Promise<Pick<HookGuest, 'mode' | 'target' | 'log'>> {
   const { writer } = backupStrategies[guest.type];
   const local = loadLocalGuest(services, guest.type, guest.vmid);
-  const hasDatastore = (await datastoreOf(services, settings)) !== undefined;
+  const planned = await destination.plan(guest, begin);
   let mode = local.isRunning() ? settings.mode : 'stop';
   if (
     mode === 'snapshot' &&
-    (await writer.supportsSnapshotMode?.(services, local.config.properties, settings, hasDatastore)) === false
+    (await writer.supportsSnapshotMode?.(
+      services,
+      local.config.properties,
+      settings,
+      planned.isDeduplicated,
+    )) === false
   )
     mode = 'suspend';
-  if (settings.pipe !== undefined) return { mode, target: '-' };
-  if (hasDatastore)
-    return { mode, target: `${writer.datastoreType}/${guest.vmid}/${begin.toISOString().slice(0, 19)}Z` };
-  return { mode, ...hookFiles(await archivePath(services, guest, settings, begin)) };
+  return { mode, ...hookFiles(planned.target) };
 }
 
 const hookFiles = (target: string): Pick<HookGuest, 'target' | 'log'> => ({
@@ -176,34 +112,20 @@ const hookFiles = (target: string): Pick<HookGuest, 'target' | 'log'> => ({
   log: target.startsWith('/') && !isDeduplicated(target) ? backupLogOf(target) : undefined,
 });
 
-/** Returns the datastore that receives the backups, or undefined if they are archives. */
-async function datastoreOf(
-  { storage }: GuestServices,
-  settings: BackupSettings,
-): Promise<Datastore | undefined> {
-  const datastore = usesStorage(settings) ? (await storage.driver(settings.storage)).datastore : undefined;
-  return datastore?.isTarget ? datastore : undefined;
-}
-
-/** How far a backup's time may be ahead without a warning. Nodes that share a storage can differ in time zone. */
-const maxTimeLeadMs = 86_400_000;
-
 /** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
 const minLockTimeoutMs = 10_000;
 
-/** Creates the backup and returns its volume ID, or undefined if it went to standard output. */
-async function makeBackup(
+/** Returns the ID that the destination has given to the backup. */
+async function writeBackup(
   services: BackupServices,
   guest: BackupGuest,
-  settings: BackupSettings,
+  { settings, destination }: OpenRun,
   pause: GuestPause,
   details: Pick<WriteRequest, 'begin' | 'onVolumeExcluded'>,
   task: TaskContext,
-): Promise<string | undefined> {
-  const { mode, pipe } = settings;
-  const datastore = await datastoreOf(services, settings);
-  if (datastore) await prepareBackupKeys(services.store, services.storage.config(settings.storage));
-  else if (usesStorage(settings)) warnOfIgnoredOptions(services, settings.storage, task);
+): Promise<string> {
+  const { mode } = settings;
+  await destination.prepare?.(task);
   const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
   return whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
     const isUp = locked.isRunning();
@@ -211,52 +133,8 @@ async function makeBackup(
     task.log(msg('backup.mode')`backup mode: ${mode}`);
     const restart = isUp && mode === 'stop';
     if (restart) await pause.shutDown(locked, settings.stopWait * 60);
-    const request: WriteRequest = { guest: locked, settings, ...details, restart, hooks: pause.hooks };
-    if (pipe !== undefined) return sendArchive(services, pipe, request, task).then(() => undefined);
-    return datastore
-      ? writeSnapshot(services, datastore, request, task)
-      : writeArchive(services, request, task);
+    return destination.write({ guest: locked, settings, ...details, restart, hooks: pause.hooks }, task);
   });
-}
-
-/** The API refuses these options without `deduplicate`, but storage.cfg can also be edited as a file. */
-function warnOfIgnoredOptions({ storage }: GuestServices, id: string, task: TaskContext): void {
-  for (const option of ['encryption-key', 'immutable-days'])
-    if ((storage.config(id).properties[option] ?? '0') !== '0')
-      task.warn(
-        msg(
-          'backup.optionNeedsDeduplicate',
-        )`the option '${option}' of storage '${id}' has no effect, because this backup is an archive. Set 'deduplicate' on that storage`,
-      );
-}
-
-/**
- * Throws before any work is done if a new backup would exceed the retention limit while `remove=0` prevents
- * pruning.
- */
-async function assertBelowRetentionLimit(
-  { storage: storages, store }: GuestServices,
-  { type, vmid }: BackupGuest,
-  settings: BackupSettings,
-  signal: AbortSignal,
-): Promise<void> {
-  const { retention, remove } = settings;
-  if (remove || keepsAll(retention) || settings.pipe !== undefined) return;
-  const storage = destinationOf(storages, settings);
-  const { 'keep-all': _all, ...counts } = retention;
-  const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
-  const present = await markedBackups(storage, settings.storage, {}, { type, vmid });
-  const owners = new BackupOwners({ storage, store }, signal);
-  let count = 0;
-  for (const { volid, ctime, mark } of present)
-    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime }))) count++;
-  if (count < maxBackups) return;
-  throw new RyokanError(
-    'state',
-    msg(
-      'backup.tooMany',
-    )`There is a max backup limit of ${maxBackups} enforced by the retention settings, and remove=0 keeps older backups from being removed. Remove one, or back up without remove=0`,
-  );
 }
 
 function duration(milliseconds: number): string {
@@ -264,16 +142,4 @@ function duration(milliseconds: number): string {
   return [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60]
     .map(padTwoDigits)
     .join(':');
-}
-
-async function saveLog({ storage }: GuestServices, volid: string, text: string): Promise<void> {
-  const { storage: name, name: volume } = parseVolumeId(volid);
-  const { datastore } = await storage.driver(name);
-  await datastore?.writeLog(volume.slice('backup/'.length), text);
-}
-
-async function targetOf({ storage }: GuestServices, volid: string): Promise<string> {
-  const { storage: id, name } = parseVolumeId(volid);
-  const { capabilities } = await storage.driver(id);
-  return capabilities.localPath ? storage.path(volid) : name.slice('backup/'.length);
 }

@@ -15,7 +15,7 @@ import type { LockedGuest } from '../../guests/guest.ts';
 import { loadLocalGuest, withLockedGuest } from '../../guests/guest.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { BackupGuest } from './run.ts';
+import type { BackupGuest } from '../core/job-selection.ts';
 
 /** Undo step that removes the `backup` lock from a guest's config. Arguments: `{ vmid }`. */
 export const unlockUndo = 'backup.unlock';

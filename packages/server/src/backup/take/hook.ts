@@ -10,6 +10,7 @@ import type { GuestType } from '../../guests/core/guest-store.ts';
 import { runOrThrow } from '../../guests/core/hookscript.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { BackupMode } from '../core/options.ts';
+import type { PauseHooks } from '../core/strategy.ts';
 import { backupScriptProgram } from './hook-script.ts';
 
 export type HookPhase =
@@ -41,10 +42,12 @@ export interface HookJob {
 /** Rejects when the script fails. */
 export type Hook = (phase: HookPhase, guest?: HookGuest) => Promise<void>;
 
+/** `around` wraps each execution of the script. */
 export function hookOf(
   services: GuestServices,
   { script, storage, folder }: HookJob,
   task: TaskContext,
+  around = (runScript: () => Promise<void>) => runScript(),
 ): Hook {
   if (script === undefined) return async () => {};
   return async (phase, guest) => {
@@ -71,18 +74,8 @@ export function hookOf(
       );
     // These phases copy backups elsewhere. The others may leave a process on purpose, such as that of a FUSE mount.
     const onOutputCut = phase.endsWith('-end') ? warnOfCut : undefined;
-    await runOrThrow(script, program, args, log, { env, isUnlimited: true, onOutputCut });
+    await around(() => runOrThrow(script, program, args, log, { env, isUnlimited: true, onOutputCut }));
   };
-}
-
-/** The phases around the moment at which the state of a running guest is captured. */
-export interface PauseHooks {
-  /** Runs `pre-stop`, and rejects if it fails. */
-  beforePause(): Promise<void>;
-  /** Runs `pre-restart`, once for each successful `beforePause`. A failure is a warning. */
-  beforeResume(): Promise<void>;
-  /** Like `beforeResume`, and then runs `post-restart` in the same way. */
-  afterResume(): Promise<void>;
 }
 
 export function pauseHooks(hook: Hook, guest: HookGuest, task: Pick<TaskContext, 'warn'>): PauseHooks {

@@ -1,43 +1,58 @@
-/** The phases of the hook script that surround a whole run. */
+/** The phases that surround a whole run. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { backupFolder } from '../../storage/backup-folder.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { assertFoldersExist, type BackupSettings } from '../core/options.ts';
 import type { RunPlan } from '../core/run-plan.ts';
 import type { BackupServices } from '../core/services.ts';
+import { targetFolder } from '../core/target-folder.ts';
+import type { Destination } from './destination/destination.ts';
+import { destinationOf } from './destination/destinations.ts';
 import { type Hook, hookOf } from './hook.ts';
 
+export interface OpenRun {
+  readonly settings: BackupSettings;
+  readonly destination: Destination;
+  readonly hook: Hook;
+}
+
 /**
- * Runs `work` between the job phases of the hook script. The destination is only checked after `job-init`, which may
- * prepare it. If that fails, no further phase runs, because `DUMPDIR` would be empty.
+ * Opens the destination, and runs `work` between the job phases of the hook script. The destination is only checked
+ * after `job-init`, which may prepare it. If that fails, no further phase runs, because `DUMPDIR` would be empty.
  */
-export async function withJobHooks<T>(
+export async function withJobHooks(
   services: BackupServices,
   plan: RunPlan,
   task: TaskContext,
-  work: (settings: BackupSettings, hook: Hook) => Promise<T>,
-): Promise<T> {
+  work: (run: OpenRun) => Promise<void>,
+): Promise<void> {
   const { options, storage } = plan;
   const { script } = options;
   await hookOf(services, { script, storage, folder: options.dumpdir }, task)('job-init');
   const settings = plan.settings(services.storage);
   assertFoldersExist(options);
+  const destination = destinationOf(services, settings);
   task.log(
     msg(
       'backup.jobStarts',
-    )`INFO: starting new backup job: storage ${settings.storage}, mode ${settings.mode}`,
+    )`INFO: starting new backup job: storage ${destination.name}, mode ${settings.mode}`,
   );
-  const needsFolder = script !== undefined && storage !== undefined;
-  const folder = needsFolder ? backupFolder(await services.storage.driver(storage)) : settings.dumpdir;
-  const hook = hookOf(services, { script, storage, folder }, task);
+  const folder =
+    script === undefined ? undefined : await targetFolder(services.storage, settings.destination);
+  const jobHook = hookOf(services, { script, storage, folder }, task);
+  // A script may unmount the destination in any phase.
+  const hook = hookOf(services, { script, storage, folder }, task, async (runScript) => {
+    await destination.close?.();
+    await runScript().finally(() => destination.open?.());
+  });
   try {
-    await hook('job-start');
-    const result = await work(settings, hook);
-    await hook('job-end');
-    return result;
+    await jobHook('job-start');
+    await destination.open?.();
+    await work({ settings, destination, hook }).finally(() => destination.close?.());
+    await jobHook('job-end');
   } catch (error) {
-    await hook('job-abort').catch((problem) => task.warn(textOf(problem)));
+    await jobHook('job-abort').catch((problem) => task.warn(textOf(problem)));
     throw error;
   }
 }

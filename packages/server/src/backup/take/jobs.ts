@@ -1,4 +1,5 @@
 /** Starts the backup jobs of `jobs.cfg` when they are due. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
@@ -16,7 +17,7 @@ import { isOn } from '../../storage/storage-config.ts';
 import type { JobType } from '../../tasks/job-scheduler.ts';
 import { jobs } from '../../tasks/jobs.ts';
 import { workerEnded } from '../../tasks/run-task.ts';
-import { hasSelection, selectionIn } from '../core/job-selection.ts';
+import { hasSelection, jobSectionType, selectionIn } from '../core/job-selection.ts';
 import { planRun } from '../core/run-plan.ts';
 import type { BackupServices } from '../core/services.ts';
 import { guestsByNode } from './job-runs/participants.ts';
@@ -35,10 +36,7 @@ import {
   waitForRun,
 } from './job-runs/unfinished-runs.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
-import { guestsToBackUp, selectedGuests, selectsNoGuest } from './run.ts';
-
-/** Section type of a backup job in `jobs.cfg`. */
-export const jobSectionType = 'vzdump';
+import { guestsToBackUp, selectedGuests, selectsNoGuest } from './selection.ts';
 
 const nodeOf = ({ settings }: BackupServices, job: Section): string =>
   sectionValue(job, 'node') ?? settings.node;

@@ -7,7 +7,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, lockOf } from '../../guests/core/guest-store.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import type { BackupGuest } from './run.ts';
+import type { BackupGuest } from '../core/job-selection.ts';
 
 type Cluster = Pick<GuestServices, 'store' | 'settings'>;
 

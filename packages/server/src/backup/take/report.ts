@@ -12,26 +12,9 @@ import { hasTemplates } from '../../notifications/templates/message-templates.ts
 import { wording } from '../../notifications/templates/wording.ts';
 import { taskLogPath } from '../../tasks/task-log.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { readNodeDefaults } from '../core/node-defaults.ts';
+import { type GuestResult, hasFailed } from '../core/guest-result.ts';
+import { readableDefaults } from '../core/node-defaults.ts';
 import type { BackupServices } from '../core/services.ts';
-
-export interface GuestResult {
-  readonly vmid: number;
-  readonly name?: string | undefined;
-  /** Error message. Absent if the backup succeeded. */
-  readonly problem?: AnyText | undefined;
-  /** Duration in seconds. */
-  readonly duration: number;
-  /** Backup size in bytes. */
-  readonly size?: number | undefined;
-  readonly volid?: string | undefined;
-  /** Config keys of the volumes whose files were all excluded. */
-  readonly excluded?: readonly string[] | undefined;
-  /** Result of the boot test: `ok` or an error message. Absent if no test was run. */
-  readonly test?: AnyText | undefined;
-  /** Node that backs up the guest instead, because the guest was migrated there before its backup started. */
-  readonly node?: string | undefined;
-}
 
 /** Results of a run so far. The run fills it in, so that it can be reported after any error. */
 export interface RunOutcome {
@@ -40,9 +23,6 @@ export interface RunOutcome {
   /** Error message of the run as a whole. */
   problem?: AnyText;
 }
-
-export const hasFailed = ({ problem, test = 'ok' }: GuestResult): boolean =>
-  problem !== undefined || test !== 'ok';
 
 const verdicts = {
   error: msg('notice.backupFailed')`failed`,
@@ -127,15 +107,6 @@ async function send(
   if (mode === 'notification-system' || (mode === 'auto' && !mailto)) return notify(services, event);
   if (mailto && (event.severity !== 'info' || mailnotification === 'always'))
     await notifyAddresses(services, mailto.split(/[,;\s]+/).filter(Boolean), event);
-}
-
-/** Returns no defaults if their file is unreadable, because that may be the failure to report. */
-export function readableDefaults(): BackupOptions {
-  try {
-    return readNodeDefaults().options;
-  } catch {
-    return {};
-  }
 }
 
 /**

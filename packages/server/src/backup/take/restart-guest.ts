@@ -8,9 +8,9 @@ import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { BackupGuest } from '../core/job-selection.ts';
+import type { PauseHooks } from '../core/strategy.ts';
 import { releaseGuest } from './guest-lock.ts';
-import type { PauseHooks } from './hook.ts';
-import type { BackupGuest } from './run.ts';
 
 /** Undo step that starts a guest if the backup crashed after shutting it down. Arguments: `{ vmid }`. */
 export const restartAfterBackupUndo = 'backup.start-again';

@@ -15,14 +15,7 @@ import { loadLocalGuest } from '../../guests/guest.ts';
 import { backupFolder } from '../../storage/backup-folder.ts';
 import { backingDisks } from '../../storage/disks/backing-disks.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
-import { backupState } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
-
-/** Returns the change of the guest's backup state after a backup or copy to `storage`. */
-export async function sameDiskChange(services: GuestServices, vmid: number, storage: string) {
-  const isSame = await isOnDiskOf(services, vmid, storage).catch(() => undefined);
-  return { sameDiskOn: { ...backupState(services.store, vmid).sameDiskOn, [storage]: isSame } };
-}
 
 export async function isOnDiskOf(services: GuestServices, vmid: number, storage: string): Promise<boolean> {
   const owner = guestOwner(services.store, vmid);

@@ -6,7 +6,7 @@ import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { isShared } from '../../storage/storage-config.ts';
-import { type BackupSettings, usesStorage } from '../core/options.ts';
+import type { BackupSettings } from '../core/options.ts';
 import type { TaskLog } from '../core/strategy.ts';
 import { targetFolder } from '../core/target-folder.ts';
 
@@ -55,14 +55,14 @@ export async function* fleecingStorages(
 
 async function stallsWithTarget(
   { storage, paths }: GuestServices,
-  settings: BackupSettings,
+  { destination }: BackupSettings,
   { storage: id, properties: { server, path } }: StorageConfig,
 ): Promise<boolean> {
-  const target = usesStorage(settings) ? storage.config(settings.storage) : undefined;
+  const target = destination.kind === 'storage' ? storage.config(destination.storage) : undefined;
   if (server !== undefined && server === target?.properties.server) return true;
   const deviceOf = async (folder: string | undefined) =>
     folder === undefined ? undefined : (await stat(folder).catch(() => undefined))?.dev;
-  const device = await deviceOf(await targetFolder(storage, settings));
+  const device = await deviceOf(await targetFolder(storage, destination));
   // The node cannot work without its own file system either.
   if (device === (await deviceOf(paths.root))) return false;
   return id === target?.storage || (device !== undefined && device === (await deviceOf(path)));

@@ -36,14 +36,14 @@ export const vmWriter: BackupWriter = {
     );
   },
 
-  async writeDeduplicated(services, request, { backup }, task) {
+  async writeDeduplicated(services, request, { storage, backup }, task) {
     const pace = readLimitsOf(request.settings);
     const options = await readOptions(services, request, task);
     const keys = options.disks.map(({ key }) => key);
     const last = await lastDisks(backup, keys);
     const since = new Map([...last].map(([key, { uuid }]) => [key, uuid]));
     const untracked = sharedDiskKeys(services, request.guest.vmid, request.guest.config.properties);
-    const tracking = { storage: request.settings.storage, uuid: backup.uuid, since, untracked };
+    const tracking = { storage, uuid: backup.uuid, since, untracked };
     await readWithHooks(services, request, { ...options, tracking }, task, async (content) => {
       await storeVm(
         content,

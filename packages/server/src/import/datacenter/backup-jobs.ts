@@ -4,9 +4,8 @@ import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import type { ImportedSetting } from '@ryokan/api/methods/migration/adoption.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
-import { vmidsIn } from '../../backup/core/job-selection.ts';
+import { jobSectionType, vmidsIn } from '../../backup/core/job-selection.ts';
 import { assertValidJob, type JobSettings } from '../../backup/take/job-changes.ts';
-import { jobSectionType } from '../../backup/take/jobs.ts';
 import {
   parseSections,
   type Section,

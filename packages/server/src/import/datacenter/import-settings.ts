@@ -8,9 +8,9 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { copyOfAccess, editAccess, shadowCfg, tfaCfg, userCfg } from '../../access/access-documents.ts';
 import { findRealm } from '../../access/realms/realm-config.ts';
+import { jobSectionType } from '../../backup/core/job-selection.ts';
 import type { BackupServices } from '../../backup/core/services.ts';
 import { createGuestJob } from '../../backup/take/job-changes.ts';
-import { jobSectionType } from '../../backup/take/jobs.ts';
 import { requireGuestOwner } from '../../guests/core/guest-store.ts';
 import { jobsCfg } from '../../tasks/jobs.ts';
 import { vzdumpCron } from '../../tasks/vzdump-cron.ts';

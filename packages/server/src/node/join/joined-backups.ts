@@ -1,11 +1,13 @@
 /** Keeps the backups and backup jobs of a joining node working in the cluster. */
+
 import { realpath, stat } from 'node:fs/promises';
 import { textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { BackupRecord, BackupState } from '../../backup/core/guest-state.ts';
+import type { BackupRecord } from '../../backup/core/guest-state.ts';
+import { fromStoredState, type StoredBackupState, toStoredState } from '../../backup/core/guest-state.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { systemFile } from '../../host/system-files.ts';
@@ -78,33 +80,29 @@ export function joinedBackupState(
   keepsVmid: boolean,
   storages: StorageRenames,
 ): string | undefined {
-  const state = catalog.backupState.as<BackupState>().inspect(stored).value;
+  const { value } = catalog.backupState.as<StoredBackupState>().inspect(stored);
   // A damaged record must keep protecting the guest's backups.
-  if (!state) return stored;
-  const { liveRestore, backup, failedOn, storedOn, test, earlierTests, included, excluded } = state;
+  if (!value) return stored;
+  const state = fromStoredState(value);
+  const { liveRestore, backup, destinations = {}, test, earlierTests, included, excluded } = state;
   const renamed = (volid: string) => volid.replace(/^[^:]+/, (storage) => storages.get(storage) ?? storage);
-  const withVolume = (record: Pick<BackupRecord, 'volume'>) => ({
+  const withVolume = <Entry extends Pick<BackupRecord, 'volume'>>(record: Entry): Entry => ({
     ...record,
     volume: record.volume && renamed(record.volume),
   });
-  const withRenamedKeys = (byStorage: object) =>
-    Object.fromEntries(Object.entries(byStorage).map(([name, value]) => [renamed(name), value]));
   const results = {
     ...state,
     backup: backup && withVolume(backup),
     included: included && withVolume(included),
     excluded: excluded && withVolume(excluded),
-    replaced: state.replaced?.map(withVolume),
-    failedOn: failedOn && withRenamedKeys(failedOn),
-    storedOn: storedOn && withRenamedKeys(storedOn),
-    sameDiskOn: state.sameDiskOn && withRenamedKeys(state.sameDiskOn),
-
-    earlierTests: earlierTests?.map(withVolume),
+    ...(state.replaced && { replaced: state.replaced.map(withVolume) }),
+    destinations: Object.fromEntries(Object.entries(destinations).map(([name, row]) => [renamed(name), row])),
+    ...(earlierTests && { earlierTests: earlierTests.map(withVolume) }),
     test: test && withVolume(test),
   };
   const text = JSON.stringify({
     // Backups under the former VMID do not count for the guest.
-    ...(keepsVmid ? results : {}),
+    ...(keepsVmid ? toStoredState(results) : {}),
     restoringFrom: state.restoringFrom?.map(renamed),
     liveRestore: liveRestore && {
       ...liveRestore,

@@ -31,11 +31,11 @@ export async function assertStorageMounted(
   );
 }
 
-/** Makes `umount` of a local disk fail as busy until `work` has ended, also while `work` has no file open. */
-export async function whileMounted<T>({ properties }: StorageConfig, work: () => Promise<T>): Promise<T> {
+/** Makes `umount` of a local disk fail as busy, until the returned function is called. */
+export async function holdMount({ properties }: StorageConfig): Promise<() => Promise<void>> {
   const path = requiredMountPoint(properties.path, properties.is_mountpoint);
-  if (path === undefined || (await networkFileSystemOf(path))) return work();
+  const isLocal = path !== undefined && !(await networkFileSystemOf(path));
   // The storage's activation reports a missing directory.
-  const directory = await open(path).catch(() => undefined);
-  return work().finally(() => directory?.close());
+  const directory = isLocal ? await open(path).catch(() => undefined) : undefined;
+  return async () => directory?.close();
 }

@@ -35,7 +35,7 @@ import { destinationProblems } from '../../../backup/check/health/destinations.t
 import { protectionOf } from '../../../backup/check/protection/protection.ts';
 import { BackupSchedule } from '../../../backup/check/protection/schedule.ts';
 import { backupState } from '../../../backup/core/guest-state.ts';
-import { selectionIn, selectionOf } from '../../../backup/core/job-selection.ts';
+import { jobSectionType, selectionIn, selectionOf } from '../../../backup/core/job-selection.ts';
 import { assertFoldersExist } from '../../../backup/core/options.ts';
 import { planRun } from '../../../backup/core/run-plan.ts';
 import { BackupInventory } from '../../../backup/keep/backup-inventory.ts';
@@ -44,7 +44,6 @@ import { approveBackupScript } from '../../../backup/take/hook-script.ts';
 import { createGuestJob, type JobSettings, updateGuestJob } from '../../../backup/take/job-changes.ts';
 import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { startJobEverywhere, startJobHere } from '../../../backup/take/job-runs/run-now.ts';
-import { jobSectionType } from '../../../backup/take/jobs.ts';
 import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
 import {
   type Section,

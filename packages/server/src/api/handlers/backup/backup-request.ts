@@ -7,7 +7,7 @@ import { assertFoldersExist, assertValidDestination, defaultOptions } from '../.
 import { planRun, type RunPlan } from '../../../backup/core/run-plan.ts';
 import { assertBackupsCopyable } from '../../../backup/keep/copy-backups.ts';
 import { approveBackupScript } from '../../../backup/take/hook-script.ts';
-import { guestsToBackUp } from '../../../backup/take/run.ts';
+import { guestsToBackUp } from '../../../backup/take/selection.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';

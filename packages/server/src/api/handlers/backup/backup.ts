@@ -28,7 +28,8 @@ import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/k
 import { assertBackupIntact } from '../../../backup/keep/verify.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
-import { guestsToBackUp, runBackup } from '../../../backup/take/run.ts';
+import { runBackup } from '../../../backup/take/run.ts';
+import { guestsToBackUp } from '../../../backup/take/selection.ts';
 import { assertTesseractInstalled } from '../../../backup/vm/screen-text.ts';
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';

@@ -5,7 +5,8 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
-import { type RestoreRequest, restoreGuest } from '../../../backup/restore/restore-guest.ts';
+import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
+import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
 import {
   assertLiveRestorable,
   canResumeLiveRestore,

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { registerGuest } from '../../../guests/core/guest-store.ts';
 import { testServices } from '../../../node/testing/services.ts';
-import { backupState, lastGoodTime, resultOn, timesOf, updateBackupState } from '../../core/guest-state.ts';
+import { backupState, lastGoodTime, timesOf, updateBackupState } from '../../core/guest-state.ts';
 import { BackupInventory, type CheckedBackupState } from '../../keep/backup-inventory.ts';
 import { dueBackups, recordFailedRun } from '../../take/job-runs/unfinished-runs.ts';
 import { CachedBackupStates } from '../protection/cached-states.ts';
@@ -17,7 +17,15 @@ const start = new Date(2027, 0, 4, 0, 10).getTime() / 1000;
 const good = { backup: { time: start, volume: 'nas:backup/a' } };
 const guests = () => [100, 101].map((vmid) => ({ vmid, node: 'pve1', template: false, rtime: start * 1000 }));
 
-// `resultOn` records the present time.
+/** Returns the change after a backup or copy to `storage`. A success has the present time. */
+const resultOn = (storage: string, problem?: string) => ({
+  destinations: {
+    [storage]: problem
+      ? { failure: { time: start, problem } }
+      : { failure: undefined, storedAt: Date.now() / 1000 },
+  },
+});
+
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now: start * 1000 }));
 afterEach(() => void vi.useRealTimers());
 
@@ -143,7 +151,9 @@ test('warns of a backup that is dated in the future, and does not call it up to 
 
 test('names a storage whose newest backup is dated in the future', async () => {
   const { store } = await setUp('schedule daily; all 1; storage nas; copy-to far');
-  const states = new Map([[100, { ...good, newestOn: { nas: start, far: start + 1000 * hour } }]]);
+  const states = new Map([
+    [100, { ...good, listed: { nas: { newest: start }, far: { newest: start + 1000 * hour } } }],
+  ]);
   expect(protections(store, states).get(100)).toMatchObject({
     isUpToDate: false,
     destinations: [
@@ -179,9 +189,9 @@ test.each([
     await store.commit([], [{ path: 'vmlist/100', text: 'qemu pve1\n' }]);
     for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
     await recordFailedRun(testServices({ store }), { vmids: [100], since: start, storage: 'far' }, 'full');
-    await updateBackupState(store, 100, { ...good, ...resultOn(backupState(store, 100), 'nas', undefined) });
+    await updateBackupState(store, 100, { ...good, ...resultOn('nas') });
     expect(await after(1)).toEqual(expected);
-    await updateBackupState(store, 100, resultOn(backupState(store, 100), 'far', undefined));
+    await updateBackupState(store, 100, resultOn('far'));
     expect(await after(1)).toEqual([]);
   },
 );
@@ -192,7 +202,7 @@ test('a backup to another storage does not hide the failure of a job that uses t
   await recordFailedRun(testServices({ store }), dueBackups({}, [{ vmid: 100 }]), 'full');
   for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
   expect(await after(1)).toEqual(['warning backup-100']);
-  await updateBackupState(store, 100, resultOn(backupState(store, 100), 'local', undefined));
+  await updateBackupState(store, 100, resultOn('local'));
   expect(await after(1)).toEqual([]);
 });
 
@@ -251,11 +261,10 @@ test.each([
 test('uses the default storage of the node that made the backup', async () => {
   const { store, after } = await setUp('schedule daily; all 1');
   const record = (storage: string, nodeDefault: string, problem?: string) =>
-    updateBackupState(
-      store,
-      100,
-      resultOn(backupState(store, 100), storage, problem ? { time: start, problem } : undefined, nodeDefault),
-    );
+    updateBackupState(store, 100, {
+      ...resultOn(storage, problem),
+      ...(nodeDefault ? { defaultStorage: nodeDefault } : {}),
+    });
   for (const vmid of [100, 101]) await updateBackupState(store, vmid, good);
   await record('far', 'far', 'full');
   await record('nas', 'far');
@@ -282,7 +291,7 @@ test.each([
       { path: 'storage.cfg', text },
     ],
   );
-  await updateBackupState(store, 100, { ...good, ...resultOn({}, 'far', undefined) });
+  await updateBackupState(store, 100, { ...good, ...resultOn('far') });
   const list = async (storage: string) => {
     const listed = storage === 'far' ? times : [start];
     if (!listed) throw new Error('offline');
@@ -310,8 +319,8 @@ test.each([
   ['storage nas', {}, true],
   ['storage nas; enabled 0', {}, false],
   ['dumpdir /mnt/usb', {}, false],
-  ['storage nas; copy-to offsite', { failedOn: { offsite: { time: start, problem: 'timeout' } } }, false],
-  ['storage nas', { failedOn: { offsite: { time: start, problem: 'timeout' } } }, true],
+  ['storage nas; copy-to offsite', resultOn('offsite', 'timeout'), false],
+  ['storage nas', resultOn('offsite', 'timeout'), true],
 ])('with the job %j and the state %j, a recent backup is up to date: %s', async (job, more, expected) => {
   const { store } = await setUp(`schedule daily; all 1; ${job}`);
   const outlooks = protections(store, new Map([[100, { ...good, ...more }]]));

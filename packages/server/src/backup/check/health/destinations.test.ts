@@ -28,7 +28,7 @@ async function setUp(usbAgeDays: number, { isDisabled = false, hasJob = true } =
   const volid = 'local:backup/a';
   await updateBackupState(store, 100, {
     backup: { time: now, volume: volid },
-    storedOn: { local: now, usb: now - usbAgeDays * day },
+    destinations: { local: { storedAt: now }, usb: { storedAt: now - usbAgeDays * day } },
   });
   const list = async (storage: string) => {
     if (storage === 'usb') throw new Error('not mounted');

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
-import { backupState, resultOn, updateBackupState } from '../../core/guest-state.ts';
+import { backupState, updateBackupState } from '../../core/guest-state.ts';
 import { backupsCheck } from './backups.ts';
 
 test('still reports backups on the disk of their guest after a failed run', async () => {
   const store = new MemoryStore();
   await updateBackupState(store, 100, {
     backup: { time: 200, volume: 'local:backup/a' },
-    storedOn: { old: 100, copy: 260, local: 200 },
+    destinations: { old: { storedAt: 100 }, copy: { storedAt: 260 }, local: { storedAt: 200 } },
     sameDisk: true,
   });
   await updateBackupState(store, 100, { backup: { time: 300, problem: 'no space' } });
@@ -23,17 +23,15 @@ async function reportsAfter(jobs: readonly string[], runs: readonly string[], em
   const text = jobs.map((storage) => `vzdump: ${storage}\n\tschedule daily\n\tall 1\n\tstorage ${storage}\n`);
   await store.commit([], [{ path: 'jobs.cfg', text: text.join('\n') }]);
   const guests = () => [{ vmid: 100, node: 'pve1', template: false, rtime: 0 }];
-  const newestOn = emptied === undefined ? {} : { [emptied]: 0 };
-  const statesOf = async () => new Map([[100, { ...backupState(store, 100), newestOn }]]);
+  const listed = emptied === undefined ? {} : { [emptied]: { newest: 0 } };
+  const statesOf = async () => new Map([[100, { ...backupState(store, 100), listed }]]);
   const reported: boolean[] = [];
   for (const storage of runs) {
-    const state = backupState(store, 100);
     const sameDisk = storage === 'local';
     await updateBackupState(store, 100, {
       backup: { time: 200, volume: `${storage}:backup/a` },
-      ...resultOn(state, storage, undefined),
       sameDisk,
-      sameDiskOn: { ...state.sameDiskOn, [storage]: sameDisk },
+      destinations: { [storage]: { storedAt: 200, sharesDisk: sameDisk } },
     });
     const found = await backupsCheck(store, guests, { statesOf }).run();
     reported.push(found.some(({ id }) => id === 'backups-same-disk-local'));

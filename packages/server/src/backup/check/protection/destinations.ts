@@ -1,11 +1,11 @@
 /** Judges each storage that receives the backups of a guest, so that a success on one does not hide another. */
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { BackupRecord } from '../../core/guest-state.ts';
+import { defaultStorage } from '../../core/run-plan.ts';
 import type { CheckedBackupState } from '../../keep/backup-inventory.ts';
-import { defaultStorage } from '../../take/job-runs/unfinished-runs.ts';
 import type { BackupSchedule } from './schedule.ts';
 
-export interface Destination {
+export interface DestinationStatus {
   readonly storage: string;
   readonly problem: 'failed' | 'missing' | 'damaged' | 'misdated' | 'overdue' | undefined;
   /** The last attempt, if it failed. */
@@ -25,18 +25,13 @@ export function destinationsOf(
   state: CheckedBackupState,
   jobs: readonly Section[],
   schedule: BackupSchedule,
-): Destination[] {
+): DestinationStatus[] {
   const targets = jobs.map((job) => storagesOf(job, state.defaultStorage));
   return [...new Set(targets.flat())]
     .map((storage) => {
-      const row = {
-        storage,
-        failure: state.failedOn?.[storage],
-        newest: state.newestOn?.[storage] ?? state.storedOn?.[storage],
-        damaged: state.damagedOn?.[storage],
-        isUnlisted: state.unlisted?.includes(storage) === true,
-        sharesDisk: state.sameDiskOn?.[storage],
-      };
+      const { failure, storedAt, sharesDisk } = state.destinations?.[storage] ?? {};
+      const { newest = storedAt, damaged, isUnlisted = false } = state.listed?.[storage] ?? {};
+      const row = { storage, failure, newest, damaged, isUnlisted, sharesDisk };
       const own = jobs.filter((_, index) => targets[index]?.includes(storage));
       return { ...row, problem: problemOf(row, own, schedule) };
     })
@@ -44,10 +39,10 @@ export function destinationsOf(
 }
 
 function problemOf(
-  { failure, newest, damaged }: Omit<Destination, 'problem'>,
+  { failure, newest, damaged }: Omit<DestinationStatus, 'problem'>,
   jobs: readonly Section[],
   schedule: BackupSchedule,
-): Destination['problem'] {
+): DestinationStatus['problem'] {
   if (failure) return 'failed';
   if (newest === undefined) return undefined;
   if (newest === 0) return 'missing';

@@ -12,7 +12,7 @@ import {
   timesOf,
 } from '../../core/guest-state.ts';
 import type { CheckedBackupState } from '../../keep/backup-inventory.ts';
-import { type Destination, destinationsOf } from './destinations.ts';
+import { type DestinationStatus, destinationsOf } from './destinations.ts';
 import { type DiskCoverage, diskCoverageOf } from './disks.ts';
 import type { BackupSchedule, GuestJobs } from './schedule.ts';
 
@@ -40,7 +40,7 @@ export interface Protection extends BackupTimes, GuestJobs, DiskCoverage {
   readonly isOverdue: boolean;
   /** False without a job, because nothing then says how recent the backup has to be. */
   readonly isUpToDate: boolean;
-  readonly destinations: readonly Destination[];
+  readonly destinations: readonly DestinationStatus[];
   /** The storages that share a disk with the guest. Empty if a job also writes to an independent one. */
   readonly storagesAtRisk: readonly string[];
   /** The most important reason why the guest is not fully backed up. */
@@ -100,7 +100,7 @@ function backupGap({ backup, lack }: CheckedBackupState, { excludedDisks }: Disk
 }
 
 /** Considers all of the guest's jobs, so that the result does not depend on which of them ran last. */
-function storagesAtRisk(state: CheckedBackupState, destinations: readonly Destination[]): string[] {
+function storagesAtRisk(state: CheckedBackupState, destinations: readonly DestinationStatus[]): string[] {
   const used = destinations.filter(({ newest }) => newest !== 0);
   if (used.some(({ sharesDisk }) => sharesDisk === false)) return [];
   const last = state.sameDisk ? lastGoodStorage(state) : undefined;

@@ -4,8 +4,7 @@ import { poolOf } from '../../../access/pools.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { isEnabled, jobs, nextRun } from '../../../tasks/jobs.ts';
-import { type Candidate, selectionIn, selectionOf } from '../../core/job-selection.ts';
-import { jobSectionType } from '../../take/jobs.ts';
+import { type Candidate, jobSectionType, selectionIn, selectionOf } from '../../core/job-selection.ts';
 
 /** Time that a job may take to reach a guest and back it up. */
 const graceMs = 6 * 3600_000;

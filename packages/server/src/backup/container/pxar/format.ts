@@ -31,17 +31,6 @@ export const tailMarker = 0xef5eed5b753e1555n;
 export const recordHeader = 16;
 export const unset = 0xffffffffffffffffn;
 
-/** File types in the upper bits of a mode, as in stat(2). */
-export const modeTypes = {
-  fifo: 0o010000,
-  character: 0o020000,
-  folder: 0o040000,
-  block: 0o060000,
-  file: 0o100000,
-  symlink: 0o120000,
-  socket: 0o140000,
-} as const;
-
 export const recordStart = (type: RecordType, length: number): Buffer =>
   numbers(recordTypes[type], recordHeader + length);
 

@@ -2,8 +2,8 @@
  * Finds the holes of a file, which pxar stores as zeros. tar needs them before the data, so a file is either held in
  * memory or read twice.
  */
+import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { DataRange } from '../../core/tar/file-entry.ts';
-import type { Payload } from './reader.ts';
 
 export const holeBlockBytes = 4096;
 const zeroBlock = Buffer.alloc(holeBlockBytes);
@@ -47,4 +47,10 @@ export async function findHoles({ stream, offset, length: size }: Payload): Prom
     }
   }
   return { ranges };
+}
+
+export interface Payload {
+  readonly stream: StoredStream;
+  readonly offset: number;
+  readonly length: number;
 }

@@ -16,11 +16,12 @@ import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { tarEnd, tarPadding } from '../../../util/tar.ts';
 import type { FileEntry } from '../../core/tar/file-entry.ts';
+import { modeTypes } from '../../core/tar/file-entry.ts';
 import { tarHeader } from '../../core/tar/tar-writer.ts';
 import { xattrKeywordOf } from '../../core/tar/xattr-name.ts';
 import { AclReader } from './acl.ts';
 import { Catalog } from './catalog.ts';
-import { asTree, modeTypes, nameHash, numbers, record, unset } from './format.ts';
+import { asTree, nameHash, numbers, record, unset } from './format.ts';
 import { pxarAsTar, readPxar } from './reader.ts';
 import { writePxar } from './writer.ts';
 

@@ -2,15 +2,17 @@
  * Reads pxar archives, including split archives (`.mpxar`, `.ppxar`), and converts them to tar, the format
  * that the rest of the container code consumes.
  */
+
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { decodeName } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import { tarBlockBytes, tarEnd, tarPadding } from '../../../util/tar.ts';
 import type { DataRange, FileEntry, FileType } from '../../core/tar/file-entry.ts';
+import { modeTypes } from '../../core/tar/file-entry.ts';
 import { tarHeader } from '../../core/tar/tar-writer.ts';
 import { AclReader } from './acl.ts';
-import { modeTypes, type RecordType, recordHeader, recordTypes } from './format.ts';
-import { type FileLayout, findHoles, holeBlockBytes } from './holes.ts';
+import { type RecordType, recordHeader, recordTypes } from './format.ts';
+import { type FileLayout, findHoles, holeBlockBytes, type Payload } from './holes.ts';
 
 /** Maximum size of a record that is read into memory. File payloads and lookup tables can have any size. */
 const maxRecordBytes = 16 * 1024 ** 2;
@@ -19,12 +21,6 @@ const typeNames = new Map<bigint, RecordType>(
   Object.entries(recordTypes).map(([name, value]) => [value, name as RecordType]),
 );
 const fileTypes = new Map<number, string>(Object.entries(modeTypes).map(([name, bits]) => [bits, name]));
-
-export interface Payload {
-  readonly stream: StoredStream;
-  readonly offset: number;
-  readonly length: number;
-}
 
 interface FoundFile {
   readonly entry: FileEntry;

@@ -3,6 +3,7 @@ import type { ByteReader } from '../../../util/byte-reader.ts';
 import { encodeName, parentOf } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import type { FileEntry } from '../../core/tar/file-entry.ts';
+import { modeTypes } from '../../core/tar/file-entry.ts';
 import { readTar, type TarMember } from '../../core/tar/tar-reader.ts';
 import { type JournalItemWithOffset, parseFingerprint } from '../changes/journal.ts';
 import type { UnchangedPart } from '../changes/unchanged.ts';
@@ -10,7 +11,6 @@ import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
 import {
   asTree,
-  modeTypes,
   nameHash,
   numbers,
   record,

@@ -2,37 +2,14 @@
  * Reads files from a guest's file system by running 7-Zip in a sandbox, so that the host kernel never mounts
  * data written by a guest.
  */
+
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { sevenZip } from '../../../storage/uploads/seven-zip.ts';
 import { decodeName, parentOf } from '../../../util/file-name.ts';
+import type { FileMetadata, FoundFile, MetadataLookup } from './found-file.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';
 import { noSuchFile, runOnImage } from './image-program.ts';
-
-export interface FoundFile {
-  /** May contain any bytes; see util/file-name.ts. */
-  readonly name: string;
-  readonly type: 'file' | 'folder' | 'link' | 'other';
-  readonly size: number;
-  /** Modification time in seconds since the epoch. */
-  readonly time?: number;
-  /** True if 7-Zip would return something other than the content of the file. */
-  readonly isUnreadable?: boolean;
-}
-
-/** The properties of a file that 7-Zip lists, but does not apply when it extracts the file. */
-export interface FileMetadata {
-  /** The owner and mode are only known for file systems with Unix permissions. */
-  readonly uid?: number;
-  readonly gid?: number;
-  /** Permission bits. 7-Zip does not report setuid, setgid or the sticky bit. */
-  readonly mode?: number;
-  /** True if the extracted file is only a placeholder, as for a device, FIFO, socket or unreadable file. */
-  readonly isPlaceholder: boolean;
-}
-
-/** Returns the metadata for a path relative to an extracted directory, such as `/ssh/key`, or '' for the directory. */
-export type MetadataLookup = (path: string) => FileMetadata | undefined;
 
 /** Without this option, the alternate data streams of NTFS are appended to the content of a file. */
 const noStreams = '-sns-';

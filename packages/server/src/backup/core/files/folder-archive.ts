@@ -7,7 +7,7 @@ import { tarEnd, tarPadding } from '../../../util/tar.ts';
 import type { FileEntry } from '../tar/file-entry.ts';
 import type { TarMember } from '../tar/tar-reader.ts';
 import { tarHeader } from '../tar/tar-writer.ts';
-import type { FileMetadata, MetadataLookup } from './file-system.ts';
+import type { FileMetadata, MetadataLookup } from './found-file.ts';
 import { ZipWriter } from './zip-writer.ts';
 
 /** File in a downloaded directory that lists the entries which could not be extracted. */

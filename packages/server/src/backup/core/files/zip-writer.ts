@@ -4,8 +4,8 @@ import type { FileHandle } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { crc32, createDeflateRaw } from 'node:zlib';
 import { encodeName } from '../../../util/file-name.ts';
-import { modeTypes } from '../../container/pxar/format.ts';
 import type { FileEntry } from '../tar/file-entry.ts';
+import { modeTypes } from '../tar/file-entry.ts';
 import type { TarMember } from '../tar/tar-reader.ts';
 
 interface ZipEntry {

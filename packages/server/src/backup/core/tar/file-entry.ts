@@ -31,3 +31,14 @@ export interface DataRange {
   readonly offset: number;
   readonly length: number;
 }
+
+/** File types in the upper bits of a mode, as in stat(2). */
+export const modeTypes = {
+  fifo: 0o010000,
+  character: 0o020000,
+  folder: 0o040000,
+  block: 0o060000,
+  file: 0o100000,
+  symlink: 0o120000,
+  socket: 0o140000,
+} as const;

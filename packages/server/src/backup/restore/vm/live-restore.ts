@@ -30,13 +30,8 @@ import { vmStrategy } from '../../vm/strategy.ts';
 import { streamDisks } from '../../vm/stream-disks.ts';
 import { configToRestore } from '../preflight.ts';
 import { removeExpired } from '../replaced-guest.ts';
-import {
-  commitRestore,
-  type RestoreRequest,
-  restoreAndCommit,
-  restoreGuest,
-  withRestoreOptions,
-} from '../restore-guest.ts';
+import { commitRestore, restoreAndCommit, restoreGuest, withRestoreOptions } from '../restore-guest.ts';
+import type { RestoreRequest } from '../restore-request.ts';
 import { findShortage } from '../target-space.ts';
 
 /**

@@ -4,7 +4,7 @@ import { type Section, sectionValue } from '../../../config-store/documents/sect
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { hasSelection, selectionIn } from '../../core/job-selection.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { selectedGuests } from '../run.ts';
+import { selectedGuests } from '../selection.ts';
 
 /** Returns the number of selected guests on each node that has any. */
 export function guestsByNode(services: BackupServices, job: Section): Record<string, number> {

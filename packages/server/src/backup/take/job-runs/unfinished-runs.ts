@@ -3,6 +3,7 @@
  * if the node loses power or is fenced. The next daemon then reports it from its record. A scheduled run that
  * fails as a whole also counts as a failed backup of each guest that it has not reached.
  */
+
 import { randomUUID } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -12,12 +13,12 @@ import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
 import { workerEnded } from '../../../tasks/run-task.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
-import { backupState, resultOn, updateBackupState } from '../../core/guest-state.ts';
+import { backupState, updateBackupState } from '../../core/guest-state.ts';
 import type { RunOptions } from '../../core/node-defaults.ts';
-import { defaultOptions } from '../../core/options.ts';
-import { planRun } from '../../core/run-plan.ts';
+import { readableDefaults } from '../../core/node-defaults.ts';
+import { defaultStorage, planRun } from '../../core/run-plan.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { readableDefaults, reportRun } from '../report.ts';
+import { reportRun } from '../report.ts';
 
 export interface DueBackups {
   readonly vmids: readonly number[];
@@ -35,9 +36,6 @@ export function dueBackups(options: RunOptions, guests: readonly { readonly vmid
   return { vmids, since: Math.floor(Date.now() / 1000), storage };
 }
 
-/** Returns the storage that this node uses for a run that names none. */
-export const defaultStorage = (): string => readableDefaults().storage ?? defaultOptions.storage;
-
 /** Records a failed backup for each guest that has no result since the run started. Never rejects. */
 export async function recordFailedRun(
   { store, log }: BackupServices,
@@ -48,10 +46,13 @@ export async function recordFailedRun(
   try {
     for (const vmid of vmids.filter((id) => guestOwner(store, id))) {
       const state = backupState(store, vmid);
-      const change = resultOn(state, storage, backup, defaultStorage());
+      const change =
+        storage === undefined
+          ? {}
+          : { destinations: { [storage]: { failure: backup } }, defaultStorage: defaultStorage() };
       if ((state.backup?.time ?? 0) < since) await updateBackupState(store, vmid, { backup, ...change });
       // Another job has backed up the guest while this one waited for its turn.
-      else if (change.failedOn && state.backup?.volume?.startsWith(`${storage}:`) === false)
+      else if (storage !== undefined && state.backup?.volume?.startsWith(`${storage}:`) === false)
         await updateBackupState(store, vmid, change);
     }
   } catch (error) {

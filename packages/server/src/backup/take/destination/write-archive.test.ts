@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { timeNameAfter } from './write-backup.ts';
+import { timeNameAfter } from './write-archive.ts';
 
 test('names an archive later than the last one when daylight saving time ends', ({ onTestFinished }) => {
   vi.stubEnv('TZ', 'Europe/Berlin');

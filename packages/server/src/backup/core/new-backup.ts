@@ -1,0 +1,32 @@
+/** Starts a deduplicated backup, for a backup run or a copy. */
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { isNoSpace } from '../../host/files.ts';
+import type { Datastore, NewBackup, NewBackupRequest } from '../../storage/datastore/datastore.ts';
+import { FailedVerifications } from '../../storage/datastore/failed-verifications.ts';
+import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
+import { isServerFull } from '../../storage/datastore/pbs/api.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { storageFull, TargetSpace } from './space/target-space.ts';
+
+/** Undo step that removes an incomplete backup from a storage's datastore. Arguments: `{ storage, name }`. */
+export const snapshotUndo = 'backup.snapshot';
+
+/** Starts a backup or a copy in the datastore of `storage`, and registers its undo. */
+export function beginSnapshot(
+  services: GuestServices,
+  storage: string,
+  datastore: Datastore,
+  request: NewBackupRequest,
+  task: TaskContext,
+): Promise<NewBackup> {
+  const { store, settings, storage: storages } = services;
+  const failed = new FailedVerifications({ store, node: settings.node }, storages.config(storage));
+  const damaged = failed.sourcesOfDamage().map((name) => name.slice('backup/'.length));
+  const space =
+    datastore instanceof FolderDatastore ? new TargetSpace(services, storage, datastore.place) : undefined;
+  return datastore
+    .begin({ ...request, damaged, guard: space?.guard }, (name) => task.undo(snapshotUndo, { storage, name }))
+    .catch((error: unknown) => {
+      throw isServerFull(error) || isNoSpace(error) ? storageFull(storage, error) : error;
+    });
+}

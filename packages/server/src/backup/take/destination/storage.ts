@@ -1,0 +1,175 @@
+/** A storage as the destination of a run. It receives archives, or deduplicated backups if it has a datastore. */
+import { hostname } from 'node:os';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { GuestServices } from '../../../guests/core/guest-services.ts';
+import { currentIdentity } from '../../../guests/core/identity.ts';
+import { holdMount } from '../../../storage/activation/mount-point.ts';
+import { backupFolder } from '../../../storage/backup-folder.ts';
+import { collectBeforeBackup, collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import { prepareBackupKeys } from '../../../storage/driver-host.ts';
+import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
+import { pruneRecords } from '../../core/guest-state.ts';
+import { notesFrom } from '../../core/notes.ts';
+import type { BackupSettings } from '../../core/options.ts';
+import type { BackupServices } from '../../core/services.ts';
+import { assertNoInheritedDamage, knownDamage } from '../../keep/known-damage.ts';
+import { storeNodeCopy } from '../../keep/node-config/node-copy.ts';
+import { pruneBackups } from '../../keep/prune.ts';
+import { backupStrategies } from '../../strategies.ts';
+import { recordBackup } from '../records.ts';
+import type { CreatedBackup, Destination } from './destination.ts';
+import { assertBelowRetentionLimit } from './retention-limit.ts';
+import { type ArchiveFolder, archivePath, writeArchive } from './write-archive.ts';
+import { writeSnapshot } from './write-snapshot.ts';
+
+/** How far a backup's time may be ahead without a warning. Nodes that share a storage can differ in time zone. */
+const maxTimeLeadMs = 86_400_000;
+
+/** A hook script may mount the storage for each guest, so every step looks up the driver again. */
+export function storageDestination(
+  services: BackupServices,
+  id: string,
+  settings: BackupSettings,
+): Destination {
+  const { storage: storages, store } = services;
+  const config = storages.config(id);
+  const targetDatastore = async () => {
+    const { datastore } = await storages.driver(id);
+    return datastore?.isTarget ? datastore : undefined;
+  };
+  let releaseMount: (() => Promise<void>) | undefined;
+  return {
+    name: id,
+    isUsableOnOtherNodes: true,
+    async open() {
+      releaseMount ??= await holdMount(config);
+    },
+    freeSpace: (task) => collectBeforeBackup(storages, id, task),
+
+    // Protected backups do not count for the retention. They have a limit of their own.
+    assertBelowLimits: (guest, signal) =>
+      settings.protected
+        ? assertBelowProtectedBackupLimit(storages, id, [guest.vmid])
+        : assertBelowRetentionLimit(services, id, guest, settings, signal),
+
+    async plan(guest, begin) {
+      const isDeduplicated = (await targetDatastore()) !== undefined;
+      const target = isDeduplicated
+        ? `${backupStrategies[guest.type].writer.datastoreType}/${guest.vmid}/${begin.toISOString().slice(0, 19)}Z`
+        : await archivePath(await archiveFolder(services, id), guest, settings, begin);
+      return { target, isDeduplicated };
+    },
+
+    async prepare(task) {
+      if (await targetDatastore()) await prepareBackupKeys(store, storages.config(id));
+      else warnOfIgnoredOptions(services, id, task);
+    },
+
+    async write(request, task) {
+      const datastore = await targetDatastore();
+      return datastore
+        ? writeSnapshot(services, id, datastore, request, task)
+        : writeArchive(services, await archiveFolder(services, id), request, task);
+    },
+
+    async complete(guest, volid, task) {
+      if (settings.notes !== undefined) await setNotes(services, guest, volid, settings.notes, task);
+      if (settings.protected) await storages.setAttributes(volid, { protected: true });
+      if (isDeduplicated(volid)) await assertNoInheritedDamage(services, volid, task);
+      return describeBackup(services, volid, task);
+    },
+
+    prune: ({ type, vmid }, sameGuestAs, task) =>
+      pruneBackups(
+        storages,
+        id,
+        settings.retention,
+        { type, vmid, sameGuestAs, ...pruneRecords(store), knownDamage: knownDamage(services, task) },
+        task,
+      ),
+
+    async saveLog(volid, text) {
+      const { datastore } = await storages.driver(id);
+      await datastore?.writeLog(parseVolumeId(volid).name.slice('backup/'.length), text);
+    },
+    record: (result, task) => recordBackup(services, id, result, task),
+
+    async finish(task) {
+      await storeNodeCopy(services, id, task);
+      await collectStorageGarbage(storages, id, task);
+    },
+
+    async close() {
+      await releaseMount?.();
+      releaseMount = undefined;
+    },
+  };
+}
+
+/**
+ * Returns the directory for the archive. The task writes there directly, even on network storage, because the
+ * storage driver's helper process is only meant for short calls.
+ */
+async function archiveFolder({ storage }: GuestServices, id: string): Promise<ArchiveFolder> {
+  const driver = await storage.driver(id);
+  const folder = (await driver.stagingFolder('backup')) ?? backupFolder(driver);
+  if (folder !== undefined) return { storages: storage, storage: id, path: folder, isUserFolder: false };
+  throw new RyokanError('unsupported', msg('backup.noFiles')`Storage '${id}' cannot hold backup files`);
+}
+
+/** The API refuses these options without `deduplicate`, but storage.cfg can also be edited as a file. */
+function warnOfIgnoredOptions({ storage }: GuestServices, id: string, task: TaskContext): void {
+  for (const option of ['encryption-key', 'immutable-days'])
+    if ((storage.config(id).properties[option] ?? '0') !== '0')
+      task.warn(
+        msg(
+          'backup.optionNeedsDeduplicate',
+        )`the option '${option}' of storage '${id}' has no effect, because this backup is an archive. Set 'deduplicate' on that storage`,
+      );
+}
+
+async function setNotes(
+  services: BackupServices,
+  { vmid, name }: { readonly vmid: number; readonly name: string },
+  volid: string,
+  template: string,
+  task: TaskContext,
+): Promise<void> {
+  const node = services.settings.node;
+  const cluster = services.membership.members?.name ?? hostname();
+  const uid = currentIdentity(services.store, vmid)?.uid ?? '';
+  const notes = notesFrom(template, { cluster, guestname: name, node, uid, vmid: String(vmid) });
+  await services.storage
+    .setAttributes(volid, { notes })
+    .catch((error: unknown) =>
+      task.warn(
+        msg(
+          'backup.notesNotSet',
+        )`the backup is complete, but its notes could not be stored: ${textOf(error)}`,
+      ),
+    );
+}
+
+async function describeBackup(
+  services: GuestServices,
+  volid: string,
+  task: TaskContext,
+): Promise<CreatedBackup> {
+  const { size, ctime = 0 } = await services.storage.info(volid);
+  if (ctime * 1000 > Date.now() + maxTimeLeadMs)
+    task.warn(
+      msg(
+        'backup.datedInFuture',
+      )`'${volid}' is dated in the future, because an earlier backup of this guest is. Retention treats all such backups as made on the same day. Check the clock, and remove the backups with a wrong date`,
+    );
+  return { volid, size, target: await targetOf(services, volid) };
+}
+
+async function targetOf({ storage }: GuestServices, volid: string): Promise<string> {
+  const { storage: id, name } = parseVolumeId(volid);
+  const { capabilities } = await storage.driver(id);
+  return capabilities.localPath ? storage.path(volid) : name.slice('backup/'.length);
+}

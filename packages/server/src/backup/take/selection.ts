@@ -1,0 +1,133 @@
+/** Resolves the selection of a run to the guests that exist. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../access/access-documents.ts';
+import { poolOf } from '../../access/pools.ts';
+import { sectionValue } from '../../config-store/documents/section-document.ts';
+import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { jobs } from '../../tasks/jobs.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import {
+  type BackupGuest,
+  conflictIn,
+  firstSelftestVmid,
+  isEmptySelection,
+  selectionOf,
+  vmidsIn,
+} from '../core/job-selection.ts';
+import type { RunOptions } from '../core/node-defaults.ts';
+import type { BackupServices } from '../core/services.ts';
+
+export type BackupRunRequest = Omit<RunOptions, 'fallbackRetention'>;
+
+/** Returns the selected guests on this node. Throws if the request has no selection at all. */
+export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): BackupGuest[] {
+  return selectedGuests(services, options, services.settings.node);
+}
+
+/** Returns the selected guests on `node`, or in the whole cluster if it is undefined. */
+export function selectedGuests(
+  { store }: BackupServices,
+  options: BackupRunRequest,
+  node?: string,
+): BackupGuest[] {
+  const { vmid, pool, tags, all, exclude } = options;
+  if (isEmptySelection(options)) {
+    throw new RyokanError(
+      'parameter',
+      msg('backup.noGuests')`No guests are selected. Specify their IDs, a pool, tags, or all`,
+    );
+  }
+  const isSelected = selectionOf({ vmid, pool, tags, all, exclude });
+  const config = readUserConfig(store);
+  const guests: BackupGuest[] = [];
+  for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
+    const owner = guestOwner(store, id);
+    if (!owner || (node !== undefined && owner.node !== node)) continue;
+    const guestTags =
+      tags || id >= firstSelftestVmid
+        ? salvageGuest(store, owner.type, owner.node, id).file.properties.tags
+        : undefined;
+    if (isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags }))
+      guests.push({ type: owner.type, vmid: id });
+  }
+  return guests;
+}
+
+/**
+ * Returns the selected VMIDs that do not exist on any node. The run fails for them so that the administrator
+ * notices.
+ */
+export function missingGuests({ store }: BackupServices, { vmid, pool }: BackupRunRequest): number[] {
+  return pool === undefined ? [...vmidsIn(vmid)].filter((id) => !guestOwner(store, id)) : [];
+}
+
+/**
+ * Returns true if no node has a selected guest that `user` may back up. A node without selected guests is normal in
+ * a cluster, unless the job is restricted to that node.
+ */
+export function selectsNoGuest(
+  services: BackupServices,
+  options: BackupRunRequest,
+  user = 'root@pam',
+): boolean {
+  const selected = selectedGuests(services, options, nodeOfJob(services, options));
+  return !selected.some((guest) => mayBackUp(services, user, guest));
+}
+
+/** Returns the node that the request's job is restricted to, if any. */
+function nodeOfJob({ store }: BackupServices, options: BackupRunRequest): string | undefined {
+  const job = jobs(store).find(({ id }) => id === options['job-id']);
+  return job && sectionValue(job, 'node');
+}
+
+const mayBackUp = ({ access }: BackupServices, user: string, { vmid }: BackupGuest): boolean =>
+  user === 'root@pam' || access.privileges(user, `/vms/${vmid}`).has('VM.Backup');
+
+export const permittedGuests = (
+  services: BackupServices,
+  options: BackupRunRequest,
+  user: string,
+): BackupGuest[] => guestsToBackUp(services, options).filter((guest) => mayBackUp(services, user, guest));
+
+/** Reports the guests that are selected by ID but are on other nodes. No node runs a restricted job for them. */
+function reportGuestsElsewhere(services: BackupServices, options: BackupRunRequest, task: TaskContext): void {
+  if (!options.vmid || options.pool !== undefined) return;
+  const isRestricted = nodeOfJob(services, options) === services.settings.node;
+  for (const { vmid } of selectedGuests(services, options)) {
+    const node = guestOwner(services.store, vmid)?.node;
+    if (node === undefined || node === services.settings.node) continue;
+    if (isRestricted)
+      task.warn(
+        msg(
+          'backup.guestOutsideJob',
+        )`guest ${vmid} is skipped, because it is on node '${node}' and the job is restricted to this node. Remove the restriction`,
+      );
+    else task.log(msg('backup.guestElsewhere')`INFO: skipping guest ${vmid}, which is on node '${node}'`);
+  }
+}
+
+/** Reports the parts of the selection that have no effect. */
+export function reportSelection(
+  services: BackupServices,
+  options: BackupRunRequest,
+  task: TaskContext,
+): void {
+  reportGuestsElsewhere(services, options, task);
+  const conflict = conflictIn(options);
+  if (conflict)
+    task.warn(
+      msg(
+        'backup.selectionIgnored',
+      )`only the guests of '${conflict.used}' are selected, because it cannot be combined with '${conflict.ignored}'. Back up the others separately`,
+    );
+  // A guest that was migrated while queued is backed up here, even if the job is restricted to another node.
+  if (
+    permittedGuests(services, options, task.user).length === 0 &&
+    selectsNoGuest(services, options, task.user)
+  )
+    task.warn(
+      msg('backup.emptySelection')`the selection matches no guest. Check the IDs, pool, tags and node`,
+    );
+}
