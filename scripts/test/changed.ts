@@ -42,15 +42,16 @@ export async function recentlyChanged(): Promise<string[]> {
   }
 }
 
-/** Returns the test files that have changed, followed by the others of the changed areas. */
+/** Returns the journeys and other test files that have changed, followed by the other files of the changed areas. */
 export function affectedFiles(files: readonly string[], changed: readonly string[]): string[] {
   const sources = changed.filter((file) => isSource(file) && !isTestFile(file));
   const areasOf = (file: string) => Object.values(areas).filter((paths) => isInPaths(file, paths));
   const affectsAll = sources.some((file) => isInPaths(file, foundationPaths) || areasOf(file).length === 0);
   const paths = [...new Set(sources.flatMap(areasOf))].flat();
   const isChanged = (file: string) => changed.includes(file);
+  const isJourney = (file: string) => Number(file.startsWith('test/journeys/'));
   return [
-    ...files.filter(isChanged),
+    ...files.filter(isChanged).sort((a, b) => isJourney(b) - isJourney(a)),
     ...files.filter((file) => !isChanged(file) && (affectsAll || isInPaths(file, paths))),
   ];
 }

@@ -149,6 +149,11 @@ describe('affectedFiles', () => {
   );
 });
 
+test('puts a changed journey before the other changed tests', () => {
+  const changed = ['test/integration/vm/clone.test.ts', 'test/journeys/move.test.ts'];
+  expect(affectedFiles(changed, changed)).toEqual(changed.toReversed());
+});
+
 describe('parseRequest', () => {
   test("separates its own options from the paths and from vitest's", () => {
     expect(

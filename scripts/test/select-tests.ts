@@ -61,7 +61,10 @@ async function jobsNamed(name: string | undefined, files: string[], since?: stri
         (file) => tierOf(file) === 'gate' && !fixed.includes(file),
       );
       const affected = affectedFiles(others, await (since ? changedSince(since) : recentlyChanged()));
-      const optional = short(affected.filter((file) => !hasPrerequisites(file)));
+      // A single file of test/cluster would take much of the remaining time.
+      const optional = short(
+        affected.filter((file) => !file.startsWith('test/cluster/') && !hasPrerequisites(file)),
+      );
       return [
         ...short([...inSuite('unit'), ...fixed]),
         ...optional.map((job) => ({ ...job, isOptional: true })),
