@@ -1,6 +1,6 @@
 /** Checks that the checksum lists of the image catalog can be fetched and verified. Downloads no image. */
 import { msg } from '@ryokan/api/text.ts';
-import { type CloudImage, cloudImage, cloudImageIds } from '../../launch/images/catalog.ts';
+import { type CloudImage, cloudImage, cloudImageIds, isTiny } from '../../launch/images/catalog.ts';
 import { hasSignedList, ImageFetcher } from '../../launch/images/fetch.ts';
 import type { Services } from '../services.ts';
 import { type CheckResult, passed, type Subject, skipped } from './report.ts';
@@ -22,12 +22,12 @@ async function checkList(
   return { ...passed(detail), values: { [checksum.algorithm]: checksum.digest } };
 }
 
-/** Returns one step for each enabled entry. They run on this node. */
+/** Returns one step for each enabled entry that is downloaded. They run on this node. */
 export function catalogSteps(services: CatalogServices, signal: AbortSignal) {
   const { store, settings } = services;
   const images = cloudImageIds(store).flatMap((id) => cloudImage(store, id) ?? []);
   return images
-    .filter(({ disable }) => !disable)
+    .filter((image) => !image.disable && !isTiny(image))
     .map((image): Subject & { run(): Promise<CheckResult> } => {
       const obstacle =
         image.checksum === undefined
