@@ -1,6 +1,7 @@
 /** The part of `ryokan up --demo` that follows the start of the node: a running VM, and the ways to reach both. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import type { GuestConnection } from '@ryokan/api/methods/network/guest-connection.ts';
 import { installedPath, ryokanCommand } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { waitUntil } from '@ryokan/server/util/wait-until.ts';
@@ -45,12 +46,23 @@ async function ensureDemoGuest(paths: DataPaths): Promise<number> {
   }
   if (others.length > 0)
     throw new Problem(`the node is running, but several guests are named '${name}', so none was started`);
-  const path = `/nodes/${guest.node}/${guest.type}/${guest.vmid}/status`;
+  const path = `/nodes/${guest.node}/${guest.type}/${guest.vmid}`;
   // The list of resources may not have the state yet when the node has just started.
-  const { stdout } = await client(paths, ['pvesh', 'get', `${path}/current`, '--output-format', 'json']);
-  if ((JSON.parse(stdout) as Resource).status !== 'stopped') return 0;
-  note(`starting '${name}' (${guest.vmid})`);
-  return runClient(paths, ['pvesh', 'create', `${path}/start`, '--quiet']);
+  const { stdout } = await client(paths, [
+    'pvesh',
+    'get',
+    `${path}/status/current`,
+    '--output-format',
+    'json',
+  ]);
+  if ((JSON.parse(stdout) as Resource).status === 'stopped') {
+    const code = await runClient(paths, ['start', String(guest.vmid)]);
+    if (code !== 0) return code;
+  }
+  const answer = await client(paths, ['pvesh', 'get', `${path}/connection`, '--output-format', 'json']);
+  const { command } = JSON.parse(answer.stdout) as GuestConnection;
+  if (command) printLine(`# ${name}\n${command}`);
+  return 0;
 }
 
 /** Waits until the node is ready. Returns the exit code. */
