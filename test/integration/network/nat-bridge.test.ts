@@ -7,6 +7,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NatBridge, NatBridgeResult } from '@ryokan/server/network/nat-bridge.ts';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Lab, openLab } from '../../support/network/network-lab.ts';
@@ -204,6 +205,47 @@ describe.sequential('NAT bridge', () => {
     expect(started).toBeGreaterThan(0);
     expect(started).not.toBe(pid);
   });
+
+  test('gives clones with one client ID different addresses, and keeps the leases of an older server', async () => {
+    const [pid = 0] = dnsmasqProcesses();
+    const [program = '', ...args] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').filter(Boolean);
+    process.kill(pid, 'SIGKILL');
+    await expect.poll(dnsmasqProcesses).toEqual([]);
+    await lab.inside('node', program, ...args.filter((word) => word !== '--dhcp-ignore-clid'));
+    const lease = async (number: number, clientId: string) => {
+      const mac = `BC:24:11:00:00:0${number}`;
+      await lab.inside(
+        'guest',
+        'ip',
+        'link',
+        'add',
+        'clone',
+        'link',
+        'eth0',
+        'address',
+        mac,
+        'up',
+        'type',
+        'macvlan',
+      );
+      const options = `-i clone -f -q -n -t 10 -T 1 -C -x 0x3d:${clientId} -s /bin/true`;
+      const output = await lab.inside('guest', 'sh', '-c', `busybox udhcpc ${options} 2>&1`);
+      await lab.inside('guest', 'ip', 'link', 'delete', 'clone');
+      return /lease of ([\d.]+)/.exec(output)?.[1];
+    };
+    const [firmwareId, machineId] = ['ff0001', 'ff0002'];
+    const ofFirmware = await lease(1, firmwareId);
+    // Leases are recorded to the second.
+    await sleep(1100);
+    const shared = await lease(1, machineId);
+    expect(shared).not.toBe(ofFirmware);
+    const other = await lease(3, 'ff0003');
+
+    expect(await lab.call('node', 'natBridgeNeedsRepair')).toBe(true);
+    await lab.call('node', 'restoreNatBridge');
+    expect(await lease(2, machineId)).not.toBe(shared);
+    expect([await lease(1, machineId), await lease(3, 'ff0003')]).toEqual([shared, other]);
+  }, 60_000);
 
   test.each([
     ['flushed rules', 'nft flush ruleset'],

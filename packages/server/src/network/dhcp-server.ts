@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { netmaskOf } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readTextIfPresent } from '../host/files.ts';
+import { readTextIfPresent, writeFileAtomic } from '../host/files.ts';
 import { ExecError, run } from '../host/process/exec.ts';
 import { commandLine, isAlive } from '../host/process/procfs.ts';
 import { findUser } from '../host/process/users.ts';
@@ -57,11 +57,33 @@ export function dhcpServer(spec: DhcpServerSpec): DhcpServer {
       '--bind-interfaces',
       `--dhcp-range=${spec.start},${spec.end},${netmaskOf(4, spec.prefix)},12h`,
       `--dhcp-leasefile=${leaseFile}`,
+      // Clones of a booted guest send the same client ID, because it is derived from the machine ID.
+      '--dhcp-ignore-clid',
     ],
     pidFile: join(spec.folder, `dnsmasq-${spec.bridge}.pid`),
     leaseFile,
     logFile: join(spec.logFolder, `dnsmasq-${spec.bridge}.log`),
   };
+}
+
+/** Returns false if the server is not running, or still runs with the options of an earlier release. */
+export function isDhcpCurrent(server: DhcpServer): boolean {
+  const pid = dhcpServerPid(server);
+  return pid !== undefined && server.options.every((option) => commandLine(pid).includes(option));
+}
+
+/**
+ * Starts or restarts the server, and keeps only the latest lease of each MAC address. A server that used client IDs may
+ * have left several, and dnsmasq would refuse to renew all but the first that it finds.
+ */
+export async function restartDhcp(server: DhcpServer): Promise<void> {
+  await stopDhcp(server);
+  const lines = (readTextIfPresent(server.leaseFile) ?? '').split('\n').filter(Boolean);
+  const byExpiry = lines.toSorted((a, b) => Number.parseInt(a, 10) - Number.parseInt(b, 10));
+  const latest = new Map(byExpiry.map((line) => [line.split(' ')[1], `${line}\n`]));
+  if (latest.size < lines.length)
+    await writeFileAtomic(server.leaseFile, [...latest.values()].join(''), { mode: 0o644 });
+  await startDhcp(server);
 }
 
 /** Starts the server if it is not running. Resolves once it accepts requests. */

@@ -24,10 +24,10 @@ import { bridgePorts, interfaceExists, routes } from './bridge.ts';
 import {
   type DhcpServer,
   dhcpServer,
-  dhcpServerPid,
+  isDhcpCurrent,
   type Lease,
   readLeases,
-  startDhcp,
+  restartDhcp,
   stopDhcp,
 } from './dhcp-server.ts';
 import { loadPortRules } from './nat-ports.ts';
@@ -153,7 +153,7 @@ export async function restoreNatBridge(host: NatHost): Promise<NatBridgeResult |
 export async function natBridgeNeedsRepair(host: NatHost): Promise<boolean> {
   const bridge = natBridge(host);
   if (!bridge) return false;
-  if (dhcpServerPid(serverOf(host, bridge)) === undefined) return true;
+  if (!isDhcpCurrent(serverOf(host, bridge))) return true;
   if (![bridge.name, ...(await uplinks())].every(nat.isForwarding)) return true;
   return !(await isTableLoaded(tableOf(bridge)));
 }
@@ -263,8 +263,7 @@ async function ensure(host: NatHost, wanted: NatBridge, report?: NatReport): Pro
   report?.log(msg('network.natEnabled')`enabled NAT`);
   const server = serverOf(host, bridge);
   // A dnsmasq left over from an earlier bridge is not listening on the new one, so restart it.
-  if (created) await stopDhcp(server);
-  await startDhcp(server);
+  if (created || !isDhcpCurrent(server)) await restartDhcp(server);
   report?.log(msg('network.dhcpRange')`DHCP range: ${bridge.dhcpStart} to ${bridge.dhcpEnd}`);
   const warnings = await nat.forwardingWarnings(bridge.name);
   for (const warning of warnings) report?.warn(warning);
