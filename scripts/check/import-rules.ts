@@ -100,6 +100,7 @@ const encapsulated = [
       ...composition,
       'backup/vm/',
       'backup/restore/vm/',
+      'launch/qemu/',
       'migration/qemu/',
       'placement/qemu/',
       'replication/qemu/',

@@ -21,6 +21,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^pvecm |\/cluster\/config\/| pve2\b/, 'needs several nodes: test/cluster'],
   [/^pvenode updates /, 'changes the packages of the machine: test/integration/node/debian-package.test.ts'],
   [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
+  [/^ryokan image save /, 'names a guest of the reader: test/integration/vm/save-image.test.ts'],
   [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
   [/^ryokan selftest(?! --plan)/, 'takes minutes: test/integration/node/selftest.test.ts'],
   [/^ryokan sdn apply|^pvesh set \/cluster\/sdn$/, 'changes the network: test/cluster/sdn.test.ts'],

@@ -31,6 +31,7 @@ const plainTexts: ReadonlySet<string> = new Set([
     'filename',
     'firstname',
     'hostname',
+    'image',
     'lastname',
     'username',
   ],

@@ -49,6 +49,7 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'import.identify': { server: '-' },
   'import.connect': { type: 'vmx' },
   'launch.create': { image: 'missing', name: 'web' },
+  'launch.save': { name: 'golden' },
   'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },
   'nodes.sdn.probe': { run: '0123456789abcdef' },
   'nodes.sdn.trial.status': { run: '0123456789abcdef' },
@@ -126,6 +127,10 @@ export const extraHandlerGrants: Readonly<
   },
   'lxc.tunnel': { grants: [incoming], reason: 'the guest comes from another cluster' },
   'qemu.tunnel': { grants: [incoming], reason: 'the guest comes from another cluster' },
+  'launch.save': {
+    grants: [pool, space],
+    reason: 'the image is a new guest with a copy of the disk',
+  },
   'lxc.clone': { grants: [pool], reason: 'whoever manages the pool gets the clone' },
   'qemu.clone': {
     grants: [pool, space],

@@ -1,5 +1,6 @@
 /** Launches guests on a node that starts without a bridge. test/lab/launch-debian.test.ts logs in to real ones. */
-import { join } from 'node:path';
+import { copyFile } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { busyboxTemplate, type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
@@ -17,9 +18,13 @@ const at = (path: string) => `${lab.node.path}${path}`;
 const config = (vmid = 0) => lab.admin.get<Record<string, unknown>>(at(`/qemu/${vmid}/config`));
 const request = { image: 'debian-13', name: 'box', memory: 64, disk: 1, 'ssh-public-keys': key };
 
+let launches = 0;
+
 /** Returns the VMIDs of the new guests. */
 async function launch(session: ApiSession, params: Parameters = {}): Promise<number[]> {
-  const upid = String(await session.call('POST', at('/launch'), { ...request, ...params }));
+  const upid = String(
+    await session.call('POST', at('/launch'), { ...request, name: `box${++launches}`, ...params }),
+  );
   const { exitstatus = '' } = await session.waitForTask(upid, 300);
   if (!/^(?:OK|WARNINGS)/.test(exitstatus)) throw new Error(exitstatus);
   const guests = await session.get<{ vmid: number }[]>(at(`/launch/${encodeURIComponent(upid)}`));
@@ -53,7 +58,7 @@ afterAll(async () => {
 test('creates a key, the NAT bridge and linked clones with one command', async () => {
   await expect(launch(student)).rejects.toThrow('No bridge is available to you');
   const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
-  const words = 'launch debian-13 web --count 2 --memory 64 --disk 1 --timeout 0 --forward-ssh'.split(' ');
+  const words = 'launch debian-13 web --count 2 --memory 64M --disk 1G --timeout 0 --forward-ssh'.split(' ');
   const { stdout, stderr } = await run(join(projectRoot, 'ryokan'), words, { env, timeout: 300_000 });
   expect(stderr).toContain('.ssh/ryokan was created');
   expect(stderr.match(/DHCP range/g)).toHaveLength(1);
@@ -93,8 +98,38 @@ test.each<[Parameters, number]>([
 });
 
 test('removes a clone that cannot be configured', async () => {
-  await expect(launch(student, { disk: 131072 })).rejects.toThrow('scsi0');
+  const privs =
+    'VM.Allocate,VM.Audit,VM.PowerMgmt,VM.Config.CPU,VM.Config.Memory,VM.Config.Disk,VM.Config.Network';
+  await lab.admin.call('POST', '/access/roles', { roleid: 'NoOptions', privs });
+  await lab.admin.call('PUT', '/access/acl', {
+    path: '/pool/staff',
+    roles: 'NoOptions',
+    users: 'student@pve',
+  });
+  const params = { pool: 'staff', 'display-name': 'Box' };
+  await expect(launch(student, params)).rejects.toThrow('VM.Config.Options');
   expect(await student.get(at('/qemu'))).toHaveLength(2);
+  await lab.admin.call('PUT', '/access/acl', {
+    path: '/pool/staff',
+    roles: 'NoOptions',
+    users: 'student@pve',
+    delete: 1,
+  });
+});
+
+test.each<[Parameters, RegExp]>([
+  [{ name: 'WEB', count: 2 }, /VM 100 is already named 'web-1'/],
+  [{ cores: 1024 }, /exceeds the number of CPUs/],
+  [{ disk: 131072 }, /free/],
+  [{ 'ssh-public-keys': key.slice(0, 60) }, /incomplete/],
+  [{ pool: 'small', count: 3 }, /limits guests to 2/],
+])('refuses %j before it downloads anything', async (params, reason) => {
+  if (params.pool) {
+    await lab.admin.call('POST', '/pools', { poolid: 'small' });
+    await lab.node.cli('pveum', 'quota', 'set', 'small', '--guests', '2');
+  }
+  const call = lab.admin.call('POST', at('/launch'), { ...request, refresh: 1, ...params });
+  await expect(call).rejects.toThrow(reason);
 });
 
 test('treats an edited image as a private template', async () => {
@@ -104,9 +139,50 @@ test('treats an edited image as a private template', async () => {
   expect(await config(vmid)).toMatchObject({ ciuser: 'teacher', sshkeys: encodeURIComponent(key) });
 });
 
+test('launches a qcow2 image named .img from a path, an upload and a URL', async () => {
+  const file = join(lab.folder, 'ubuntu 旅館.img');
+  await run('qemu-img', ['create', '-f', 'qcow2', file, '2G']);
+  const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
+  const words = ['launch', basename(file), 'local', '--memory', '64', '--disk', '1', '--timeout', '0'];
+  const { stdout } = await run(join(projectRoot, 'ryokan'), [...words, '--output-format', 'json'], {
+    env,
+    cwd: lab.folder,
+    timeout: 300_000,
+  });
+  const imported = { scsi0: expect.stringContaining('size=2G'), net0: expect.stringContaining('vmbr0') };
+  expect(await config(JSON.parse(stdout)[0].vmid)).toMatchObject({ ...imported, ciuser: 'ubuntu' });
+  await expect(launch(student, { image: file })).rejects.toThrow('Only root@pam');
+
+  await copyFile(file, join(lab.folder, 'office.img'));
+  await lab.node.cli('pvesm', 'upload', 'local', join(lab.folder, 'office.img'), '--content', 'import');
+  expect((await lab.node.cli('image', 'list')).stdout).toMatch(/local:import\/office.img +VM +yes +upload/);
+  const [uploaded] = await launch(student, { image: 'office' });
+  expect(await config(uploaded)).toMatchObject({ ...imported, ciuser: 'cloud' });
+  await lab.admin.call('POST', '/access/users', { userid: 'other@pve', password: 'a long password' });
+  await lab.admin.call('PUT', '/access/acl', {
+    path: '/pool/class',
+    roles: 'PVEVMAdmin',
+    users: 'other@pve',
+  });
+  const other = await logIn(lab.node.url, 'other@pve', 'a long password');
+  await expect(launch(other, { image: 'local:import/office.img' })).rejects.toThrow('not an image');
+  other.close();
+
+  const [entry] = (
+    await lab.admin.get<{ id: string; url: string; file: string }[]>('/cluster/images')
+  ).filter(({ id }) => id === 'debian-13');
+  const image = `${entry?.url}/${entry?.file}`;
+  await expect(launch(student, { image })).rejects.toThrow('Sys.AccessNetwork');
+  await expect(launch(lab.admin, { image, checksum: '0'.repeat(64) })).rejects.toThrow('checksum mismatch');
+  await launch(lab.admin, { image });
+  const [again] = await launch(lab.admin, { image });
+  expect(await config(again)).toMatchObject({ ciuser: 'debian' });
+  expect(await lab.admin.get(at('/storage/local/content'), { content: 'import' })).toHaveLength(2);
+});
+
 test('launches containers from an archive and from a template for a limited user', async () => {
-  const [first = 0] = await launch(student, { image: busyboxTemplate });
-  expect(await lab.inside(first, 'hostname')).toBe('box');
+  const [first = 0] = await launch(student, { image: busyboxTemplate, name: 'ct' });
+  expect(await lab.inside(first, 'hostname')).toBe('ct');
   await lab.create(300, { pool: 'class', unprivileged: 1, ostype: 'alpine' });
   await lab.admin.call('POST', lab.path(300, '/template'));
   const [clone = 0] = await launch(student, { image: '300' });
@@ -115,7 +191,7 @@ test('launches containers from an archive and from a template for a limited user
 
 test('finds an address that the guest has used only with other hosts of the LAN', async () => {
   await lab.run('ip', 'link', 'add', 'vmbr5', 'up', 'type', 'bridge');
-  const params = { ...request, image: busyboxTemplate, bridge: 'vmbr5' };
+  const params = { ...request, image: busyboxTemplate, name: 'lan', bridge: 'vmbr5' };
   const upid = String(await lab.admin.call('POST', at('/launch'), params));
   await lab.admin.waitForTask(upid, 300);
   const result = () => lab.admin.get<{ vmid: number }[]>(at(`/launch/${encodeURIComponent(upid)}`));

@@ -91,3 +91,15 @@ test('launches a container that takes the key, keeps its host key and shuts down
   await sshAfterBoot(`root@${address}`, 'hostname');
   expect(await hostKeyOf(address)).toBe(hostKey);
 }, 600_000);
+
+test('saves the running demo VM as an image, whose clone boots with its files and a new host key', async () => {
+  const original = await addressOf('qemu', 100);
+  const hostKey = await hostKeyOf(original);
+  await ssh(`root@${original}`, 'echo saved >note; sync');
+  expect((await cli('image save demo golden')).stdout).toContain('reset the machine ID');
+  const { stdout } = await cli(`launch golden second --ssh-public-keys ${key()}.pub --output-format json`);
+  const address = await addressOf('qemu', JSON.parse(stdout)[0].vmid);
+  expect(await ssh(`root@${address}`, 'echo $(hostname) $(cat note)')).toBe('second saved');
+  expect(await hostKeyOf(address)).not.toBe(hostKey);
+  expect(await hostKeyOf(original)).toBe(hostKey);
+}, 600_000);

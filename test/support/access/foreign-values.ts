@@ -145,6 +145,8 @@ export const references: Readonly<Record<string, Reference>> = {
   'launch:image': notOwned,
   'launch:bridge': notOwned,
   'launch:pool': notOwned,
+  'launch:newid': notOwned,
+  'launch:vmid': notOwned,
   'launch:storage': notOwned,
   // Tested with a limited user in test/integration/migration/import-assistant.test.ts.
   'import:storage': notOwned,

@@ -14,6 +14,12 @@ export type SshKeys =
  * invalid.
  */
 export function readSshKeys(text: string): SshKeys {
+  if (text.includes('PuTTY-User-Key-File-'))
+    return {
+      problem: msg(
+        'sshKeys.putty',
+      )`this is a private key of PuTTY (.ppk); load it in PuTTYgen and copy the public key that it shows for authorized_keys`,
+    };
   if (hasPrivateKey(text)) {
     return {
       problem: msg(
@@ -37,6 +43,17 @@ export function readSshKeys(text: string): SshKeys {
     .filter((line) => line !== '');
   const invalidIndex = lines.findIndex((line) => !line.startsWith('#') && !isSshKey(line));
   if (invalidIndex < 0) return { lines };
+  const before = lines[invalidIndex - 1] ?? '';
+  if (
+    isSshKey(before) &&
+    sshKeyParts(before).comment === '' &&
+    /^[\w+/]{16,}=*(?:\s|$)/.test(lines[invalidIndex] ?? '')
+  )
+    return {
+      problem: msg(
+        'sshKeys.wrapped',
+      )`the key in line ${String(invalidIndex)} contains a line break; enter each key on one line`,
+    };
   return {
     problem: msg(
       'sshKeys.noKey',

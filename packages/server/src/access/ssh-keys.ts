@@ -1,11 +1,12 @@
 /** The SSH public keys that users save for their new guests. They grant no access to a node. */
 import { createHash } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { requireSshKeys, sshKeyParts } from '@ryokan/api/schema/ssh-keys.ts';
+import { sshKeyParts } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { editAccess, parseSavedKeys, sshKeysCfg } from './access-documents.ts';
 import { authorizeManageSubject } from './delegation.ts';
+import { requireUsableSshKeys } from './ssh-key-check.ts';
 import { splitTokenId } from './user-config.ts';
 import { requireUser } from './users.ts';
 
@@ -30,15 +31,8 @@ export async function addSshKeys(
   text: string,
   author: string,
 ): Promise<void> {
-  const added = requireSshKeys(parameter, text)
-    .split('\n')
-    .filter((line) => line !== '' && !line.startsWith('#'));
+  const added = requireUsableSshKeys(parameter, text);
   if (added.length === 0) throw invalid(msg('sshKeys.empty')`enter at least one public key`);
-  const index = added.findIndex((line) => !isComplete(line));
-  if (index >= 0)
-    throw invalid(
-      msg('sshKeys.incomplete')`key ${String(index + 1)} is incomplete; copy the whole key again`,
-    );
   await editKeys(store, user, author, (saved) => {
     const keys = [...new Map([...saved, ...added].map((line) => [sshKeyFingerprint(line), line])).values()];
     if (Buffer.byteLength(keys.join('')) <= maxKiBPerUser * 1024) return keys;
@@ -73,15 +67,4 @@ function editKeys(
     if (author !== user) authorizeManageSubject(before, author, user);
     sshKeys.set(user, edit(sshKeys.get(user) ?? []));
   });
-}
-
-/** Detects a key that was copied only in part. Key data is a sequence of length-prefixed fields (RFC 4253, 6.6). */
-function isComplete(line: string): boolean {
-  const { type, data } = sshKeyParts(line);
-  // Certificates also have fields without a length.
-  if (type.includes('-cert-')) return true;
-  const bytes = Buffer.from(data, 'base64');
-  let [offset, fields] = [0, 0];
-  for (; offset + 4 <= bytes.length; fields++) offset += 4 + bytes.readUInt32BE(offset);
-  return data.length % 4 === 0 && offset === bytes.length && fields >= (type === 'ssh-ed25519' ? 2 : 3);
 }

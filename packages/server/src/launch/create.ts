@@ -1,8 +1,9 @@
 /** Creates one guest of a launch or a class. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type { ImageSettings } from '@ryokan/api/methods/guests/launch.ts';
 import { lxcConfigSet, lxcCreate, lxcDestroy, lxcResize } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
-import { qemuConfigSetAsync, qemuDestroy, qemuResize } from '@ryokan/api/methods/qemu/qemu.ts';
+import { qemuConfigSetAsync, qemuCreate, qemuDestroy, qemuResize } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -12,6 +13,7 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { lockOf } from '../guests/core/guest-store.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
 import { waitUntil } from '../util/wait-until.ts';
+import { cloudVmConfig } from './images/cache.ts';
 import { setContainerLogin } from './lxc/login.ts';
 import type { LaunchPlan } from './plan.ts';
 import type { LaunchTask } from './steps.ts';
@@ -56,6 +58,22 @@ export function createFromArchive(
     net0: `name=eth0,${bridgePort(plan)},ip=dhcp`,
     password: plan.request.password,
     'ssh-public-keys': plan.keys,
+  });
+}
+
+/** `disk` is the volume ID or path of a disk image. */
+export function createFromDisk(
+  { pool, storage = '', memory }: LaunchPlan,
+  { disk, bios }: { readonly disk: string; readonly bios: ImageSettings['bios'] },
+  { vmid, name }: NewGuest,
+  task: LaunchTask,
+): Promise<void> {
+  return task.step(qemuCreate, {
+    vmid,
+    name,
+    pool,
+    memory: memory?.toString(),
+    ...cloudVmConfig(storage, disk, bios),
   });
 }
 
@@ -152,17 +170,15 @@ async function configure(
 }
 
 function vmValues(plan: LaunchPlan, { config: { properties } }: Guest): RawParams {
-  const { source } = plan.offer;
-  const image = source.kind === 'cloud' ? source.image : undefined;
   const login = {
-    ciuser: plan.request.user ?? image?.user,
+    ciuser: plan.user,
     cipassword: plan.request.password,
     sshkeys: plan.keys && mergeSshKeys(properties.sshkeys, plan.keys.split('\n')),
     ipconfig0: properties.ipconfig0 ?? 'ip=dhcp',
   };
   return {
     ...(plan.cores && properties.sockets ? { sockets: 1 } : {}),
-    ...(image ? { cpu: image.cpu ?? 'x86-64-v2-AES', net0: `virtio,${bridgePort(plan)}` } : {}),
+    ...(plan.network ? { cpu: plan.cpu, net0: `virtio,${bridgePort(plan)}` } : {}),
     ...(plan.setsLogin ? login : {}),
   };
 }

@@ -15,9 +15,17 @@ import { addPortForward } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import { storeTinyArchive, tinyArchiveName } from './builders/provide.ts';
-import { configureClone, createFromArchive, createFromTemplate, type NewGuest } from './create.ts';
+import {
+  configureClone,
+  createFromArchive,
+  createFromDisk,
+  createFromTemplate,
+  type NewGuest,
+} from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
+import { downloadFile, firmwareOf } from './images/files.ts';
 import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
+import { assertNamesFree } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
 import type { LaunchTask } from './steps.ts';
 
@@ -44,6 +52,8 @@ export async function launchGuests(
     task.progress(index / names.length, name);
     const displayName = label && names.length > 1 ? `${label} ${index + 1}` : label;
     try {
+      // Another launch may have taken the name during the download.
+      assertNamesFree(services, caller, [name]);
       const vmid = await vmids.assign((vmid) => create({ vmid, name, displayName }).then(() => vmid));
       await start(services, plan, { vmid, name }, task);
     } catch (cause) {
@@ -70,6 +80,15 @@ async function prepareSource(
   if (source.kind === 'container') {
     const volid = source.volid ?? (await downloadArchive(services, caller, source.file, task));
     return (guest) => createFromArchive(plan, volid, guest, task);
+  }
+  if (source.kind === 'file') {
+    await downloadFile(services, source, plan.request, task);
+    if (plan.offer.type === 'lxc') return (guest) => createFromArchive(plan, source.location, guest, task);
+    const image = { disk: source.location, bios: await firmwareOf(services, source, task.signal) };
+    return async (guest) => {
+      await createFromDisk(plan, image, guest, task);
+      await configureClone(services, plan, guest, task);
+    };
   }
   const place = { storage: plan.storage ?? '', refresh: plan.request.refresh === true };
   const template =

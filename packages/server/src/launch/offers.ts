@@ -1,4 +1,4 @@
-/** Everything that a caller can launch: cloud images, container templates, and guests that are templates. */
+/** Everything that a caller can launch: cloud images, image files, container templates, and guests that are templates. */
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
 import type { OfferedImage } from '@ryokan/api/methods/guests/launch.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -13,9 +13,12 @@ import { tinyArchiveName } from './builders/provide.ts';
 import { findTiny } from './builders/tiny-store.ts';
 import { allCachedImages, cachedBuilds } from './images/cache.ts';
 import { type CloudImage, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
+import { type FileSource, isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
 import { storagesFor } from './places.ts';
+import type { LaunchRequest } from './plan.ts';
 
 export type Source =
+  | FileSource
   | { readonly kind: 'cloud'; readonly image: CloudImage }
   | { readonly kind: 'container'; readonly file: string; readonly volid: string | undefined }
   | { readonly kind: 'template'; readonly vmid: number; readonly node: string };
@@ -134,18 +137,25 @@ export async function listOffers(
     ({ source }) => source.kind === 'template' && source.node === services.settings.node,
   );
   return {
-    offers: [...cloud, ...(await containerOffers(services, caller, problems)), ...templates],
+    offers: [
+      ...cloud,
+      ...(await uploadOffers(services, caller, problems)),
+      ...(await containerOffers(services, caller, problems)),
+      ...templates,
+    ],
     problems,
   };
 }
 
-/** Catalog names win over the names of templates, so that a user cannot replace the image that others launch. */
+/** Catalog names win over the names of templates and uploads, so that a user cannot replace the image that others launch. */
 export async function requireOffer(
   services: GuestServices,
   caller: Caller,
-  name: string,
-  container: boolean,
+  request: LaunchRequest,
 ): Promise<Offer> {
+  const { image: name, container = false } = request;
+  if (isUrl(name)) return urlOffer(services, caller, request);
+  if (name.startsWith('/')) return pathOffer(caller, name, container);
   const problems: AnyText[] = [];
   const find = async (): Promise<Offer[]> => {
     const templates = () =>
@@ -157,7 +167,9 @@ export async function requireOffer(
       throw new ParameterError({
         image: msg('launch.containerOnly')`'${name}' exists only for containers. Add the option 'container'.`,
       });
-    return archive ? [archive] : templates().filter(({ description }) => description === name);
+    const named = archive ? [archive] : templates().filter(({ description }) => description === name);
+    if (named.length > 0 || container) return named;
+    return (await uploadOffers(services, caller, problems)).filter((upload) => isUploadNamed(upload, name));
   };
   const found = await find();
   const [offer] = found;
@@ -168,6 +180,12 @@ export async function requireOffer(
         msg(
           'launch.unknownImage',
         )`'${name}' is not an image or a template that you can use. 'ryokan image list' shows them.`,
+    });
+  if (found.length > 1 && offer.source.kind === 'file')
+    throw new ParameterError({
+      image: msg(
+        'launch.ambiguousUpload',
+      )`Several images are named '${name}'. Specify one of ${found.map(({ image }) => image).join(', ')}.`,
     });
   if (found.length > 1)
     throw new ParameterError({

@@ -1,10 +1,13 @@
 /** The pools, storages and bridges that a caller can use for a new guest. The best one comes first. */
-import { internalBridge } from '@ryokan/api/methods/network/bridge-order.ts';
+
+import { internalBridge, sortBridges } from '@ryokan/api/methods/network/bridge-order.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { Caller } from '../access/caller.ts';
+import { networkPathsOf } from '../access/pool-networks.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { bridges } from '../network/bridge.ts';
-import { bridgeAclPath } from '../network/bridge-access.ts';
+import { bridgeAclPath, resolveBridge } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { contentOf, isForNode, isOn } from '../storage/storage-config.ts';
@@ -34,8 +37,11 @@ export async function usableStorages(
   services: GuestServices,
   caller: Caller,
   content: ContentType,
+  privilege: Privilege = 'Datastore.AllocateSpace',
 ): Promise<string[]> {
-  const permitted = storagesFor(services, content).filter((storage) => mayAllocate(caller, storage));
+  const permitted = storagesFor(services, content).filter((storage) =>
+    caller.can(`/storage/${storage}`, [privilege]),
+  );
   const summaries = await Promise.all(permitted.map((storage) => services.storage.summary(storage)));
   return summaries
     .filter((summary) => summary.active && summary.available > 0 && summary.content.includes(content))
@@ -43,13 +49,37 @@ export async function usableStorages(
     .map(({ config }) => config.storage);
 }
 
-/** The NAT bridge comes first, because it is the only one that is known to have DHCP. */
+/** A private network is a VNet of a simple zone. */
+export const isPrivateNetwork = ({ store }: GuestServices, bridge: string): boolean =>
+  resolveBridge(store, bridge)?.zone.type === 'simple';
+
+/** The NAT bridge comes first, because it is the only one that is known to have DHCP. Private networks come last. */
 export async function usableBridges(services: GuestServices, caller: Caller): Promise<string[]> {
   const nat = natBridge(services)?.name;
   const others = (await bridges())
     .map(({ name }) => name)
     .filter((name) => name !== nat && !internalBridge.test(name));
-  return [...(nat ? [nat] : []), ...others.sort()].filter((name) =>
+  const rank = (name: string) => Number(isPrivateNetwork(services, name));
+  return [...(nat ? [nat] : []), ...sortBridges(others).sort((a, b) => rank(a) - rank(b))].filter((name) =>
     caller.can(bridgeAclPath(services.store, name), ['SDN.Use']),
+  );
+}
+
+/**
+ * Chooses among the usable bridges. A private network qualifies only if it belongs to the guest's pool, or is the only
+ * one that a limited user was given. An administrator can use everyone's.
+ */
+export function defaultBridge(
+  services: GuestServices,
+  caller: Caller,
+  usable: readonly string[],
+  pool: string | undefined,
+): string | undefined {
+  const { store } = services;
+  const members = readUserConfig(store).pools.get(pool ?? '');
+  const ofPool = members ? networkPathsOf(members) : [];
+  const isOnlyOne = usable.length === 1 && !caller.can('/sdn/zones', ['SDN.Use']);
+  return usable.find(
+    (name) => isOnlyOne || !isPrivateNetwork(services, name) || ofPool.includes(bridgeAclPath(store, name)),
   );
 }

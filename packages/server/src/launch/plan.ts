@@ -4,10 +4,10 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { type launchCreate, launchSizes } from '@ryokan/api/methods/guests/launch.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
-import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { assertPoolExists } from '../access/pools.ts';
+import { requireUsableSshKeys } from '../access/ssh-key-check.ts';
 import { savedSshKeys } from '../access/ssh-keys.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
@@ -17,8 +17,10 @@ import { authorizeBridgeUse } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { cachedBuilds } from './images/cache.ts';
+import { isUrl, settingsOfFile } from './images/files.ts';
 import { type Offer, requireOffer } from './offers.ts';
 import {
+  defaultBridge,
   diskContent,
   mayAllocate,
   storagesFor,
@@ -40,6 +42,8 @@ export interface LaunchPlan {
   readonly cores: number | undefined;
   readonly memory: number | undefined;
   readonly disk: number | undefined;
+  readonly cpu: string | undefined;
+  readonly user: string | undefined;
   readonly keys: string | undefined;
   /** False for a template whose login the caller cannot change. */
   readonly setsLogin: boolean;
@@ -66,21 +70,25 @@ export async function planLaunch(
   authorizeBridgeUse(services.store, caller, request);
   if (request['forward-ssh']) caller.authorize(`/nodes/${request.node}`, ['Sys.Modify']);
 
-  const offer = await requireOffer(services, caller, request.image, request.container === true);
+  const offer = await requireOffer(services, caller, request);
   const isTemplate = offer.source.kind === 'template';
   if (!isTemplate) authorize('VM.Config.CPU', 'VM.Config.Memory', 'VM.Config.Disk', 'VM.Config.Network');
+  const isDiskFile = offer.source.kind === 'file' && offer.type === 'qemu';
+  // There is no template to clone, so the caller creates the whole VM.
+  if (isDiskFile) authorize('VM.Config.HWType', 'VM.Config.Options', 'VM.Config.CDROM');
   const storage = request.storage ?? (isTemplate ? undefined : await defaultStorage(services, caller, offer));
   if (storage !== undefined) services.storage.assertContentAllowed(storage, diskContent[offer.type]);
-  const network = isTemplate ? undefined : await planNetwork(services, caller, request);
+  const network = isTemplate ? undefined : await planNetwork(services, caller, request, pool);
   const setsLogin = canSetLogin(services, caller, offer, can);
   assertUnused(request, [
     ...(isTemplate ? (['bridge', 'tag', 'nat'] as const) : []),
     ...(setsLogin ? [] : (['password', 'user'] as const)),
     ...(offer.type === 'lxc' ? (['user'] as const) : []),
-    ...(offer.source.kind === 'cloud' ? [] : (['refresh'] as const)),
+    ...(offer.source.kind === 'cloud' || isUrl(request.image) ? [] : (['refresh'] as const)),
+    ...(isUrl(request.image) ? [] : (['checksum'] as const)),
   ]);
   const keyText = request['ssh-public-keys'] ?? savedSshKeys(services.store, caller.user).join('\n');
-  const keys = keyText.trim() === '' ? undefined : requireSshKeys('ssh-public-keys', keyText);
+  const keys = requireUsableSshKeys('ssh-public-keys', keyText).join('\n') || undefined;
   if (!isTemplate && keys === undefined && request.password === undefined)
     throw new ParameterError({
       'ssh-public-keys': msg(
@@ -88,7 +96,15 @@ export async function planLaunch(
       )`The guest would have no login. Specify a public SSH key or a password, or save a key in your account.`,
     });
   const size = await planSize(services, request, isTemplate ? undefined : storage);
-  return { request, offer, names: namesOf(request), pool, storage, network, keys, setsLogin, ...size };
+  const { source } = offer;
+  const image =
+    source.kind === 'cloud'
+      ? source.image
+      : source.kind === 'file' && isDiskFile
+        ? settingsOfFile(services, source)
+        : undefined;
+  const vm = { cpu: image && (image.cpu ?? 'x86-64-v2-AES'), user: request.user ?? image?.user };
+  return { request, offer, names: namesOf(request), pool, storage, network, keys, setsLogin, ...size, ...vm };
 }
 
 const namesOf = ({ name, count = 1 }: LaunchRequest): string[] =>
@@ -165,18 +181,24 @@ async function planNetwork(
   services: GuestServices,
   caller: Caller,
   request: LaunchRequest,
+  pool: string | undefined,
 ): Promise<LaunchPlan['network']> {
   if (request.nat) assertUnused(request, ['bridge', 'tag']);
   const nat = natBridge(services)?.name;
-  const existing = request.nat ? nat : (request.bridge ?? (await usableBridges(services, caller))[0]);
+  const usable = request.nat || request.bridge ? [] : await usableBridges(services, caller);
+  const existing = request.nat ? nat : (request.bridge ?? defaultBridge(services, caller, usable, pool));
   if (existing !== undefined && !interfaceExists(existing))
     throw new ParameterError({
       bridge: msg('launch.noSuchBridge')`The bridge '${existing}' does not exist on this node.`,
     });
-  if (
-    existing === undefined &&
-    (nat || request.nat === false || !caller.can(`/nodes/${request.node}`, ['Sys.Modify']))
-  )
+  const mayCreateNat = !nat && request.nat !== false && caller.can(`/nodes/${request.node}`, ['Sys.Modify']);
+  if (existing === undefined && !mayCreateNat && usable.length > 0)
+    throw new ParameterError({
+      bridge: msg(
+        'launch.chooseBridge',
+      )`Only private networks are available to you (${usable.join(', ')}). Specify one with the option 'bridge'.`,
+    });
+  if (existing === undefined && !mayCreateNat)
     throw new RyokanError(
       'state',
       msg(

@@ -24,6 +24,7 @@ const texts: Readonly<Record<string, Key>> = {
   qmrollback: 'task.qmrollback',
   qmclone: 'task.qmclone',
   qmenrollkeys: 'task.qmenrollkeys',
+  imgsave: 'task.imgsave',
   qmtemplate: 'task.qmtemplate',
   qmarrive: 'task.qmarrive',
   qmigrate: 'task.qmigrate',

@@ -12,8 +12,10 @@ import {
   Texts,
   Type,
   Upid,
+  Vmid,
 } from '../../schema/types.ts';
 import { guestConnection } from '../network/guest-connection.ts';
+import { otherVmid } from './guest-copies.ts';
 
 const Optional = Type.Optional;
 
@@ -127,6 +129,33 @@ export const imageCatalogRemove = defineMethod({
   cli: { command: 'ryokan image remove', args: ['id'] },
 });
 
+export const imageSave = defineMethod({
+  id: 'launch.save',
+  assigns: 'newid',
+  verb: 'POST',
+  path: '/nodes/{node}/images',
+  description:
+    'Copies a VM or container into a new template, and resets the machine ID, the SSH host keys and the cloud-init state of the copy. The guest can be running. Requires the privileges for a full clone.',
+  params: Type.Object({
+    node: Node(),
+    vmid: Vmid(),
+    newid: otherVmid('VMID of the template.'),
+    name: Format('dns-name', { maxLength: 63, description: 'Name of the image.' }),
+    description: Optional(
+      Type.String({ confidential: true, description: 'Notes. Default: notes of the original.' }),
+    ),
+    storage: Optional(StorageId('Storage of the new disks. Default: the same storages.')),
+    pool: Optional(
+      Format('pve-poolid', { description: 'Default: none, or a pool of a user who needs one.' }),
+    ),
+  }),
+  returns: Type.String(),
+  permission: { perm: '/vms/{vmid}', privs: ['VM.Clone'] },
+  proxyTo: 'node',
+  task: { type: 'imgsave', id: 'vmid' },
+  extension: true,
+});
+
 const guestType = Enum(['qemu', 'lxc']);
 
 const offeredImage = Type.Object({
@@ -134,6 +163,7 @@ const offeredImage = Type.Object({
   type: guestType,
   kind: Enum(['cloud', 'container', 'template']),
   description: Type.String(),
+  upload: Optional(Bit('The image is a file on a storage, and its name is the volume ID.')),
   cached: Bit('No download is needed.'),
   ctime: Optional(Type.Integer({ description: 'When the cloud image was downloaded.' })),
   signed: Optional(Bit('The signature of the cloud image is verified.')),
@@ -152,6 +182,9 @@ export const launchOptions = defineMethod({
     images: Type.Array(offeredImage),
     storages: Type.Object({ qemu: Type.Array(Type.String()), lxc: Type.Array(Type.String()) }),
     bridges: Type.Array(Type.String()),
+    'private-bridges': Optional(
+      Type.Array(Type.String(), { description: 'The private networks among the bridges. They come last.' }),
+    ),
     'nat-bridge': Optional(Type.String()),
     'may-change-network': Bit('The caller may create the NAT bridge and forward ports.'),
     pools: Type.Array(Type.String(), { description: 'An empty name means no pool.' }),
@@ -173,10 +206,17 @@ export const launchCreate = defineMethod({
   params: Type.Object({
     node: Node(),
     image: Type.String({
-      pattern: '\\S+',
-      maxLength: 320,
-      description: 'Name of an image, volume ID of a container template, or name or VMID of a template.',
+      pattern: '\\S.*',
+      maxLength: 8192,
+      description:
+        'Name of an image, name or VMID of a template, or volume ID, URL or path (root only) of an image file.',
     }),
+    checksum: Optional(
+      Type.String({
+        pattern: '[0-9a-fA-F]{64}|[0-9a-fA-F]{128}',
+        description: 'SHA-256 or SHA-512 of the file at the URL.',
+      }),
+    ),
     name: Format('dns-name', { maxLength: 59, description: 'Name and host name of the guest.' }),
     // Both names leave room for the number of the guest.
     'display-name': Optional(DisplayName(60)),
@@ -203,7 +243,10 @@ export const launchCreate = defineMethod({
       Format('pve-poolid', { description: 'Default: none, or a pool of a user who needs one.' }),
     ),
     bridge: Optional(
-      Format('pve-bridge-id', { description: 'Default: the NAT bridge, or else the first bridge.' }),
+      Format('pve-bridge-id', {
+        description:
+          'Default: the NAT bridge, or else the first bridge. Never the private network of others.',
+      }),
     ),
     tag: Optional(Type.Integer({ minimum: 1, maximum: 4094, description: 'VLAN tag.' })),
     nat: Optional(
@@ -225,7 +268,7 @@ export const launchCreate = defineMethod({
       Type.String({ minLength: 5, maxLength: 256, secret: true, description: 'Password for the console.' }),
     ),
     refresh: Optional(
-      Type.Boolean({ description: 'Download the cloud image again if a newer build exists.' }),
+      Type.Boolean({ description: 'Download a URL again, or a cloud image if a newer build exists.' }),
     ),
   }),
   returns: Type.String(),

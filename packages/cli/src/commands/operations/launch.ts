@@ -1,14 +1,19 @@
 /** `ryokan launch` and `ryokan image list`. */
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { launchOptions } from '@ryokan/api/methods/guests/launch.ts';
+import { isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
 import type { ParamValues, ParsedArguments } from '../../arguments.ts';
-import { ApiError, exitCode } from '../../errors.ts';
+import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam, specOf } from '../../local-command.ts';
 import { readParams } from '../../run-method.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport } from '../../task-follow.ts';
 import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
 import { printRows } from '../template-commands.ts';
+import { imageSaveCommand } from './image-save.ts';
+import { sizeIn } from './launch-sizes.ts';
 
 const defaultWaitSeconds = 600;
 
@@ -22,11 +27,24 @@ async function assertLaunchable({ api }: Session, path: string, params: ParamVal
   });
 }
 
+/** The node does not know the current directory. A word without a slash is a file only if it is named like an image. */
+function withAbsolutePath(session: Session, parsed: ParsedArguments, image: string): string {
+  if (/^[^/]+:/.test(image)) return image;
+  const isFile = () => statSync(image, { throwIfNoEntry: false })?.isFile() === true;
+  if (!image.includes('/') && !(isDiskImageName(image) && isFile())) return image;
+  if (![undefined, 'localhost', session.localNode].includes(singleParam(parsed, 'node')))
+    throw new UsageError(
+      `another node cannot read '${image}'. Upload it with 'pvesm upload', and launch the volume`,
+      'ryokan launch',
+    );
+  return resolve(image);
+}
+
 const launch: LocalCommand = {
   spec: {
     words: 'ryokan launch',
     args: ['image', 'name'],
-    params: { timeout: { type: 'integer' } },
+    params: { timeout: { type: 'integer' }, memory: { type: 'string' }, disk: { type: 'string' } },
     required: ['image', 'name'],
     implied: [],
   },
@@ -38,6 +56,8 @@ const launch: LocalCommand = {
       description: 'Seconds to wait for SSH, or 0 not to wait.',
       default: String(defaultWaitSeconds),
     },
+    memory: { description: 'Memory, such as 512M or 4G. A bare number is in MiB.' },
+    disk: { description: 'Minimum size of the system disk, such as 20G. A bare number is in GiB.' },
     'ssh-public-keys': {
       description: 'File with public SSH keys.',
       default: 'the saved keys of root@pam and your own',
@@ -50,6 +70,9 @@ const launch: LocalCommand = {
       node: _node,
       ...params
     } = await readParams(session, specOf(session.manifest, launch), parsed);
+    params.image = withAbsolutePath(session, parsed, String(params.image));
+    if (params.memory !== undefined) params.memory = sizeIn('M', 'memory', String(params.memory));
+    if (params.disk !== undefined) params.disk = sizeIn('G', 'disk', String(params.disk));
     const note = output.quiet ? () => {} : system.err;
     const path = launchPath(session, parsed);
     const check = () => assertLaunchable(session, path, params);
@@ -68,20 +91,21 @@ const launch: LocalCommand = {
 const list: LocalCommand = {
   spec: { words: 'ryokan image list', args: [], params: {}, required: [], implied: [] },
   inherits: { method: 'launch.options', except: [] },
-  description: "Lists the images and templates for 'ryokan launch'.",
+  description: "Lists the catalog, the uploaded images and the templates for 'ryokan launch'.",
   paramHelp: {},
   plain: true,
   async run(session, parsed) {
     const { data } = await session.api.call('GET', launchPath(session, parsed), {});
     const { images, problems } = data as ResultOf<typeof launchOptions>;
     for (const { message } of problems) session.system.err(`${message}\n`);
-    return printRows(session, images, ['IMAGE', 'TYPE', 'CACHED', 'DESCRIPTION'], (row) => [
+    return printRows(session, images, ['IMAGE', 'TYPE', 'CACHED', 'SOURCE', 'DESCRIPTION'], (row) => [
       String(row.image),
       row.type === 'lxc' ? 'container' : 'VM',
       row.cached ? 'yes' : 'no',
+      row.kind === 'template' ? 'template' : row.upload ? 'upload' : 'catalog',
       row.description === row.image ? '' : String(row.description),
     ]);
   },
 };
 
-export const launchCommands: readonly LocalCommand[] = [launch, list];
+export const launchCommands: readonly LocalCommand[] = [launch, list, imageSaveCommand];

@@ -1,4 +1,4 @@
-/** Keeps a clone from using a static address that the IPAM has given to another guest. */
+/** Keeps a clone from using a static address of another guest. */
 import { msg } from '@ryokan/api/text.ts';
 import type { StoreView } from '../../config-store/hooks/transaction-hooks.ts';
 import { readRunningOrPending } from '../../network/sdn/config/documents.ts';
@@ -17,15 +17,19 @@ function isTaken(store: StoreView, vnet: string | undefined, ip: string): boolea
   });
 }
 
-/** Replaces each such address and its gateway with DHCP. */
-export function withoutTakenAddresses(
-  store: StoreView,
+/** Replaces each address that the IPAM has given to another guest, and its gateway, with DHCP. */
+export const withoutTakenAddresses = (store: StoreView, properties: ConfigProperties, task: TaskContext) =>
+  withoutStaticAddresses(properties, task, (bridge, ip) => isTaken(store, bridge, ip));
+
+/** Replaces the selected addresses, by default all, and their gateways with DHCP. */
+export function withoutStaticAddresses(
   properties: ConfigProperties,
   task: TaskContext,
+  isSelected: (bridge: string | undefined, ip: string) => boolean = () => true,
 ): ConfigProperties {
   const values = { ...properties };
   for (const { key, bridge, addresses } of netDevicesOf(properties))
-    for (const ip of addresses.filter((address) => isTaken(store, bridge, address))) {
+    for (const ip of addresses.filter((address) => isSelected(bridge, address))) {
       const suffix = familyOf(ip) === 6 ? '6' : '';
       const cloudInitKey = key.replace('net', 'ipconfig');
       const name = cloudInitKey in values ? cloudInitKey : key;

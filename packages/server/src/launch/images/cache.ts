@@ -137,6 +137,19 @@ async function remember(services: GuestServices, cached: CachedImage): Promise<n
   return cached.vmid;
 }
 
+/** Returns the hardware of a VM whose disk is imported from `source`, a path or volume ID. */
+export const cloudVmConfig = (storage: string, source: string, bios: CloudImage['bios']) => ({
+  ostype: 'l26',
+  scsihw: 'virtio-scsi-single',
+  scsi0: `${storage}:0,import-from=${source},discard=on`,
+  // Cloud kernels may lack the drivers for IDE and SATA.
+  scsi1: `${storage}:cloudinit`,
+  // Some images hang without a serial port.
+  serial0: 'socket',
+  boot: 'order=scsi0',
+  ...(bios === 'ovmf' ? { bios: 'ovmf', efidisk0: `${storage}:1,efitype=4m,pre-enrolled-keys=0` } : {}),
+});
+
 function createTemplate(
   services: GuestServices,
   image: CloudImage,
@@ -147,20 +160,10 @@ function createTemplate(
     template: true,
     name: `${image.id.replaceAll('.', '-')}-${new Date().toISOString().slice(0, 10).replaceAll('-', '')}`,
     description: `${image.file} (${digest.slice(0, 16)})`,
-    ostype: 'l26',
     // A clone has this size until it is configured, so it must fit into a small quota.
     memory: '256',
-    scsihw: 'virtio-scsi-single',
-    scsi0: `${storage}:0,import-from=${path},discard=on`,
-    // Cloud kernels may lack the drivers for IDE and SATA.
-    scsi1: `${storage}:cloudinit`,
-    // Some images hang without a serial port.
-    serial0: 'socket',
-    boot: 'order=scsi0',
+    ...cloudVmConfig(storage, path, image.bios),
     ...(built ? { agent: '1' } : {}),
-    ...(image.bios === 'ovmf'
-      ? { bios: 'ovmf', efidisk0: `${storage}:1,efitype=4m,pre-enrolled-keys=0` }
-      : {}),
   };
   const hasOwnRange = datacenterOption(services.store, 'next-id') !== undefined;
   return new VmidAssigner(services).assign(

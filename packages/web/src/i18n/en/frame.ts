@@ -208,6 +208,7 @@ export const frame = {
   'task.qmstop': 'VM {{id}} – Stop',
   'task.qmsuspend': 'VM {{id}} – Pause',
   'task.qmenrollkeys': 'VM {{id}} – Update Secure Boot certificates',
+  'task.imgsave': '{{id}} – Save as image',
   'task.qmtemplate': 'VM {{id}} – Convert to template',
   'task.resize': '{{id}} – Resize disk',
   'task.running': 'Running',

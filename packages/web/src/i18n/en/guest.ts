@@ -57,6 +57,7 @@ export const guest = {
   'guest.stop': 'Stop',
   'guest.suspend': 'Pause',
   'guest.tags': 'Tags',
+  'guest.saveImage': 'Save as image',
   'guest.template': 'Convert to template',
   'notes.title': 'Notes',
   'reason.alreadyRunning': 'The guest is already running.',

@@ -35,6 +35,13 @@ export const launch = {
   'launch.forward': 'Forward a port of the node to SSH',
   'launch.forwardHelp':
     'Makes SSH in a guest on the NAT bridge reachable for everyone who can reach the node.',
+  'launch.uploads': 'Uploaded images',
+  'launch.saveTitle': 'Save {{name}} as an image',
+  'launch.save': 'Save',
+  'launch.saveHelp':
+    'The guest is copied into a template and is not changed. The copy loses its machine ID, SSH host keys and cloud-init state, but keeps all accounts and data.',
+  'launch.saveFreezes': 'If its storage has no snapshots, the container is paused until it has been copied.',
+  'launch.sameStorage': 'Same as the guest',
   'launch.logIn': 'Log in to the new guests',
   'launch.protectKey': 'First, in the folder of the downloaded key (not on Windows)',
   'launch.waiting': 'Waiting for SSH…',

@@ -208,6 +208,7 @@ export const frame = {
   'task.qmstop': 'VM {{id}} – 強制停止',
   'task.qmsuspend': 'VM {{id}} – 一時停止',
   'task.qmenrollkeys': 'VM {{id}} – セキュアブート証明書を更新',
+  'task.imgsave': '{{id}} – イメージとして保存',
   'task.qmtemplate': 'VM {{id}} – テンプレートに変換',
   'task.resize': '{{id}} – ディスクのサイズ変更',
   'task.running': '実行中',

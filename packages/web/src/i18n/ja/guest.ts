@@ -59,6 +59,7 @@ export const guest = {
   'guest.stop': '強制停止',
   'guest.suspend': '一時停止',
   'guest.tags': 'タグ',
+  'guest.saveImage': 'イメージとして保存',
   'guest.template': 'テンプレートに変換',
   'notes.title': 'メモ',
   'reason.alreadyRunning': 'ゲストはすでに実行中です。',

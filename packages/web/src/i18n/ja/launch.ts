@@ -33,6 +33,14 @@ export const launch = {
   'launch.forward': 'ノードのポートを SSH に転送する',
   'launch.forwardHelp':
     'ノードに接続できるすべてのコンピュータから、NAT ブリッジ上のゲストの SSH に到達できるようになります。',
+  'launch.uploads': 'アップロード済みのイメージ',
+  'launch.saveTitle': '{{name}} をイメージとして保存',
+  'launch.save': '保存',
+  'launch.saveHelp':
+    'ゲストをテンプレートにコピーします。元のゲストは変更されません。コピーではマシン ID、SSH ホスト鍵、cloud-init の状態がリセットされますが、アカウントとデータはすべて残ります。',
+  'launch.saveFreezes':
+    'ストレージがスナップショットに対応していない場合、コピーが終わるまでコンテナは一時停止します。',
+  'launch.sameStorage': 'ゲストと同じ',
   'launch.logIn': '新しいゲストへのログイン',
   'launch.protectKey': '最初に、ダウンロードした鍵のフォルダで実行 (Windows では不要)',
   'launch.waiting': 'SSH の応答を待っています…',

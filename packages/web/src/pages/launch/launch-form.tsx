@@ -131,7 +131,7 @@ export function LaunchForm(props: {
           choices={options.images.map((offer) => ({
             value: keyOf(offer),
             label: `${offer.description} (${offer.type === 'lxc' ? 'CT' : 'VM'}${offer.kind === 'template' ? ` ${offer.image}` : ''})`,
-            group: t(groups[offer.kind]),
+            group: t(offer.kind === 'cloud' && offer.upload ? 'launch.uploads' : groups[offer.kind]),
           }))}
         />
         <SelectField id="size" label={t('launch.size')} value={sizeName} onChange={setSize} choices={sizes} />

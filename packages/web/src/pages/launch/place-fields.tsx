@@ -18,7 +18,13 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
   const mayChange = options['may-change-network'] === 1;
   const nat = options['nat-bridge'];
   const storages = options.storages[image?.type ?? 'qemu'];
-  const bridges = isTemplate ? [] : [...options.bridges, ...(mayChange && !nat ? [newNat] : [])];
+  const others = options['private-bridges'] ?? [];
+  const usual = [
+    ...options.bridges.filter((name) => !others.includes(name)),
+    ...(mayChange && !nat ? [newNat] : []),
+  ];
+  // A private network is never preselected. With the empty name, the node chooses the user's own or asks for one.
+  const bridges = isTemplate ? [] : [...(usual.length === 0 && others.length > 0 ? [''] : usual), ...others];
   const [pool, setPool] = useChoice(options.pools, useSearchParams()[0].get('pool') ?? undefined);
   const [storage, setStorage] = useChoice(['', ...storages]);
   const [bridge, setBridge] = useChoice(bridges);
@@ -76,7 +82,7 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
             onChange={setBridge}
             choices={bridges.map((value) => ({
               value,
-              label: value === newNat ? t('launch.newNat') : value,
+              label: value === newNat ? t('launch.newNat') : value || t('launch.automatic'),
             }))}
           />
         ) : null}

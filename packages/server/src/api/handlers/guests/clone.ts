@@ -44,7 +44,7 @@ export function cloneHandlers(table: HandlerTable, services: Services): void {
  * bridges and mapped devices. ISO images and snippets need no check, because a user who may clone a guest may
  * see its contents.
  */
-function authorizeClone(
+export function authorizeClone(
   services: Services,
   call: Call,
   driver: GuestDriver,

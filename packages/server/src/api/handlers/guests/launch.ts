@@ -3,6 +3,7 @@ import {
   imageCatalogList,
   imageCatalogRemove,
   imageCatalogSet,
+  imageSave,
   launchCreate,
   launchOptions,
   launchResult,
@@ -13,6 +14,9 @@ import { requireValid } from '@ryokan/api/validate.ts';
 import { rootUser } from '../../../access/user-config.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { planClone } from '../../../guests/core/copy/clone.ts';
+import { claimGuest } from '../../../guests/core/guest-store.ts';
+import { loadGuest } from '../../../guests/guest.ts';
 import {
   cloudImage,
   cloudImageIds,
@@ -20,10 +24,12 @@ import {
   removeCloudImage,
   setCloudImage,
 } from '../../../launch/images/catalog.ts';
+import { assertImageNameFree, cloneRequestOf, imagePool, saveImage } from '../../../launch/images/save.ts';
 import { launchGuests } from '../../../launch/launch.ts';
 import { listOffers } from '../../../launch/offers.ts';
-import { usableBridges, usablePools, usableStorages } from '../../../launch/places.ts';
+import { isPrivateNetwork, usableBridges, usablePools, usableStorages } from '../../../launch/places.ts';
 import { planLaunch } from '../../../launch/plan.ts';
+import { assertLaunchable } from '../../../launch/preflight.ts';
 import { LaunchResults } from '../../../launch/results.ts';
 import type { LaunchTask } from '../../../launch/steps.ts';
 import { natBridge } from '../../../network/nat-bridge.ts';
@@ -33,7 +39,10 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { authorize, type Caller } from '../../authorize.ts';
 import { createCall } from '../../call.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { authorizePoolUse } from '../../policy/pool-access.ts';
+import { authorizeVmidUse } from '../../policy/vmid-access.ts';
+import { authorizeClone } from './clone.ts';
 
 const bit = (value: boolean | undefined): 0 | 1 => (value ? 1 : 0);
 
@@ -47,12 +56,17 @@ export function launchHandlers(table: HandlerTable, services: Services): void {
     const bridges = await usableBridges(services, call);
     const nat = natBridge(services)?.name;
     return {
-      images: offers.map(({ source, ...offer }) => ({ ...offer, kind: source.kind })),
+      images: offers.map(({ source, ...offer }) => ({
+        ...offer,
+        kind: source.kind === 'file' ? 'cloud' : source.kind,
+        upload: bit(offer.image.includes(':')),
+      })),
       storages: {
         qemu: await usableStorages(services, call, 'images'),
         lxc: await usableStorages(services, call, 'rootdir'),
       },
       bridges,
+      'private-bridges': bridges.filter((name) => isPrivateNetwork(services, name)),
       ...(nat && bridges.includes(nat) ? { 'nat-bridge': nat } : {}),
       'may-change-network': bit(call.can(`/nodes/${node}`, ['Sys.Modify'])),
       pools,
@@ -62,7 +76,7 @@ export function launchHandlers(table: HandlerTable, services: Services): void {
   table.onTask(launchCreate, {
     async check(params, call) {
       authorizePoolUse(services, call, params.pool);
-      await planLaunch(services, call, params);
+      await assertLaunchable(services, call, await planLaunch(services, call, params));
     },
     async plan(params, call) {
       const { offer, network, names } = await planLaunch(services, call, params);
@@ -74,6 +88,31 @@ export function launchHandlers(table: HandlerTable, services: Services): void {
       launchGuests(services, callOf(services, task), params, withSteps(table, services, task)),
   });
   catalogHandlers(table, services);
+  saveHandler(table, services);
+}
+
+function saveHandler(table: HandlerTable, services: Services): void {
+  table.onTask(imageSave, {
+    async check(params, call) {
+      const { vmid, newid, name } = params;
+      const pool = imagePool(services, call, params);
+      if (!call.can(`/vms/${newid}`, ['VM.Allocate']))
+        call.authorize(pool === undefined ? `/vms/${newid}` : `/pool/${pool}`, ['VM.Allocate']);
+      authorizePoolUse(services, call, pool);
+      const { driver } = loadGuest(services, vmid);
+      authorizeClone(services, call, driver, await planClone(services, driver, cloneRequestOf(params)));
+      await assertImageNameFree(services, call, name);
+      await authorizeVmidUse(services, call, newid);
+      const { store, settings } = services;
+      await claimGuest(store, driver.type, settings.node, newid, call.user, driver.cloning.claimLock, pool);
+      return [{ name: 'guest.remove-claim', args: { vmid: newid } }];
+    },
+    run(params, task) {
+      const pool = imagePool(services, callOf(services, task), params);
+      const limitFor = bandwidthLimitFor(services, task.user, 'clone', undefined);
+      return saveImage(services, pool === undefined ? params : { ...params, pool }, limitFor, task);
+    },
+  });
 }
 
 function catalogHandlers(table: HandlerTable, { store }: Services): void {

@@ -44,6 +44,8 @@ export interface CloneRequest {
   readonly snapname?: string | undefined;
   /** The node that gets the clone. Defaults to this node. */
   readonly target?: string | undefined;
+  /** Lets a running container whose storage has no snapshots be frozen for the whole copy. */
+  readonly mayFreeze?: boolean;
 }
 
 export interface ClonePlan {
@@ -56,13 +58,17 @@ export interface ClonePlan {
   readonly copies: readonly CopyPlan[];
 }
 
-/** Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. */
+/**
+ * Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. `adapt` can
+ * change the volumes and the config of the clone before anyone can use it.
+ */
 export async function cloneGuest(
   services: GuestServices,
   driver: GuestDriver,
   request: CloneRequest,
   limitFor: LimitFor,
   task: TaskContext,
+  adapt = async (properties: ConfigProperties) => properties,
 ): Promise<void> {
   const { vmid, newid } = request;
   await withCloneLock(services, driver, vmid, task, async () => {
@@ -74,7 +80,7 @@ export async function cloneGuest(
       await driver.cloning.copyVolumes(services, request, plan, targets, task);
       volumes = targets.copies.map(({ target }) => target);
     } else volumes = await createLinkedClones(services, request, plan, task);
-    const properties = await driver.cloning.finish(services, request, plan, volumes, task);
+    const properties = await adapt(await driver.cloning.finish(services, request, plan, volumes, task));
     const { node } = services.settings;
     const { target = node } = request;
     const claimed = readGuest(services.store, driver.type, node, newid);

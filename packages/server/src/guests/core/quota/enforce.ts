@@ -5,10 +5,11 @@ import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quo
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { StoreView, Transaction } from '../../../config-store/hooks/transaction-hooks.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import { parseGuestPath } from '../guest-store.ts';
-import { footprintOf, isUnfinished, statedSizes } from './footprint.ts';
-import { hasQuotas, quotasPath, readQuotas } from './quotas.ts';
-import { chargedGuest, joiningGuests, recordText, recordVmid, UsageView } from './usage.ts';
+import { type Footprint, footprintOf, isUnfinished, statedSizes } from './footprint.ts';
+import { hasQuotas, quotasPath, readQuotas, withParents } from './quotas.ts';
+import { chargedGuest, joiningGuests, recordText, recordVmid, type Usage, UsageView } from './usage.ts';
 
 const serialPath = catalog.quotaSerial.path();
 const sharedPaths = [catalog.users.path(), catalog.haResources.path(), quotasPath];
@@ -48,7 +49,41 @@ export function enforceQuotas(transaction: Transaction): void {
   const after = new UsageView(transaction.after, joining);
   // An editor removes user.cfg before it writes the new one, which must not count as growth.
   for (const pool of new Set([...vmids].flatMap((vmid) => after.poolsOf(vmid).reverse())))
-    if (before.pools.has(pool)) assertWithinQuota(transaction.after, pool, vmids, before, after);
+    if (before.pools.has(pool)) {
+      const change = [before.ofPool(pool, vmids), after.ofPool(pool, vmids)] as const;
+      assertWithinQuota(transaction.after, pool, change, (resource) => after.ofPool(pool).used[resource]);
+    }
+}
+
+/** Predicts the refusal that creating and starting `count` such guests would meet. It reserves nothing. */
+export function assertRoomForNewGuests(
+  store: ConfigStore,
+  pool: string,
+  each: Footprint,
+  count: number,
+): void {
+  if (!hasQuotas(store)) return;
+  const view = new UsageView(store, joiningGuests(store));
+  const none = view.ofPool(pool, new Set());
+  const [cpus, memory, disk] = [each.cpus * count, each.memory * count, each.disk * count];
+  const used = {
+    ...none.used,
+    guests: count,
+    cpus,
+    memory,
+    disk,
+    'running-cpus': cpus,
+    'running-memory': memory,
+  };
+  for (const limited of withParents(pool).reverse()) {
+    const present = view.ofPool(limited).used;
+    assertWithinQuota(
+      store,
+      limited,
+      [none, { ...none, used }],
+      (resource) => present[resource] + used[resource],
+    );
+  }
 }
 
 /** Returns everything about a guest that can affect its usage. */
@@ -93,11 +128,9 @@ function followConfig(transaction: Transaction, vmid: number): { isMigrated: boo
 function assertWithinQuota(
   store: StoreView,
   pool: string,
-  vmids: ReadonlySet<number>,
-  before: UsageView,
-  after: UsageView,
+  [from, to]: readonly [Usage, Usage],
+  totalOf: (resource: QuotaResource) => number,
 ): void {
-  const [from, to] = [before.ofPool(pool, vmids), after.ofPool(pool, vmids)];
   const grown = quotaResources.filter(
     (name) => to.used[name] > from.used[name] || to.unlimited[name] > from.unlimited[name],
   );
@@ -123,7 +156,7 @@ function assertWithinQuota(
               'quota.needsCores',
             )`The quota of pool '${pool}' limits CPUs, so each container needs the option 'cores'. Set it first`,
       );
-    const total = after.ofPool(pool).used[resource];
+    const total = totalOf(resource);
     if (total > limit)
       throw refusal(
         msg(

@@ -18,26 +18,50 @@ import { idRanges } from '../ids.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { type ContainerSetupRequest, runContainerSetup } from '../lifecycle/run-setup.ts';
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
+import { withContainerFrozen } from '../snapshot/hold.ts';
 import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
 import { clearInheritedMount } from '../volumes/mount-protection.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { withPointInTime } from './point-in-time.ts';
 import { containerVolumes } from './volume-operations.ts';
 
+/** A slower copy counts as hung, and the container resumes. */
+const slowCopyBytesPerSecond = 5 * 1024 ** 2;
+
+const supportsSnapshots = (services: GuestServices, properties: ConfigProperties): Promise<boolean> =>
+  assertContainerSupportsSnapshots(services, properties).then(
+    () => true,
+    (error: unknown) => {
+      if (error instanceof RyokanError && error.code === 'unsupported') return false;
+      throw error;
+    },
+  );
+
 export const containerCloning: CloneOperations = {
   claimLock: 'create',
-  async assertCloneable(services, { vmid, snapname }, plan) {
+  async assertCloneable(services, { vmid, snapname, mayFreeze }, plan) {
+    // Another format would need a second mount of the frozen image.
+    if (mayFreeze && plan.copies.every(({ source, format }) => source.format !== 'raw' || format === 'raw'))
+      return;
     if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
   },
-  async copyVolumes(services, { vmid, newid, snapname }, plan, { copies, rateLimit }, task) {
+  async copyVolumes(services, { vmid, newid, snapname, mayFreeze }, plan, { copies, rateLimit }, task) {
     const inUse = isRunning(services.paths, vmid);
     const copy = (snapshot: string | undefined) => {
       const fromSnapshot = copies.map((diskCopy) => ({ ...diskCopy, plan: { ...diskCopy.plan, snapshot } }));
       return fillTargets(services, containerVolumes, newid, fromSnapshot, { rateLimit, inUse }, task);
     };
-    if (inUse && snapname === undefined)
-      await withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);
-    else await copy(snapname);
+    if (!inUse || snapname !== undefined) return copy(snapname);
+    if (!mayFreeze || (await supportsSnapshots(services, plan.properties)))
+      return withPointInTime(services, vmid, `clone-${newid}`, plan.disks, task, copy);
+    task.log(
+      msg(
+        'lxc.frozenForCopy',
+      )`the storage has no snapshots, so CT ${vmid} is frozen until it has been copied`,
+    );
+    const bytes = plan.copies.reduce((sum, { source }) => sum + (source.used || source.size), 0);
+    const copySeconds = bytes / Math.min(rateLimit ?? Infinity, slowCopyBytesPerSecond);
+    await withContainerFrozen(services, vmid, task, () => copy(undefined), Math.ceil(copySeconds));
   },
   async finish(services, request, plan, volumes, task) {
     const values = cloneValues(plan.properties, request, services.store);

@@ -17,9 +17,13 @@ export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Prom
   if (options.sshKeys !== undefined) addSshKeys(files, options.sshKeys);
   if (!options.origin) return;
   clearMachineId(files);
-  if (options.origin !== 'new') return;
-  await renewHostKeys(files, shortName(options.config));
-  if (!hasLogin(files)) options.onNoLogin?.();
+  // A saved image has empty files in place of its keys.
+  if (
+    options.origin === 'new' ||
+    keyTypes.some((type) => files.tree.readStart(keyPath(type), 1)?.length === 0)
+  )
+    await renewHostKeys(files, shortName(options.config));
+  if (options.origin === 'new' && !hasLogin(files)) options.onNoLogin?.();
 }
 
 /** Returns whether root can log in, either with an unlocked password (shadow(5)) or with an SSH key. */
@@ -76,6 +80,7 @@ function clearMachineId(files: SetupFiles): void {
   if (files.tree.kind('/var/lib/dbus/machine-id', false) === 'file') files.remove('/var/lib/dbus/machine-id');
 }
 
+const keyPath = (type: string) => `/etc/ssh/ssh_host_${type}_key`;
 const keyTypes = ['rsa', 'ecdsa', 'ed25519'] as const;
 /**
  * Host key types for a system that has no keys. RSA is omitted because it is not needed and takes longer to
@@ -88,8 +93,7 @@ const newKeyTypes = ['ecdsa', 'ed25519'] as const;
  * sshd does not start without any.
  */
 async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
-  const path = (type: string) => `/etc/ssh/ssh_host_${type}_key`;
-  const present = keyTypes.filter((type) => files.has(path(type)));
+  const present = keyTypes.filter((type) => files.has(keyPath(type)));
   const wanted = present.length > 0 || !files.has('/usr/sbin/sshd') ? present : newKeyTypes;
   if (wanted.length === 0) return;
   const folder = await mkdtemp(join(tmpdir(), 'ryokan-host-keys-'));
@@ -110,8 +114,8 @@ async function renewHostKeys(files: SetupFiles, name: string): Promise<void> {
     await Promise.all(keygens);
     for (const type of wanted) {
       const file = join(folder, type);
-      files.write(path(type), await readFile(file, 'utf8'), { mode: 0o600 });
-      files.write(`${path(type)}.pub`, await readFile(`${file}.pub`, 'utf8'));
+      files.write(keyPath(type), await readFile(file, 'utf8'), { mode: 0o600 });
+      files.write(`${keyPath(type)}.pub`, await readFile(`${file}.pub`, 'utf8'));
     }
   } finally {
     await rm(folder, { recursive: true });

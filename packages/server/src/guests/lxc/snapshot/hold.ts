@@ -26,18 +26,19 @@ export const thawAfterSnapshotUndo = 'lxc.release';
 
 /**
  * Runs `work` while the container is frozen, and always thaws it afterward. A stopped container is not
- * frozen.
+ * frozen. `extraSeconds` extends the time limit for work that takes longer than a snapshot.
  */
 export async function withContainerFrozen(
   services: GuestServices,
   vmid: number,
   task: TaskContext,
   work: () => Promise<void>,
+  extraSeconds = 0,
 ): Promise<void> {
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
   // If the user has suspended the container, leave it suspended.
   const processes = !cgroup.frozen();
-  const holder = await startHolder(services, vmid, processes);
+  const holder = await startHolder(services, vmid, processes, extraSeconds);
   if (!holder) return work();
   task.undo(thawAfterSnapshotUndo, { vmid, processes: processes ? 1 : 0 });
   const begin = performance.now();
@@ -98,12 +99,13 @@ async function startHolder(
   services: GuestServices,
   vmid: number,
   processes: boolean,
+  extraSeconds = 0,
 ): Promise<FreezeHolder | undefined> {
   const pid = monitorProcess(services.paths, vmid)?.pid;
   if (pid === undefined) return undefined;
   const { freezer } = containerCgroup(vmid, services.settings.controlGroup);
   const paths = await imageMounts(services, vmid, pid);
-  return FreezeHolder.start({ pid, paths, freezer: processes ? freezer : undefined });
+  return FreezeHolder.start({ pid, paths, freezer: processes ? freezer : undefined }, extraSeconds);
 }
 
 /**

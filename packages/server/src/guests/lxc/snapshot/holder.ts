@@ -69,11 +69,11 @@ export class FreezeHolder {
    * Starts a holder without freezing anything yet. It is controlled through a pipe that no other process
    * shares.
    */
-  static start({ pid, paths, freezer }: HoldTarget): FreezeHolder {
+  static start({ pid, paths, freezer }: HoldTarget, extraSeconds = 0): FreezeHolder {
     const args = [
       ...['--target', String(pid), '--mount', '--', 'sh', '-c', holderScript, 'sh'],
       ...[
-        String(maxFreezeSeconds * Math.max(1, paths.length) * storageTimeoutFactor()),
+        String(maxFreezeSeconds * Math.max(1, paths.length) * storageTimeoutFactor() + extraSeconds),
         freezer?.path ?? '',
         freezer?.thaw ?? '',
         ...paths,

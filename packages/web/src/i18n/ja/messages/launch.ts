@@ -19,12 +19,38 @@ export const launch = {
     '{0} は署名がなく、通信中に改ざんされるおそれがあります。HTTPS を使うか、「ryokan image set」で「checksum」または署名を設定してください。',
   'launch.waitingForDownload': '{0} をダウンロードしている別のタスクを待っています',
   'launch.cached': '{0} をテンプレート {1} として保存しました',
+  'launch.imageNameTaken':
+    '「{0}」は既存のイメージまたはテンプレートの名前であるか、数字だけの名前です。別の名前を指定するか、以前のイメージを削除してください。',
+  'launch.resettingIdentity': '識別情報をリセットしています',
+  'launch.identityReset': '{0}: マシン ID、SSH ホスト鍵、cloud-init の状態をリセットしました',
+  'launch.fileSystemNotReset': '{0}: ファイルシステムはリセットされていません: {1}',
+  'launch.formatUnsupported': '変更できるのは ext2、ext3、ext4 だけですが、これは {0} です',
+  'launch.partUnreadable': 'シンボリュームかミラーボリュームであるか、全体がこのディスク上にありません',
+  'launch.identityKept':
+    'ext2、ext3、ext4 上の Linux システムを変更できなかったため、識別情報はリセットされていません。このイメージから作成したゲストはすべて同じマシン ID を持ち、cloud-init がなければ SSH ホスト鍵も同じになります。クローンの中で「cloud-init clean --machine-id」や Sysprep などでリセットしてから、そのクローンをテンプレートに変換してください',
+  'launch.saved': 'テンプレート {0} として保存しました。「ryokan launch {1} NAME」で起動できます',
   'launch.containerOnly': '「{0}」はコンテナ専用です。オプション「container」を追加してください。',
   'launch.unknownImage':
     '「{0}」は使用できるイメージまたはテンプレートではありません。「ryokan image list」で一覧を確認できます。',
   'launch.ambiguousTemplate':
     '「{0}」という名前のテンプレートが複数あります。VMID ({1}) を指定してください。',
   'launch.templateElsewhere': 'テンプレート「{0}」はノード「{1}」にあります。そのノードで起動してください。',
+  'launch.pathNeedsRoot':
+    'ファイルをパスで指定して起動できるのは root@pam だけです。ファイルをアップロードし、そのボリュームを起動してください。',
+  'launch.noSuchFile': '「{0}」はノード上のファイルではありません。',
+  'launch.commaInPath': 'パス「{0}」にカンマが含まれています。名前を変更してください。',
+  'launch.badUrl': '有効な URL ではありません。',
+  'launch.noDownloadStorage':
+    'ダウンロード先として使用できる、コンテンツ「{0}」の有効なストレージがありません。Datastore.AllocateTemplate を管理者に依頼してください。',
+  'launch.earlierDownload':
+    '以前にダウンロードした「{0}」を使用します。ダウンロードし直すにはオプション「refresh」を指定してください',
+  'launch.damagedImage': '「{0}」は起動できません: {1}',
+  'launch.ambiguousUpload': '「{0}」という名前のイメージが複数あります。{1} のいずれかを指定してください。',
+  'launch.nameTaken': '{0} {1} の名前がすでに「{2}」です。別の名前を指定してください。',
+  'launch.nodeUnfit':
+    'このノードでは「{0}」からこの構成の VM を実行できません: {1}。別のサイズ、イメージ、またはノードを選んでください。',
+  'launch.chooseBridge':
+    '使用できるのはプライベートネットワーク ({0}) だけです。オプション「bridge」でいずれかを指定してください。',
   'launch.noLogin':
     'このままではゲストにログインできません。SSH 公開鍵かパスワードを指定するか、アカウントに鍵を保存してください。',
   'launch.optionUnused': 'このオプションは「{0}」には適用できません。指定を外してください。',

@@ -6,7 +6,7 @@ import type { BulkRun } from '../bulk/bulk-run.ts';
 import { confirmText, runAction } from './guest-run.ts';
 
 /** Actions that have their own form. */
-export type FormAction = 'clone' | 'migrate' | 'template' | 'hibernate' | 'remove';
+export type FormAction = 'clone' | 'migrate' | 'template' | 'saveImage' | 'hibernate' | 'remove';
 
 export type BulkAction = PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool';
 

@@ -12,6 +12,7 @@ import { actionLabels, confirmText, shutdownTasks, startAction } from './guest-r
 import HibernateDialog from './hibernate-dialog.tsx';
 import MigrateDialog from './migrate-dialog.tsx';
 import RemoveGuestDialog from './remove-dialog.tsx';
+import SaveImageDialog from './save-image-dialog.tsx';
 import TemplateDialog from './template-dialog.tsx';
 
 /** Renders the dialog for the requested action on one or more guests. */
@@ -28,6 +29,8 @@ export default function GuestDialogs({ question: request }: { question: GuestDia
       return <MigrateDialog {...props} />;
     case 'template':
       return <TemplateDialog {...props} />;
+    case 'saveImage':
+      return <SaveImageDialog {...props} />;
     case 'hibernate':
       return <HibernateDialog {...props} />;
     case 'remove':

@@ -75,11 +75,14 @@ export function powerEntries(guest: Guest, options: Omit<GuestMenuOptions, 'node
     );
 }
 
-/** Returns the entries for console, clone, migrate, convert to template and remove. */
+/** Returns the entries for console, clone, migrate, save as image, convert to template and remove. */
 export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntry[] {
   const { can, t, state = guestState(guest) } = options;
   const actions = new Map(guestActions(state).map((actionState) => [actionState.action, actionState]));
-  const form = (action: Exclude<FormAction, 'hibernate'>, more: Partial<MenuEntry> = {}): MenuEntry => ({
+  const form = (
+    action: Exclude<FormAction, 'hibernate' | 'saveImage'>,
+    more: Partial<MenuEntry> = {},
+  ): MenuEntry => ({
     key: action,
     label: t(actionLabels[action]),
     reason: actionBlockingReason(actions.get(action), guest, state, can, t),
@@ -93,11 +96,16 @@ export function manageEntries(guest: Guest, options: GuestMenuOptions): MenuEntr
     divided: true,
     onClick: () => openConsoleWindow(guest),
   };
+  const saveImage = form('clone', {
+    key: 'saveImage',
+    label: t('guest.saveImage'),
+    onClick: () => setGuestDialog({ guest, action: 'saveImage' }),
+  });
   return [
     ...(state.template ? [] : [console]),
     form('clone'),
     ...(options.nodes > 1 ? [form('migrate')] : []),
-    ...(state.template ? [] : [form('template')]),
+    ...(state.template ? [] : [saveImage, form('template')]),
     form('remove', { divided: true, danger: true }),
   ];
 }

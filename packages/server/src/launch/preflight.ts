@@ -1,0 +1,72 @@
+/** Refuses a launch that is certain to fail, before it downloads or creates anything. Each step checks again. */
+import { ParameterError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import type { Caller } from '../access/caller.ts';
+import { type ConfigProperties, newConfigFile } from '../guests/core/config/config-file.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import { guestLabel, guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import { assertRoomForNewGuests } from '../guests/core/quota/enforce.ts';
+import { footprintOf } from '../guests/core/quota/footprint.ts';
+import { loadGuest } from '../guests/guest.ts';
+import { canFitDisk, noSpace } from '../storage/images/image-names.ts';
+import type { LaunchPlan } from './plan.ts';
+import { assertNodeCanStart } from './qemu/hardware.ts';
+
+export async function assertLaunchable(
+  services: GuestServices,
+  caller: Caller,
+  plan: LaunchPlan,
+): Promise<void> {
+  const { offer, names, pool, disk = 0 } = plan;
+  assertNamesFree(services, caller, names);
+  const properties = expectedProperties(services, plan);
+  const footprint = footprintOf(offer.type, newConfigFile(properties));
+  if (pool !== undefined)
+    assertRoomForNewGuests(
+      services.store,
+      pool,
+      { ...footprint, disk: Math.max(footprint.disk, disk) },
+      names.length,
+    );
+  await assertSpace(services, plan);
+  if (offer.type === 'qemu') await assertNodeCanStart(services, offer.image, properties);
+}
+
+/** Only the guests that the caller can see count, so that each student can have a guest named `web`. */
+export function assertNamesFree({ store }: GuestServices, caller: Caller, names: readonly string[]): void {
+  const wanted = new Set(names.map((name) => name.toLowerCase()));
+  for (const vmid of usedVmids(store)) {
+    const owner = guestOwner(store, vmid);
+    if (!owner || !caller.can(`/vms/${vmid}`, ['VM.Audit'])) continue;
+    const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
+    const name = properties.name ?? properties.hostname ?? '';
+    if (properties.template !== '1' && wanted.has(name.toLowerCase()))
+      throw new ParameterError({
+        name: msg(
+          'launch.nameTaken',
+        )`${guestLabel(owner.type)} ${vmid} is already named '${name}'. Choose another name.`,
+      });
+  }
+}
+
+function expectedProperties(
+  services: GuestServices,
+  { offer, cores, memory, cpu }: LaunchPlan,
+): ConfigProperties {
+  const { source } = offer;
+  return {
+    ...(source.kind === 'template' ? loadGuest(services, source.vmid).config.properties : {}),
+    ...(cores ? { cores: String(cores), ...(offer.type === 'qemu' ? { sockets: '1' } : {}) } : {}),
+    ...(memory ? { memory: String(memory) } : {}),
+    ...(cpu ? { cpu } : {}),
+  };
+}
+
+async function assertSpace({ storage }: GuestServices, plan: LaunchPlan): Promise<void> {
+  if (plan.storage === undefined || plan.disk === undefined) return;
+  const driver = await storage.driver(plan.storage);
+  const { thin } = driver.capabilities;
+  const status = await driver.status();
+  const bytes = plan.disk * 1024 ** 3 * (thin ? 1 : plan.names.length);
+  if (!canFitDisk(status, thin, bytes)) throw noSpace('the disk', plan.storage, bytes, status.available);
+}
