@@ -23,12 +23,10 @@ const helpers = (...names: string[]) => names.map((name) => `test/support/${name
 /** Outside the gate too, these safety tests run on Debian 13, whose etcd and QEMU differ from older ones. */
 const debian13SafetyPaths = ['test/cluster/', ...integration('cluster', 'migration', 'vm')];
 
-/** These files see only cgroup v2 in every tier. */
-export const cgroup2Files: readonly string[] = [];
-/** The gate adds these folders. */
+/** In the gate, the tests in these folders see only cgroup v2. */
 const gateCgroup2Paths = ['test/cluster/', ...integration('cluster', 'containers', 'migration')];
 /** These files change or measure limits. A controller that this machine has bound to v1 is missing from v2. */
-export const controllerFiles = testFiles('test/integration/containers', 'config-changes limits');
+export const controllerFiles = testFiles('test/integration/containers', 'config-changes limits operations');
 
 /** Debian 13 has no network, so it cannot run the tests that download programs or build a second system. */
 export const downloadingCode: readonly string[] = [
@@ -62,9 +60,7 @@ export function jobOf(file: string, isGate = false): Job {
     ? suite.name === 'integration'
     : isSafety && isInPaths(file, debian13SafetyPaths);
   const usesDebian13 = wantsDebian13 && debianRelease() !== '13' && !imports(file, downloadingCode);
-  const seesOnlyCgroup2 =
-    cgroup2Files.includes(file) ||
-    (isGate && isInPaths(file, gateCgroup2Paths) && !controllerFiles.includes(file));
+  const seesOnlyCgroup2 = isGate && isInPaths(file, gateCgroup2Paths) && !controllerFiles.includes(file);
   const seeds = longForms[file]?.seeds;
   const env = seeds ? { [seeds.variable]: process.env[seeds.variable] ?? String(seeds.short) } : {};
   return { suite, file, env, system: usesDebian13 ? 'debian13' : 'host', seesOnlyCgroup2, isSafety };

@@ -3,14 +3,7 @@ import { basename } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { inProject } from '../checkout.ts';
 import { affectedFiles, git } from './changed.ts';
-import {
-  cgroup2Files,
-  controllerFiles,
-  downloadingCode,
-  hasPrerequisites,
-  jobOf,
-  longJobsOf,
-} from './jobs.ts';
+import { controllerFiles, downloadingCode, hasPrerequisites, jobOf, longJobsOf } from './jobs.ts';
 import { dueLabs, provenPaths } from './labs.ts';
 import { parseRequest } from './request.ts';
 import { allTestFiles, selectJobs } from './select-tests.ts';
@@ -66,7 +59,7 @@ describe('the tables of tests', () => {
   test('name only paths that exist', () => {
     const paths = [
       ...[quickFiles, safetyFiles, slowUnitPaths, gateLabs, explorationFiles, foundationPaths],
-      ...[cgroup2Files, controllerFiles, downloadingCode, Object.keys(longForms)],
+      ...[controllerFiles, downloadingCode, Object.keys(longForms)],
       ...Object.values(areas),
       ...provenPaths.flat(),
     ].flat();
@@ -102,7 +95,7 @@ test('CI always runs the unit tests and the safety files, and nothing that has p
 
 test('the gate gives containers only cgroup v2, unless a test needs their limits', () => {
   const sees = (name: string) => jobOf(`test/integration/containers/${name}.test.ts`, true).seesOnlyCgroup2;
-  expect([sees('operations'), sees('limits')]).toEqual([true, false]);
+  expect([sees('lifecycle'), sees('limits')]).toEqual([true, false]);
 });
 
 test('exploration uses new seeds, unless the user names one', () => {
