@@ -154,8 +154,8 @@ test("saves a limited user's running container, whose clones get their own host 
   for (const foreign of [{ vmid: 200 }, { pool: 'staff' }])
     expect((await ann.request('POST', at('/images'), { ...request, ...foreign })).status).toBe(403);
   await ann.run('POST', at('/images'), request);
-  await ann.run('POST', lab.path(310, '/clone'), { newid: 311, pool: 'class' });
-  await ann.run('POST', lab.path(310, '/clone'), { newid: 312, pool: 'class' });
+  await ann.run('POST', lab.path(310, '/clone'), { newid: 311, pool: 'class', full: 1 });
+  await ann.run('POST', lab.path(310, '/clone'), { newid: 312, pool: 'class', full: 1 });
   ann.close();
   for (const vmid of [311, 312]) await lab.power(vmid, 'start');
   const [original, first, second] = await Promise.all(
