@@ -45,6 +45,19 @@ export const backupRoutes: Route[] = [
     () =>
       ok({
         items: reclaimableItems.map((item) => ({ ...item, node: 'pve1', time: now() - 90 * day })),
+        unknown: [
+          {
+            kind: 'unknown-disk',
+            name: 'backup-nfs:300/vm-300-disk-0.qcow2',
+            node: 'pve1',
+            storage: 'backup-nfs',
+            vmid: 300,
+            used: 18 * GiB,
+            'last-write': now() - 40 * day,
+            reason:
+              'This cluster has no record of the disk. It may belong to another host, or to a lost configuration.',
+          },
+        ],
         unchecked: [{ node: 'pve3', reason: "Node 'pve3' does not respond." }],
       }),
   ],

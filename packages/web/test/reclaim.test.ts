@@ -18,6 +18,21 @@ test('an adoption shows what the next prune removes, and is bound to that previe
     expect(request.postData()).toContain('digest=previewed');
   }));
 
+test('removes a disk of unknown origin only after a separate confirmation', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/reclaim');
+    await page.getByRole('row').filter({ hasText: 'vm-300-disk-0' }).getByRole('button').last().click();
+    await page.getByRole('menuitem', { name: 'Remove' }).click();
+    const remove = page.getByRole('dialog').getByRole('button', { name: 'Remove' });
+    expect(await remove.isDisabled()).toBe(true);
+    await page.getByLabel('I have checked that no other host needs it').check();
+    const [request] = await Promise.all([
+      page.waitForRequest((sent) => sent.method() === 'DELETE'),
+      remove.click(),
+    ]);
+    expect(request.url()).toContain('unknown-origin=1');
+  }));
+
 test.each([
   ['fills in a retention on an empty storage', false],
   ['only offers a retention if the guests have backups', true],

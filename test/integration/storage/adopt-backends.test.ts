@@ -48,6 +48,7 @@ test('refuses a Ceph image that is open, and requires a confirmation only while 
   onTestFinished(() => void guest.kill('SIGKILL'));
   await once(guest.stdout, 'data');
   expect((await bed.call('POST', url, { ...request, 'accept-risk': true })).reason).toContain('is in use');
+  expect((await bed.task('DELETE', `${node}/storage/ceph/content/${volid}`)).status).toMatch(/in use by .*:/);
   guest.stdin.end();
   await exited;
   await waitFor(async () => (await plan()).guests[0]?.state === 'ready', {
@@ -57,6 +58,10 @@ test('refuses a Ceph image that is open, and requires a confirmation only while 
 
   // A lock outlives its client, as after a power failure.
   await run('rbd', ['--conf', String(image.source.conf), 'lock', 'add', 'disks/vm-100-disk-0', 'old']);
+  expect((await bed.call('GET', `${node}/storage/ceph/reclaimable`)).data).toMatchObject({
+    items: [],
+    unknown: [{ name: volid, active: 1, 'last-write': expect.closeTo(Date.now() / 1000, -3) }],
+  });
   expect((await bed.call('POST', url, request)).reason).toMatch(/is locked by.*--accept-risk/);
   expect((await bed.task('POST', url, { ...request, 'accept-risk': true })).status).toBe('OK');
   expect(readGuest(store, 'qemu', 'pve1', 100).file.properties.scsi0).toBe(`${volid},size=4M`);

@@ -8,6 +8,27 @@ const rowsOf = (value: unknown) => (Array.isArray(value) ? value.filter(isRecord
 const text = (value: unknown): string => printable(String(value ?? '-'));
 const columns = ['Kind', 'Node', 'VMID', 'Name', 'Size', 'Reason'].map((title) => ({ title }));
 
+const size = (used: unknown): string => (typeof used === 'number' ? bytes(used) : '-');
+
+function unknownList(rows: Record<string, unknown>[], style: Parameters<typeof table>[2]): string {
+  if (rows.length === 0) return '';
+  const cells = rows.map(({ node, name, used, reason, time, 'last-write': written = time }) => [
+    ...[node, name].map(text),
+    size(used),
+    typeof written === 'number' ? new Date(written * 1000).toLocaleString('sv-SE') : 'not recorded',
+    text(reason),
+  ]);
+  return [
+    '\nOf unknown origin. Another host may need these:\n',
+    table(
+      ['Node', 'Name', 'Size', 'Last write', 'Note'].map((title) => ({ title })),
+      cells,
+      style,
+    ),
+    '\nAfter checking every host that uses the storage, remove one with: pvesm reclaim STORAGE NAME --unknown-origin 1\n',
+  ].join('');
+}
+
 export const reclaimableList: Presenter = (data, { session }) => {
   if (!isRecord(data)) return undefined;
   const items = rowsOf(data.items);
@@ -17,27 +38,31 @@ export const reclaimableList: Presenter = (data, { session }) => {
         `Not checked: ${name ? `${text(name)} on ` : ''}${text(node)}: ${text(reason)}\n`,
     )
     .join('');
-  if (items.length === 0) return unchecked || 'Nothing to reclaim.\n';
+  const unknown = rowsOf(data.unknown);
+  const style = { ...tableStyle(session.output), width: undefined };
+  const adoptions = new Set(
+    [...items, ...unknown]
+      .filter(({ adoptable }) => adoptable)
+      .map(
+        ({ storage, vmid, node }) =>
+          `To preview an adoption, run on ${text(node)}: pvesm adoptable ${text(storage)} ${text(vmid)}\n`,
+      ),
+  );
+  const rest = [unknownList(unknown, style), ...adoptions, unchecked].join('');
+  if (items.length === 0) return `${unchecked ? '' : 'Nothing to reclaim.\n'}${rest}`;
   const cells = items.map(({ kind, node, vmid, name, used, reason, last }) => [
     ...[kind, node, vmid, name].map(text),
-    typeof used === 'number' ? bytes(used) : '-',
+    size(used),
     `${last ? 'LAST BACKUP of its guest on this storage. ' : ''}${text(reason)}`,
   ]);
   const total = items.reduce((sum, { used }) => sum + Number(used ?? 0), 0);
-  const adoptions = items
-    .filter(({ adoptable }) => adoptable)
-    .map(
-      ({ storage, vmid, node }) =>
-        `To preview an adoption, run on ${text(node)}: pvesm adoptable ${text(storage)} ${text(vmid)}\n`,
-    );
   return [
-    table(columns, cells, { ...tableStyle(session.output), width: undefined }),
+    table(columns, cells, style),
     `\nThe disks and backups take up to ${bytes(total)}. To remove one, run on its node: pvesm reclaim STORAGE NAME\n`,
     items.some(({ kind }) => kind === 'snapshot')
       ? 'To remove a snapshot: qm delsnapshot VMID NAME, or pct delsnapshot VMID NAME\n'
       : '',
-    ...new Set(adoptions),
-    unchecked,
+    rest,
   ].join('');
 };
 

@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoDiskUser } from '../storage/deletion/disk-activity.ts';
 import {
   hasSetAsideName,
   type SetAsideRecord,
@@ -32,7 +33,7 @@ export async function listKeptVolumes(
   const isOrphan = createOrphanFilter(services, storage);
   const reason = msg(
     'storage.orphanReason',
-  )`no guest uses it; an interrupted task or a lost configuration can leave such a disk`;
+  )`no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;
   return volumes.flatMap((volume) => {
     const { setAside } = volume;
     if (setAside) return isInUse(services, volume.volid) ? [] : [{ ...volume, setAside }];
@@ -91,6 +92,7 @@ export function recoverVolume(
     if (isInUse(services, volid)) throw notKept(volid);
     // Fail before the rename if the config has no room for another unused disk.
     addUnused(driver.config, file, volid);
+    await assertNoDiskUser(storage, volid);
     const volume = await storage.info(volid);
     const keepsName = volume.vmid === vmid && !hasSetAsideName(volume.name);
     const recovered = keepsName ? volume.volid : await storage.rename(volid, vmid, { withSnapshots: true });

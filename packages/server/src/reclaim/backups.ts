@@ -9,9 +9,11 @@ import { ownerKey } from '../backup/keep/backup-identity.ts';
 import { BackupOwners } from '../backup/keep/backup-owner.ts';
 import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
 import { backupOf } from '../backup/keep/prune.ts';
+import { readMembers } from '../cluster/members-document.ts';
+import { salvageConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner } from '../guests/core/guest-store.ts';
-import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';
+import { guestOwner, guestPath } from '../guests/core/guest-store.ts';
+import { currentIdentity, type GuestIdentity, identityOf, isSameGuest } from '../guests/core/identity.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { VolumeCaller } from '../storage/volume-access.ts';
 import { mapConcurrent } from '../util/map-concurrent.ts';
@@ -24,9 +26,11 @@ export interface AttributedBackup extends RetentionCandidate {
   /** True for the newest usable backup of its guest on the storage. */
   readonly isLast: boolean;
   readonly isAdoptable: boolean;
+  readonly identity: GuestIdentity;
 }
 
 const maxConcurrentReads = 4;
+const maxConfigVersions = 100;
 
 /** Takes the backups of one VMID. Returns the readable ones, newest first, and the problem of each other one. */
 export async function attributeBackups(
@@ -62,7 +66,15 @@ export async function attributeBackups(
     const other = adopted.includes(volume.volid) ? 'adopted' : 'earlier';
     const relation = !present ? 'deleted' : hasSameType && isSameGuest(identity, present) ? 'own' : other;
     const isAdoptable = relation === 'earlier' && hasSameType && !backup.renamed && !backup.protected;
-    backups.push({ ...backup, damaged, used: volume.used || volume.size, relation, isLast, isAdoptable });
+    backups.push({
+      ...backup,
+      damaged,
+      used: volume.used || volume.size,
+      relation,
+      isLast,
+      isAdoptable,
+      identity,
+    });
   }
   return { backups, problems };
 }
@@ -101,6 +113,7 @@ export async function uncoveredBackups(
   const { inUse, mayBeInUse } = backupsInUse(services.store);
   const namesInUse = new Set(inUse.map((volid) => parseVolumeId(volid).name));
   const items: ReclaimableItem[] = [];
+  const unknown: ReclaimableItem[] = [];
   const unchecked: UncheckedItem[] = [];
   const skip = (name: string, reason: AnyText) => unchecked.push({ node, name, ...withTexts({ reason }) });
   const check = async (vmid: number | undefined, group: readonly Volume[]) => {
@@ -111,11 +124,15 @@ export async function uncoveredBackups(
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
     const { backups, problems } = await attributeBackups(services, storage, group, caller.signal);
     for (const [volid, problem] of problems) skip(volid, problem);
+    const isOfOther = ({ relation }: AttributedBackup) => relation === 'deleted' || relation === 'earlier';
+    const former =
+      vmid !== undefined && backups.some(isOfOther) ? await formerIdentities(services, vmid) : [];
     for (const backup of backups) {
-      const { volid, used, ctime, isLast, isAdoptable } = backup;
+      const { volid, used, ctime, isLast, isAdoptable, identity } = backup;
       const reason = whyUncovered(backup, isPruned, services.storage.config(storage).type === 'pbs');
       if (!reason || backup.protected || namesInUse.has(parseVolumeId(volid).name)) continue;
-      items.push({
+      const isUnknown = isOfOther(backup) && !former.some((guest) => isSameGuest(guest, identity));
+      (isUnknown ? unknown : items).push({
         kind: 'backup',
         name: volid,
         node,
@@ -125,7 +142,7 @@ export async function uncoveredBackups(
         ...(vmid === undefined ? {} : { vmid }),
         ...(isLast && vmid !== undefined ? { last: 1 } : {}),
         ...(isAdoptable && mayAdopt ? { adoptable: 1 } : {}),
-        ...withTexts({ reason }),
+        ...withTexts({ reason: isUnknown ? unknownGuest : reason }),
       });
     }
   };
@@ -136,8 +153,22 @@ export async function uncoveredBackups(
     if (group.some(mayBeInUse)) skip(name, damagedRecord);
     else await check(vmid, group).catch((error: unknown) => skip(name, textOf(error)));
   }
-  return { items, unchecked };
+  return { items, unknown, unchecked };
 }
+
+/** Returns the guests that have had this VMID in this cluster, as far back as the config history goes. */
+async function formerIdentities({ store, settings }: GuestServices, vmid: number): Promise<GuestIdentity[]> {
+  const identities: GuestIdentity[] = [];
+  for (const node of new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})]))
+    for (const type of ['qemu', 'lxc'] as const)
+      for (const { text } of await store.history(guestPath(type, node, vmid), maxConfigVersions))
+        if (text) identities.push(identityOf(salvageConfigFile(text).file.properties));
+  return identities;
+}
+
+const unknownGuest = msg(
+  'reclaim.unknownGuest',
+)`This cluster has no record of its guest. It may be the backup of another host.`;
 
 export const damagedRecord = msg(
   'reclaim.damagedRecord',
@@ -150,8 +181,7 @@ function whyUncovered(
 ): AnyText | undefined {
   if (relation === 'own' && isLast) return undefined;
   if (renamed || type === undefined) return msg('reclaim.renamed')`Retention skips renamed backups.`;
-  if (relation === 'deleted')
-    return msg('reclaim.deletedGuest')`Its guest was deleted, or belongs to another cluster.`;
+  if (relation === 'deleted') return msg('reclaim.deletedGuest')`Its guest was deleted.`;
   if (relation === 'earlier')
     return msg('reclaim.earlierGuest')`It belongs to another guest that had this VMID.`;
   if (isPruned) return undefined;

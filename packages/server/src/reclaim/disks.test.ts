@@ -10,6 +10,6 @@ test('does not offer the base of a linked clone that no config names', async () 
   const disk = await storage.allocate('local', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
   const clone = await storage.linkedClone(await storage.makeBase(disk), 101);
   const services = testServices({ store, storage, tasks: { list: () => ({ rows: [] }) } });
-  const items = await reclaimableDisks(services, { can: () => true, authorize() {} }, 'local');
-  expect(items.map(({ name }) => name)).toEqual([clone]);
+  const { unknown = [] } = await reclaimableDisks(services, { can: () => true, authorize() {} }, 'local');
+  expect(unknown.map(({ name }) => name)).toEqual([clone]);
 }, 60_000);

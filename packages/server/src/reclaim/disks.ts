@@ -1,21 +1,28 @@
-/** Finds the unused and set-aside disks of a storage. */
-import type { ReclaimableItem } from '@ryokan/api/methods/storage/reclaim.ts';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+/** Finds the disks of a storage that this cluster has released, and those that it has no record of. */
+import { textOf } from '@ryokan/api/errors.ts';
+import type { ReclaimableItem, ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { inspectState } from '../backup/core/guest-state.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
-import { isRecentOnShared, listKeptLeftovers } from '../storage/deletion/kept-leftovers.ts';
+import { type DiskActivity, isRecentWrite, readDiskActivity } from '../storage/deletion/disk-activity.ts';
+import { isLeftoverId, isRecentOnShared, listKeptLeftovers } from '../storage/deletion/kept-leftovers.ts';
+import { indexLocalHolders } from '../storage/deletion/local-holders.ts';
 import { indexVolumeUsers, isAttached } from '../storage/deletion/volume-users.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { OrphanServices } from '../storage/orphans.ts';
 import { mayReadVolume, type VolumeCaller } from '../storage/volume-access.ts';
+import { mapConcurrent } from '../util/map-concurrent.ts';
 import { readableTime } from '../util/readable-time.ts';
+import { mergeReports } from './report.ts';
+
+const maxConcurrentChecks = 4;
 
 export async function reclaimableDisks(
   services: GuestServices & OrphanServices,
   caller: VolumeCaller,
   storage: string,
-): Promise<ReclaimableItem[]> {
+): Promise<ReclaimReport> {
   const volumes = [
     ...(await services.storage.list(storage, { content: 'images' })),
     ...(await services.storage.list(storage, { content: 'rootdir' })),
@@ -28,12 +35,57 @@ export async function reclaimableDisks(
       caller.can(`/vms/${volume.vmid}`, ['VM.Config.Disk']) &&
       caller.can(`/storage/${storage}`, ['Datastore.AllocateSpace']),
   );
-  return [
+  const candidates = [
     ...unusedDisks(services, storage, removable),
     ...(caller.can(`/storage/${storage}`, ['Datastore.Allocate'])
       ? await setAsideDisks(services, storage)
       : []),
   ].filter(({ name }) => !bases.has(name));
+  return mergeReports(candidates.length > 0 ? await checkActivity(services, candidates) : []);
+}
+
+async function checkActivity(
+  { storage }: GuestServices,
+  candidates: readonly ReclaimableItem[],
+): Promise<ReclaimReport[]> {
+  const holdersOf = await indexLocalHolders();
+  const reports: ReclaimReport[] = [];
+  await mapConcurrent(candidates.length, maxConcurrentChecks, async (index) => {
+    const item = candidates[index];
+    if (!item) return;
+    try {
+      const activity = isLeftoverId(item.name) ? {} : await readDiskActivity(storage, item.name, holdersOf);
+      reports[index] = classify(item, activity);
+    } catch (error) {
+      reports[index] = withheld(item, textOf(error));
+    }
+  });
+  return reports;
+}
+
+const withheld = ({ node, name }: ReclaimableItem, reason: AnyText): ReclaimReport => ({
+  items: [],
+  unchecked: [{ node, name, ...withTexts({ reason }) }],
+});
+
+const inUse = (user: AnyText) => msg('reclaim.inUse')`It is in use by ${user}.`;
+
+function classify(candidate: ReclaimableItem, { user, lockHolder, lastWrite }: DiskActivity): ReclaimReport {
+  const item = lastWrite === undefined ? candidate : { ...candidate, 'last-write': lastWrite };
+  if (item.kind !== 'unknown-disk')
+    return user ? withheld(item, inUse(user)) : { items: [item], unchecked: [] };
+  const holder = user ?? lockHolder;
+  const written = isRecentWrite(lastWrite)
+    ? msg(
+        'reclaim.recentlyWritten',
+      )`It was written at ${readableTime(lastWrite)}, so a running guest may be using it.`
+    : undefined;
+  const reason = holder ? inUse(holder) : written;
+  return {
+    items: [],
+    unknown: [reason ? { ...item, active: 1, ...withTexts({ reason }) } : item],
+    unchecked: [],
+  };
 }
 
 function unusedDisks(
@@ -92,14 +144,18 @@ async function setAsideDisks(
   const leftovers = (await listKeptLeftovers(services, storage)).filter(
     (leftover) => !isRecentOnShared(services, storage, leftover),
   );
+  const unknown = msg(
+    'reclaim.unknownDisk',
+  )`This cluster has no record of the disk. It may belong to another host, or to a lost configuration.`;
+  // Only the record of this cluster has a time. An orphan has none, nor has a disk that another cluster has set aside.
   return [...volumes, ...leftovers].map(({ volid, vmid, used, time, reason }) => ({
-    kind: 'set-aside',
+    kind: time === undefined ? 'unknown-disk' : 'set-aside',
     name: volid,
     node: services.settings.node,
     storage,
     used,
     ...(vmid === undefined ? {} : { vmid }),
     ...(time === undefined ? {} : { time }),
-    ...withTexts({ reason }),
+    ...withTexts({ reason: time === undefined ? unknown : reason }),
   }));
 }

@@ -4,26 +4,47 @@ import { lxcConfigGet, lxcConfigSet } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuConfigGet, qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { volumeDelete } from '@ryokan/api/methods/storage/storage.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { requireGuestOwner } from '../guests/core/guest-store.ts';
+import { assertDiskIdle, assertLongIdle } from '../storage/deletion/disk-activity.ts';
 import { findVolumeUsers } from '../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { type ReclaimContext, reclaimReport } from './report.ts';
 
-const notReclaimable = (volid: string) =>
+const notReclaimable = (volid: string, obstacle?: AnyText) =>
   new RyokanError(
     'state',
-    msg(
-      'reclaim.notListed',
-    )`'${volid}' was not removed, because it is not reclaimable on this node now. For the current list, run: pvesm reclaimable`,
+    obstacle
+      ? msg('storage.volumeNotRemoved')`volume '${volid}' was not removed: ${obstacle}`
+      : msg(
+          'reclaim.notListed',
+        )`'${volid}' was not removed, because it is not reclaimable on this node now. For the current list, run: pvesm reclaimable`,
   );
 
 /** The list that the user has seen may be outdated. */
-export async function assertReclaimable(context: ReclaimContext, volid: string): Promise<void> {
-  const { items } = await reclaimReport(context, { only: parseVolumeId(volid).storage });
-  if (!items.some(({ name }) => name === volid)) throw notReclaimable(volid);
+export async function assertReclaimable(
+  context: ReclaimContext,
+  storages: GuestServices['storage'],
+  volid: string,
+  acceptsUnknown = false,
+): Promise<void> {
+  const { items, unknown, unchecked } = await reclaimReport(context, { only: parseVolumeId(volid).storage });
+  if (items.some(({ name }) => name === volid)) return;
+  const item = unknown?.find(({ name }) => name === volid);
+  if (!item) {
+    const obstacle = unchecked.find(({ name }) => name === volid);
+    throw notReclaimable(volid, obstacle && textIn(obstacle, 'reason'));
+  }
+  if (item.kind === 'unknown-disk') await assertLongIdle(storages, volid);
+  if (!acceptsUnknown)
+    throw new RyokanError(
+      'state',
+      msg(
+        'reclaim.unknownOrigin',
+      )`'${volid}' was not removed, because its origin is unknown and it may belong to another host. If you are sure that nothing needs it, repeat the command with --unknown-origin 1`,
+    );
 }
 
 /** The caller must have called `assertReclaimable`. */
@@ -44,6 +65,7 @@ export async function removeReclaimable(
     if (upid) await client.waitForTask(upid, (text) => task.warn(text));
     return;
   }
+  await assertDiskIdle(services.storage, volid, task);
   const { node, vmid } = user;
   const isVm = requireGuestOwner(services.store, vmid).type === 'qemu';
   const config = await client.getOnce(node, isVm ? qemuConfigGet : lxcConfigGet, { node, vmid });

@@ -66,21 +66,36 @@ export async function reclaimReport(
   );
   unchecked.push(...reports.flatMap((report) => report.unchecked));
   // Two storages may name the same folder or pool.
-  const volumes = new Map(
-    reports.flatMap(({ config, items }) =>
-      items.map(
-        (item) => [`${backendId(config, item.node)} ${parseVolumeId(item.name).name}`, item] as const,
+  const distinct = (list: 'items' | 'unknown') =>
+    new Map(
+      reports.flatMap(({ config, [list]: items = [] }) =>
+        items.map(
+          (item) => [`${backendId(config, item.node)} ${parseVolumeId(item.name).name}`, item] as const,
+        ),
       ),
-    ),
-  );
-  const items: ReclaimableItem[] = [];
+    ).values();
   const obstacles = new Map<number | undefined, UncheckedItem | undefined>();
-  for (const item of [...volumes.values(), ...(only ? [] : oldSnapshots(store, caller, snapshotDays))]) {
-    if (!obstacles.has(item.vmid)) obstacles.set(item.vmid, obstacleOf(store, item, activity));
-    if (!obstacles.get(item.vmid)) items.push(item);
-  }
+  const offered = (candidates: readonly ReclaimableItem[]) =>
+    candidates
+      .filter((item) => {
+        if (!obstacles.has(item.vmid)) obstacles.set(item.vmid, obstacleOf(store, item, activity));
+        return !obstacles.get(item.vmid);
+      })
+      .sort((a, b) => (b.used ?? 0) - (a.used ?? 0));
+  const items = offered([...distinct('items'), ...(only ? [] : oldSnapshots(store, caller, snapshotDays))]);
+  const unknown = offered([...distinct('unknown')]);
   unchecked.push(...[...obstacles.values()].flatMap((obstacle) => obstacle ?? []));
-  return { items: items.sort((a, b) => (b.used ?? 0) - (a.used ?? 0)), unchecked };
+  return mergeReports([{ items, unknown, unchecked }]);
+}
+
+/** Omits `unknown` if it is empty. */
+export function mergeReports(reports: readonly ReclaimReport[]): ReclaimReport {
+  const unknown = reports.flatMap((report) => report.unknown ?? []);
+  return {
+    items: reports.flatMap(({ items }) => items),
+    ...(unknown.length > 0 ? { unknown } : {}),
+    unchecked: reports.flatMap(({ unchecked }) => unchecked),
+  };
 }
 
 async function readActivity(
@@ -118,10 +133,15 @@ async function storageReport(
   for (const node of nodes) {
     try {
       const report = await client.send(node, reclaimCandidates, { node, storage });
-      const items = report.items.filter(({ kind }) => kind !== 'backup');
-      if (restoring === undefined || items.length === report.items.length) return report;
+      const { items, unknown = [] } = report;
+      const isDisk = ({ kind }: ReclaimableItem) => kind !== 'backup';
+      if (restoring === undefined || [...items, ...unknown].every(isDisk)) return report;
       const reason = msg('reclaim.restoreRunning')`A running restore may be reading one of the backups.`;
-      return { items, unchecked: [...report.unchecked, skipped(restoring, storage, reason)] };
+      return {
+        items: items.filter(isDisk),
+        unknown: unknown.filter(isDisk),
+        unchecked: [...report.unchecked, skipped(restoring, storage, reason)],
+      };
     } catch (error) {
       failures.push(skipped(node, storage, textOf(error)));
     }

@@ -286,6 +286,16 @@ export interface ReceiveRequest extends Pick<AllocateRequest, 'vmid' | 'name' | 
   readonly base?: string;
 }
 
+/** What a storage server knows about the users of an image. */
+export interface ImageUsage {
+  /** Addresses of the clients that have the image open. */
+  readonly clients?: readonly string[];
+  /** Addresses of the clients that hold a lock on the image. */
+  readonly lockHolders?: readonly string[];
+  /** Seconds since the epoch. */
+  readonly lastWrite?: number | undefined;
+}
+
 export interface StorageDriver {
   readonly capabilities: StorageCapabilities;
   /** Datastore for deduplicated backups. Absent if the storage does not support them. */
@@ -336,6 +346,8 @@ export interface StorageDriver {
    * do not block the next user of the image. Absent if the backend cannot fence a single image.
    */
   seize?(name: string): Promise<void>;
+  /** Asks the server who uses an image, without opening it. Absent if only the local path can tell. */
+  usage?(name: string): Promise<ImageUsage>;
   /**
    * Returns false while reads from the backend block although `status` responds, as with Ceph before its OSDs
    * have started. Absent if `status` already shows that.

@@ -20,6 +20,7 @@ import type {
   BackendStreams,
   ContentType,
   ImageSource,
+  ImageUsage,
   LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
@@ -73,6 +74,7 @@ class CheckedDriver implements StorageDriver {
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly usage?: (name: string) => Promise<ImageUsage>;
   readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly leftovers?: () => Promise<Leftover[]>;
@@ -105,6 +107,7 @@ class CheckedDriver implements StorageDriver {
     if (driver.zeroesNewBlocks) this.zeroesNewBlocks = driver.zeroesNewBlocks.bind(driver);
     if (driver.rollbackBlockers) this.rollbackBlockers = driver.rollbackBlockers.bind(driver);
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
+    if (driver.usage) this.usage = driver.usage.bind(driver);
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
     if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
     if (driver.isServingData) this.isServingData = driver.isServingData.bind(driver);

@@ -12,7 +12,7 @@ const seesStorage = {
 } as const;
 
 const Item = Type.Object({
-  kind: Enum(['unused-disk', 'set-aside', 'snapshot', 'backup']),
+  kind: Enum(['unused-disk', 'set-aside', 'snapshot', 'backup', 'unknown-disk']),
   name: Type.String({ description: 'Volume ID, or the name of the snapshot.' }),
   node: Type.String({ description: 'A node that can remove it.' }),
   storage: Optional(Type.String()),
@@ -20,6 +20,10 @@ const Item = Type.Object({
   'guest-type': Optional(Enum(['qemu', 'lxc'])),
   used: Optional(Bytes('Maximum space that the removal frees. Unknown for snapshots.')),
   time: Optional(Type.Integer({ renderer: 'timestamp' })),
+  'last-write': Optional(
+    Type.Integer({ renderer: 'timestamp', description: 'Of a disk, if its storage records it.' }),
+  ),
+  active: Optional(Bit('The disk is open or was written recently, so it cannot be removed now.')),
   reason: Type.String({ description: 'Why nothing removes it.' }),
   last: Optional(Bit('The last usable backup of a deleted or replaced guest on this storage.')),
   adoptable: Optional(Bit('The caller can put it under the retention of the guest that has its VMID now.')),
@@ -37,6 +41,11 @@ export type UncheckedItem = Static<typeof Unchecked>;
 
 const Report = Type.Object({
   items: Type.Array(Item),
+  unknown: Optional(
+    Type.Array(Item, {
+      description: 'Disks and backups that this cluster has no record of. They may belong to another host.',
+    }),
+  ),
   unchecked: Type.Array(Unchecked, { description: 'What could not be checked, and may hold further items.' }),
 });
 export type ReclaimReport = Static<typeof Report>;
@@ -80,6 +89,12 @@ export const reclaimVolume = defineMethod({
   params: Type.Object({
     ...onStorage,
     volume: Type.String({ maxLength: 1024, description: 'Volume ID or name.' }),
+    'unknown-origin': Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Remove a volume of unknown origin. Confirms that no other host needs it.',
+      }),
+    ),
   }),
   returns: Type.String(),
   permission: seesStorage,

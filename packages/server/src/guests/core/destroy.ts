@@ -1,11 +1,14 @@
 /** Destroys a guest and its volumes. */
 
+import { textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
+import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
 import { findOtherHolder, reasonToKeep, volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
 import { removeWithVolumes } from './removal.ts';
 
@@ -27,7 +30,10 @@ export async function destroyGuest(
       )`line ${line} of the configuration: ${problem}; volumes that only this line refers to are kept`,
     );
   }
-  const volumes = await volumesToRemove(services, driver, { vmid, file }, options, task);
+  const volumes = await volumesToRemove(services, driver, { vmid, file }, options, task, (volid) =>
+    assertDiskIdle(services.storage, volid, task),
+  );
+  task.signal.throwIfAborted();
   await removeWithVolumes(services, driver, vmid, volumes, task);
 }
 
@@ -54,14 +60,27 @@ async function volumesToRemove(
   { vmid, file }: Pick<StoredGuest, 'vmid' | 'file'>,
   { unreferenced }: DestroyOptions,
   task: Pick<TaskContext, 'warn'>,
+  assertIdle?: (volid: string) => Promise<void>,
 ): Promise<Set<string>> {
   const volumes = new Set(driver.config.ownedVolumes(vmid, file));
   if (!unreferenced) return volumes;
-  for (const { volid } of await volumesOfGuest(services, driver, vmid, task)) {
+  const createdMs = (await claimedSince(services.store, vmid)) ?? 0;
+  for (const { volid, ctime = Infinity } of await volumesOfGuest(services, driver, vmid, task)) {
     if (volumes.has(volid)) continue;
     const other = findOtherHolder(services, vmid, volid);
+    const config = services.storage.config(parseVolumeId(volid).storage);
     if (other) task.warn(reasonToKeep(volid, other));
-    else volumes.add(volid);
+    else if ((ctime + 1) * 1000 <= createdMs && (await mayHaveOtherHosts(config)))
+      task.warn(
+        msg(
+          'guest.olderSharedVolume',
+        )`'${volid}' was kept, because it is older than the guest and may belong to another host. To review it, run: pvesm reclaimable`,
+      );
+    else
+      await Promise.resolve(assertIdle?.(volid)).then(
+        () => volumes.add(volid),
+        (error: unknown) => task.warn(textOf(error)),
+      );
   }
   return volumes;
 }

@@ -4,6 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
 import {
@@ -154,7 +155,7 @@ const notRemoved = (volid: string, error: unknown): Text =>
  * is kept. The new config must already be stored.
  */
 export async function removeDroppedVolumes(
-  services: Services,
+  services: Services & Pick<GuestServices, 'paths'>,
   vmid: number,
   volids: Iterable<string>,
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
@@ -169,7 +170,11 @@ export async function removeDroppedVolumes(
         isGone ? msg('storage.volumeGone')`volume '${volid}' no longer exists` : notRemoved(volid, error),
       );
     });
-    if (volume && volume.vmid === vmid && !skipInDryRun(`removes the volume '${volid}'`)) own.push(volid);
+    if (volume?.vmid !== vmid || skipInDryRun(`removes the volume '${volid}'`)) continue;
+    await assertNoForeignUser(services, [volid]).then(
+      () => own.push(volid),
+      (error: unknown) => context.warn(textOf(error)),
+    );
   }
   for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
   for (const volid of own) {

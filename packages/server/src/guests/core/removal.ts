@@ -6,6 +6,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import { assertNoLinkedClones } from '../../storage/volumes.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
@@ -44,6 +45,7 @@ export async function removeWithVolumes(
     const { driver: storageDriver, name } = await driverOf(services, volid);
     await assertNoLinkedClones(storageDriver, name);
   }
+  await assertNoForeignUser(services, removable);
   context.undo(settleRemovalUndo, { vmid, volumes: removable.join('\n') });
   for (const volid of removable) {
     if (await removeVolumeIfExists(services, volid, 'requested'))

@@ -17,18 +17,16 @@ import { cloudInitKey, createCloudInitDrive } from '../../guests/qemu/cloud-init
 import { markImportedConfig } from '../../guests/qemu/command-line/hardware-version.ts';
 import { formatDrive } from '../../guests/qemu/drive-value.ts';
 import { createDefinition } from '../../storage/definitions.ts';
+import { watchSeconds, writeStamp } from '../../storage/deletion/disk-activity.ts';
 import { type SetAsideRecord, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { convertConfig } from './convert-config.ts';
-import { assertAdoptable, imagePath, inUseError, writeStamp } from './disk-checks.ts';
+import { assertAdoptable, imagePath, inUseError } from './disk-checks.ts';
 import { oldGuests } from './old-guests.ts';
 import { assertHostsSilent } from './old-hosts.ts';
 import type { FoundStorage } from './old-storages.ts';
 import { type AdoptionPlan, firewallOf, type PlannedGuest, type PlannedVolume } from './plan.ts';
-
-/** Longer than the 30 s for which Linux keeps written data in its cache. */
-const watchSeconds = 35;
 
 /** Throws unless all guests are ready, and the user has named every host that could run them and accepted the risks. */
 export async function assertAdoptionReady(

@@ -2,13 +2,11 @@
  * Read-only checks of the disks to adopt. They can show that a disk is in use, but an idle guest on a SAN leaves no
  * trace. sharing.ts tells where that risk remains.
  */
-import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ExecError, run } from '../../host/process/exec.ts';
+import { findWriter } from '../../storage/deletion/disk-activity.ts';
 import type { StorageDriver, VolumeInfo } from '../../storage/driver.ts';
 import { imageDetails } from '../../storage/images/qemu-img.ts';
 
@@ -27,14 +25,14 @@ export const inUseError = (path: string): RyokanError =>
     msg('adopt.diskInUse')`'${path}' is in use. Stop its guest on the old host, and turn that host off.`,
   );
 
-/** Throws if QEMU has the image open for writing, here or through NFS, or if the image refers to other files. */
+/** Throws if a program has the image open for writing, or if the image refers to other files. */
 export async function assertAdoptable(path: string, format: string, signal: AbortSignal): Promise<void> {
-  const driver = (await stat(path)).isBlockDevice() ? 'host_device' : 'file';
-  // The raw driver tolerates other writers. blkdebug can refuse them without writing or parsing anything.
-  const probe = { driver: 'blkdebug', 'unshare-child-perms': ['write'], image: { driver, filename: path } };
-  await run('qemu-img', ['info', `json:${JSON.stringify(probe)}`], { signal }).catch((error: unknown) => {
-    throw error instanceof ExecError && /Failed to get .* lock/.test(error.stderr) ? inUseError(path) : error;
-  });
+  const writer = await findWriter(path, signal);
+  if (writer)
+    throw new RyokanError(
+      'state',
+      msg('adopt.diskHasWriter')`'${path}' is in use by ${writer}. Stop its guest on the old host first.`,
+    );
   let layer = format === 'qcow2' ? path : undefined;
   for (let depth = 0; layer !== undefined; depth++) layer = await nextQcow2Layer(layer, depth, signal);
 }
@@ -51,22 +49,4 @@ async function nextQcow2Layer(path: string, depth: number, signal: AbortSignal):
       )`'${path}' refers to '${dataFile ?? file ?? ''}', which is not an image of its storage. Check it with qemu-img info.`,
     );
   return file?.endsWith('.qcow2') ? join(dirname(path), file) : undefined;
-}
-
-/**
- * Returns a value that changes when another host writes to the image. A block device has no modification time, so its
- * start is read past the page cache. That part holds the multiple-mount protection of a container's file system.
- */
-export async function writeStamp(path: string, signal: AbortSignal): Promise<string> {
-  if (!(await stat(path)).isBlockDevice())
-    return (await run('stat', ['--dereference', '--cached=never', '--format=%y %s', path], { signal }))
-      .stdout;
-  const hash = createHash('sha256');
-  await run('dd', [`if=${path}`, 'iflag=direct', 'bs=4M', 'count=16', 'status=none'], {
-    signal,
-    async onData(bytes) {
-      hash.update(bytes);
-    },
-  });
-  return hash.digest('hex');
 }

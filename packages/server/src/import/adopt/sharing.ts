@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
-import { networkFileSystemOf } from '../../storage/activation/network-paths.ts';
+import { mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
 import type { DriverHost, StorageConfig } from '../../storage/driver.ts';
 import { devicesOf, kernelNameOf, readSanDevices, stackOn } from '../../storage/san/topology.ts';
 import { isShared } from '../../storage/storage-config.ts';
@@ -31,14 +31,13 @@ export async function sharingOf(
   old: StorageConfig | undefined,
   host: DriverHost,
 ): Promise<Sharing> {
-  const { storage, properties } = config;
+  const { storage } = config;
   if (config.type === 'rbd') return { isShared: true, riskOf: (volume) => cephRisk(config, host, volume) };
   const shared = (risk: AnyText | undefined): Sharing => ({ isShared: true, riskOf: async () => risk });
   const noRecord = msg(
     'adopt.noRecord',
   )`Other hosts can reach the storage '${storage}', and it does not record which of them use its disks. An idle guest on such a host would go unnoticed.`;
-  if (isShared(config) || (properties.path !== undefined && (await networkFileSystemOf(properties.path))))
-    return shared(noRecord);
+  if (await mayHaveOtherHosts(config)) return shared(noRecord);
   const { devices, pool } = await backingOf(config);
   const onSan = new Set(
     readSanDevices()

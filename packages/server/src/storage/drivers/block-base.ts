@@ -12,6 +12,7 @@ import type {
   BackendStreams,
   ContentType,
   ImageSource,
+  ImageUsage,
   LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
@@ -82,6 +83,8 @@ export interface FlatBackend {
   release?(vmid: number): Promise<void>;
   /** See `StorageDriver.seize`. */
   seize?(file: string): Promise<void>;
+  /** See `StorageDriver.usage`. */
+  usage?(file: string): Promise<ImageUsage>;
   /** See `StorageDriver.isServingData`. */
   isServingData?(): Promise<boolean>;
   /** Present if `capabilities.localPath` is true. */
@@ -136,6 +139,7 @@ class FlatDriver implements StorageDriver {
   readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
   readonly release?: (vmid: number) => Promise<void>;
   readonly seize?: (name: string) => Promise<void>;
+  readonly usage?: (name: string) => Promise<ImageUsage>;
   readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
@@ -158,6 +162,8 @@ class FlatDriver implements StorageDriver {
     if (backend.prepare) this.prepare = async (name) => backend.prepare?.(this.parse(name).file);
     const mapDevice = backend.mapDevice?.bind(backend);
     if (mapDevice) this.mapDevice = async (name) => mapDevice(this.parse(name).file);
+    const usage = backend.usage?.bind(backend);
+    if (usage) this.usage = async (name) => usage(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
     if (backend.isServingData) this.isServingData = backend.isServingData.bind(backend);
     if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);

@@ -97,6 +97,10 @@ export class KernelMappings {
     if (errors.length > 0) throw errors[0];
   }
 
+  async isMapped(name: string): Promise<boolean> {
+    return (await this.mappings((other) => other === name)).length > 0;
+  }
+
   /** Returns the matching mappings of this pool. Contacts the cluster only if there are candidates. */
   private async mappings(matches: (name: string) => boolean): Promise<Mapping[]> {
     const devices = join(this.root, 'sys/bus/rbd/devices');

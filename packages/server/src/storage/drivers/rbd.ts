@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import type {
   DriverHost,
+  ImageUsage,
   Leftover,
   QemuBlockSource,
   StorageConfig,
@@ -54,6 +55,8 @@ interface ImageInfo extends Pick<ImageRow, 'size' | 'parent'> {
   /** Problems such as `fast diff invalid`. */
   readonly flags?: readonly string[];
   readonly mirroring?: { readonly state: string };
+  /** Local time in the format of ctime(3). librbd updates it once a minute, and the kernel client never. */
+  readonly modify_timestamp?: string;
 }
 
 /** A row of `rbd snap ls`. */
@@ -290,6 +293,15 @@ class CephPool implements FlatBackend {
         .run('ceph', ['osd', 'blocklist', 'add', address, String(blocklistSeconds)])
         .catch(recordError);
     if (errors.length > 0) throw errors[0];
+  }
+
+  async usage(file: string): Promise<ImageUsage> {
+    const { mirroring, modify_timestamp: modified = '' } = await this.imageInfo(file);
+    const lastWrite = Date.parse(modified) / 1000 || undefined;
+    // An idle mapping of this node is a client too, and rbd-mirror watches every mirrored image.
+    // `rbd rm` tells those apart from other clients.
+    if (mirroring?.state === 'enabled' || (await this.mappings.isMapped(file))) return { lastWrite };
+    return { clients: await this.watchers(file), lockHolders: await this.lockHolders(file), lastWrite };
   }
 
   /** `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed. */

@@ -27,4 +27,11 @@ export const reclaim = {
   'reclaim.total':
     'These disks and backups take up to {{size}}. Deduplicated backups free less, because they share data.',
   'reclaim.useProposal': 'Keep 7 daily, 4 weekly and 6 monthly backups',
+  'reclaim.active': 'May be in use',
+  'reclaim.kindUnknown': 'Disk',
+  'reclaim.lastWrite': 'Last write',
+  'reclaim.unknown': 'Unknown origin',
+  'reclaim.unknownBody':
+    'This cluster has no record of these disks and backups. Another host that uses the same storage may need them.',
+  'reclaim.unknownConfirm': 'I have checked that no other host needs it',
 } as const;

@@ -15,7 +15,7 @@ import { adopt, planAdoption } from '../../../reclaim/adoption.ts';
 import { uncoveredBackups } from '../../../reclaim/backups.ts';
 import { reclaimableDisks } from '../../../reclaim/disks.ts';
 import { assertReclaimable, removeReclaimable } from '../../../reclaim/remove.ts';
-import { type ReclaimContext, reclaimReport } from '../../../reclaim/report.ts';
+import { mergeReports, type ReclaimContext, reclaimReport } from '../../../reclaim/report.ts';
 import { PageQueries } from '../../../storage/activation/page-queries.ts';
 import { contentOf } from '../../../storage/storage-config.ts';
 import { mayReadVolume } from '../../../storage/volume-access.ts';
@@ -41,16 +41,20 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
   table.on(reclaimCandidates, async ({ storage }, call) => {
     const disks = await pages.whileResponding(storage, reclaimableDisks(services, call, storage));
     // Without the content type, the backups are those of another host, as on the storage of adopted guests.
-    if (!contentOf(services.storage.config(storage), ['backup']).includes('backup'))
-      return { items: disks, unchecked: [] };
+    if (!contentOf(services.storage.config(storage), ['backup']).includes('backup')) return disks;
     const backups = await services.storage.list(storage, { content: 'backup' });
     const readable = backups.filter((volume) => mayReadVolume(call, { ...volume, storage }));
     const own = await filterOwnBackups(services, call, readable);
-    const { items, unchecked } = await uncoveredBackups(services, call, storage, own);
-    return { items: [...disks, ...items], unchecked };
+    return mergeReports([disks, await uncoveredBackups(services, call, storage, own)]);
   });
   table.onTask(reclaimVolume, {
-    check: (params, call) => assertReclaimable(contextOf(call), volumeIdOf(params).volid),
+    check: (params, call) =>
+      assertReclaimable(
+        contextOf(call),
+        services.storage,
+        volumeIdOf(params).volid,
+        params['unknown-origin'],
+      ),
     async run(params, task) {
       const { volid } = volumeIdOf(params);
       await removeReclaimable(services, volid, task);

@@ -15,7 +15,12 @@ import {
   volumeUpdate,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
-import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import {
+  formatVolumeId,
+  isDeduplicated,
+  parseVolumeId,
+  tryParseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { backupsInUse, bootTestFinder } from '../../../backup/core/guest-state.ts';
 import { latestWithLostChunks } from '../../../backup/keep/lost-chunks.ts';
@@ -27,6 +32,7 @@ import type { Services } from '../../../node/services.ts';
 import { PageQueries } from '../../../storage/activation/page-queries.ts';
 import { assertNoSnapshotsLost, checkCopy } from '../../../storage/copy.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import { assertDiskIdle } from '../../../storage/deletion/disk-activity.ts';
 import {
   assertLeftoverRemovable,
   isLeftoverId,
@@ -223,6 +229,11 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     assertVolumeUnused(services, volume);
   };
   const remove = async (volid: string, task: TaskContext) => {
+    if (!isLeftoverId(volid) && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image') {
+      await assertDiskIdle(manager, volid, task);
+      // A guest may have attached the disk while it was being watched.
+      assertVolumeUnused(services, await manager.info(volid));
+    }
     await (isLeftoverId(volid) ? removeKeptLeftover(manager, volid) : manager.remove(volid, 'requested'));
     task.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     if (isDeduplicated(volid))

@@ -22,6 +22,7 @@ import type {
   AllocateRequest,
   ContentType,
   ImageSource,
+  ImageUsage,
   Leftover,
   QemuBlockSource,
   RenameOptions,
@@ -125,6 +126,11 @@ class NfsImages implements StorageDriver {
     const info = entry && (await this.describe(name, entry));
     if (info) return info;
     throw new RyokanError('not-found', msg('storage.volumeMissing')`volume '${name}' does not exist`);
+  }
+
+  /** NFSv3 does not track open files. Every write changes the ctime. */
+  async usage(name: string): Promise<ImageUsage> {
+    return { lastWrite: (await this.info(name)).ctime };
   }
 
   async allocate({ vmid, name, size, onPlaced, ...request }: AllocateRequest): Promise<string> {

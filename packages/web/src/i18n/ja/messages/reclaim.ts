@@ -7,7 +7,7 @@ export const reclaim = {
   'reclaim.busyGuest': 'ゲスト {0} はロックされているか、タスクを実行中です。',
   'reclaim.damagedRecord':
     '/etc/pve/backup-state のファイルが破損しているため、リストアに必要なデータを判断できません。',
-  'reclaim.deletedGuest': 'ゲストは削除済みか、別のクラスタに属しています。',
+  'reclaim.deletedGuest': 'ゲストは削除済みです。',
   'reclaim.disksPileUp':
     'ゲスト {0} には、期限のない未使用のディスクが {1} 個あります。確認して削除するには次を実行してください: pvesm reclaimable',
   'reclaim.earlierGuest': 'この VMID を使っていた別のゲストのものです。',
@@ -28,4 +28,23 @@ export const reclaim = {
     '同じ VMID の別のゲストのバックアップ ({0} 件) は保持ポリシーの対象外です。引き継ぐか削除するには次を確認してください: pvesm reclaimable',
   'reclaim.unfinishedRestore': 'ゲスト {0} のリストアが完了していません。',
   'reclaim.unusedDisk': 'ゲストが「{0}」として保持しています。バックアップには含まれません。',
+  'adopt.diskHasWriter': '「{0}」は {1} が使用中です。先に旧ホストでゲストを停止してください。',
+  'guest.olderSharedVolume':
+    '「{0}」はゲストより古く、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
+  'storage.diskHasUser':
+    '「{0}」は {1} が使用中のため残しました。先にそのゲストまたはプログラムを停止してください。',
+  'storage.diskWrittenRecently':
+    '「{0}」には {1} に書き込みがあり、別のホストのゲストが使用している可能性があるため残しました。そのホストを確認し、書き込みのない状態が {2} 分続いてから再試行してください。',
+  'storage.userLock': 'ロックを保持しているプログラム (別のホストの可能性があります)',
+  'storage.userMount': 'マウントまたは別のデバイス',
+  'storage.userWriter': '直前に書き込みを行ったホストまたはプログラム',
+  'storage.watchingDisk': '別のホストからの書き込みがないか、「{0}」を {1} 秒間監視しています',
+  'reclaim.inUse': '{0} が使用中です。',
+  'reclaim.recentlyWritten': '{0} に書き込みがありました。実行中のゲストのディスクである可能性があります。',
+  'reclaim.unknownDisk':
+    'このクラスタには、このディスクの記録がありません。別のホストのものか、失われた設定のものである可能性があります。',
+  'reclaim.unknownGuest':
+    'このクラスタには、このゲストの記録がありません。別のホストのバックアップである可能性があります。',
+  'reclaim.unknownOrigin':
+    '「{0}」は出所が不明で、別のホストのものである可能性があるため、削除しませんでした。不要であることを確認してから、--unknown-origin 1 を付けて再実行してください',
 } as const;

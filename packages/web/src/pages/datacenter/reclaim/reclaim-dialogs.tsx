@@ -9,6 +9,7 @@ import {
   type UncheckedItem,
 } from '@ryokan/api/methods/storage/reclaim.ts';
 import { textIn } from '@ryokan/api/text.ts';
+import { useState } from 'react';
 import { guestNameOf } from '../../../api/guest-names.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
@@ -16,6 +17,7 @@ import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 
@@ -26,14 +28,20 @@ interface Props {
 
 export const reasonOf = (entry: UncheckedItem): string => localized(textIn(entry, 'reason') ?? '');
 
-export function RemoveDialog({ item, onClose }: Props) {
+export function RemoveDialog({ item, isUnknown, onClose }: Props & { readonly isUnknown: boolean }) {
   const t = useT();
+  const [isConfirmed, setConfirmed] = useState(false);
   const { kind, node, name, storage = '', vmid = 0 } = item;
   const remove = async () => {
     const removeSnapshot = item['guest-type'] === 'lxc' ? lxcSnapshotRemove : qemuSnapshotRemove;
     const upid = await (kind === 'snapshot'
       ? api.call(removeSnapshot, { node, vmid, snapname: name })
-      : api.call(reclaimVolume, { node, storage, volume: name }));
+      : api.call(reclaimVolume, {
+          node,
+          storage,
+          volume: name,
+          ...(isUnknown ? { 'unknown-origin': true } : {}),
+        }));
     await waitForTaskSuccess(upid);
     await invalidate(reclaimable);
   };
@@ -41,6 +49,7 @@ export function RemoveDialog({ item, onClose }: Props) {
     <ConfirmDialog
       title={t('reclaim.removeTitle')}
       confirm={t('action.remove')}
+      disabled={isUnknown && !isConfirmed}
       onClose={onClose}
       run={remove}
     >
@@ -49,6 +58,15 @@ export function RemoveDialog({ item, onClose }: Props) {
       </p>
       <p>{reasonOf(item)}</p>
       {item.last ? <Alert isInline variant="warning" title={t('reclaim.lastBody')} /> : null}
+      {isUnknown ? (
+        <CheckField
+          id="reclaim-unknown"
+          name="unknown-origin"
+          label={t('reclaim.unknownConfirm')}
+          value={isConfirmed}
+          onChange={setConfirmed}
+        />
+      ) : null}
     </ConfirmDialog>
   );
 }

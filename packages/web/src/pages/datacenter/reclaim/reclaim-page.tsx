@@ -1,4 +1,4 @@
-import { Button } from '@patternfly/react-core';
+import { Button, Title } from '@patternfly/react-core';
 import {
   type ReclaimableItem,
   reclaimable,
@@ -22,31 +22,40 @@ const kinds = {
   'set-aside': 'reclaim.kindSetAside',
   snapshot: 'reclaim.kindSnapshot',
   backup: 'reclaim.kindBackup',
+  'unknown-disk': 'reclaim.kindUnknown',
 } as const satisfies Record<ReclaimableItem['kind'], Key>;
+
+type Removal = 'remove' | 'remove-unknown';
+
+const keyOf = ({ node, vmid, name }: ReclaimableItem): string => `${node} ${vmid} ${name}`;
+const timeOf = (item: ReclaimableItem): number | undefined => item.time ?? item['last-write'];
 
 /** Lists the disks, snapshots and backups of all nodes that nothing removes automatically. */
 export default function ReclaimPage() {
   const t = useT();
   const format = useFormat();
   const answer = useCall(reclaimable, {});
-  const columns = useColumns();
-  const [open, setOpen] = useState<{ readonly dialog: 'adopt' | 'remove'; readonly item: ReclaimableItem }>();
+  const columns = useColumns('reclaim.date');
+  const unknownColumns = useColumns('reclaim.lastWrite');
+  const [open, setOpen] = useState<{ readonly dialog: 'adopt' | Removal; readonly item: ReclaimableItem }>();
   const close = () => setOpen(undefined);
-  const entries = (item: ReclaimableItem): MenuEntry[] => [
-    ...(item.adoptable
-      ? [{ key: 'adopt', label: t('reclaim.adopt'), onClick: () => setOpen({ dialog: 'adopt', item }) }]
-      : []),
-    {
-      key: 'remove',
-      label: t('action.remove'),
-      danger: true,
-      onClick: () => setOpen({ dialog: 'remove', item }),
-    },
-  ];
+  const entries =
+    (removal: Removal) =>
+    (item: ReclaimableItem): MenuEntry[] => [
+      ...(item.adoptable
+        ? [{ key: 'adopt', label: t('reclaim.adopt'), onClick: () => setOpen({ dialog: 'adopt', item }) }]
+        : []),
+      {
+        key: 'remove',
+        label: t('action.remove'),
+        danger: true,
+        onClick: () => setOpen({ dialog: removal, item }),
+      },
+    ];
   return (
     <>
       <Loaded answer={answer}>
-        {({ items, unchecked }) => (
+        {({ items, unknown, unchecked }) => (
           <>
             <UncheckedAlert unchecked={unchecked} />
             {items.some(({ used }) => used) ? (
@@ -60,11 +69,11 @@ export default function ReclaimPage() {
               wraps
               label={t('tab.reclaim')}
               rows={items}
-              rowKey={({ node, vmid, name }) => `${node} ${vmid} ${name}`}
+              rowKey={keyOf}
               filterBy={(item) => [item.name, item.node, String(item.vmid ?? ''), t(kinds[item.kind])]}
               initialSort={{ key: 'vmid' }}
               columns={columns}
-              menu={{ nameOf: ({ name }) => name, entries }}
+              menu={{ nameOf: ({ name }) => name, entries: entries('remove') }}
               actions={
                 <Button
                   variant="secondary"
@@ -80,11 +89,31 @@ export default function ReclaimPage() {
                 </Empty>
               }
             />
+            {unknown ? (
+              <>
+                <Title headingLevel="h2" size="lg" className="ry-page-note">
+                  {t('reclaim.unknown')}
+                </Title>
+                <p className="ry-page-note ry-subtle">{t('reclaim.unknownBody')}</p>
+                <DataTable<ReclaimableItem>
+                  wraps
+                  label={t('reclaim.unknown')}
+                  rows={unknown}
+                  rowKey={keyOf}
+                  initialSort={{ key: 'vmid' }}
+                  columns={unknownColumns}
+                  menu={{ nameOf: ({ name }) => name, entries: entries('remove-unknown') }}
+                  empty={null}
+                />
+              </>
+            ) : null}
           </>
         )}
       </Loaded>
       {open?.dialog === 'adopt' ? <AdoptDialog item={open.item} onClose={close} /> : null}
-      {open?.dialog === 'remove' ? <RemoveDialog item={open.item} onClose={close} /> : null}
+      {open && open.dialog !== 'adopt' ? (
+        <RemoveDialog item={open.item} isUnknown={open.dialog === 'remove-unknown'} onClose={close} />
+      ) : null}
     </>
   );
 }
@@ -103,7 +132,7 @@ function UncheckedAlert({ unchecked }: { unchecked: readonly UncheckedItem[] }) 
   );
 }
 
-function useColumns(): Column<ReclaimableItem>[] {
+function useColumns(timeTitle: Key): Column<ReclaimableItem>[] {
   const t = useT();
   const format = useFormat();
   return [
@@ -121,6 +150,7 @@ function useColumns(): Column<ReclaimableItem>[] {
       render: (item) => (
         <>
           {item.name} {item.last ? <Badge tone="warn">{t('reclaim.last')}</Badge> : null}
+          {item.active ? <Badge tone="warn">{t('reclaim.active')}</Badge> : null}
           <div className="ry-subtle">
             {t(kinds[item.kind])} · {reasonOf(item)}
           </div>
@@ -138,11 +168,14 @@ function useColumns(): Column<ReclaimableItem>[] {
     },
     {
       key: 'time',
-      title: t('reclaim.date'),
+      title: t(timeTitle),
       width: 'min(9rem, 11vw)',
       wide: true,
-      sort: ({ time }) => time,
-      render: ({ time }) => (time ? <Time at={time} /> : '–'),
+      sort: timeOf,
+      render: (item) => {
+        const time = timeOf(item);
+        return time ? <Time at={time} /> : '–';
+      },
     },
     {
       key: 'size',

@@ -1,0 +1,139 @@
+/**
+ * Tests removals on a storage that another host uses too.
+ *
+ * @module-tag safety
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { appendFile, mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { ClusterClient } from '../cluster/rpc/cluster-client.ts';
+import { destroyGuest } from '../guests/core/destroy.ts';
+import { registerGuest, removeGuest } from '../guests/core/guest-store.ts';
+import { removeDroppedVolumes } from '../guests/core/owned-volumes.ts';
+import { removeWithVolumes } from '../guests/core/removal.ts';
+import { setAsideVolume } from '../guests/core/set-aside.ts';
+import { guestDrivers } from '../guests/drivers.ts';
+import { assertAdoptable } from '../import/adopt/disk-checks.ts';
+import { testTask } from '../node/testing/services.ts';
+import { assertDiskIdle } from '../storage/deletion/disk-activity.ts';
+import { assertReclaimable } from './remove.ts';
+
+vi.setConfig({ testTimeout: 60_000 });
+
+const volid = 'nas:200/vm-200-disk-0.raw';
+let bed: Testbed;
+let image: string;
+beforeEach(async () => {
+  bed = await Testbed.make();
+  const path = await mkdtemp(join(tmpdir(), 'ryokan-nas-'));
+  onTestFinished(() => rm(path, { recursive: true }));
+  image = join(path, 'images/200/vm-200-disk-0.raw');
+  await mkdir(join(path, 'images/200'), { recursive: true });
+  await writeFile(image, Buffer.alloc(4096));
+  const text = `dir: nas\n\tpath ${path}\n\tshared 1\n\tcontent images,backup\n`;
+  await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+});
+afterEach(() => bed.cleanup());
+
+const candidates = async () =>
+  (await bed.call('GET', '/nodes/pve1/storage/nas/reclaimable')).data as ReclaimReport;
+const free = async () => (await bed.task('DELETE', `/nodes/pve1/storage/nas/content/${volid}`)).status;
+const age = () => utimes(image, 1_700_000_000, 1_700_000_000);
+
+function reclaim(acceptsUnknown: boolean): Promise<void> {
+  const client = new ClusterClient({
+    transport: async (_node, { path }) => (path.includes('/tasks') ? [] : candidates()),
+  });
+  const caller = { can: () => true, authorize() {} };
+  const context = { ...bed.services, nodes: ['pve1'], caller, clientFor: () => client };
+  return assertReclaimable(context, bed.services.storage, volid, acceptsUnknown);
+}
+
+/** Opens the image as the QEMU of Proxmox VE does, without file locks. */
+async function openWithoutLocks(): Promise<void> {
+  const options = `driver=raw,file.filename=${image},file.locking=off`;
+  const holder = spawn('qemu-io', ['--image-opts', options]);
+  onTestFinished(async () => {
+    holder.stdin.end();
+    await once(holder, 'close');
+  });
+  await once(holder.stdout, 'data');
+}
+
+test('lists a disk without a record apart, and requires a confirmation to remove it', async () => {
+  await age();
+  expect(await candidates()).toMatchObject({
+    items: [],
+    unknown: [{ kind: 'unknown-disk', name: volid, 'last-write': 1_700_000_000 }],
+  });
+  await expect(reclaim(false)).rejects.toThrow('--unknown-origin 1');
+  await reclaim(true);
+  expect([await free(), existsSync(image)]).toEqual(['OK', false]);
+});
+
+test('keeps a recently written disk of unknown origin despite the confirmation', async () => {
+  expect((await candidates()).unknown).toMatchObject([{ active: 1 }]);
+  await expect(reclaim(true)).rejects.toThrow('it was written at');
+});
+
+test('offers a set-aside disk only while nothing has it open', async () => {
+  await setAsideVolume(bed.services, volid, { reason: msg('storage.keptUnreadable')`it cannot be read` });
+  await reclaim(false);
+  await openWithoutLocks();
+  await expect(reclaim(false)).rejects.toThrow('in use by qemu-io');
+});
+
+test('neither removes nor adopts a disk that a QEMU without file locks has open', async () => {
+  await age();
+  await openWithoutLocks();
+  const { services } = bed;
+  expect(await free()).toContain('in use by qemu-io');
+  await expect(assertAdoptable(image, 'raw', testTask().signal)).rejects.toThrow('in use by qemu-io');
+  await removeDroppedVolumes(services, 200, [volid], testTask());
+  await registerGuest(services.store, 'qemu', 'pve1', 200, `scsi0: ${volid}\n`, 'test');
+  await expect(
+    removeWithVolumes(services, guestDrivers.qemu, 200, new Set([volid]), testTask()),
+  ).rejects.toThrow('in use by qemu-io');
+  expect(existsSync(image)).toBe(true);
+});
+
+test('watches a recently written disk, and objects only if it changes', async () => {
+  const check = (watch: () => Promise<void>) =>
+    assertDiskIdle(bed.services.storage, volid, testTask(), watch);
+  await expect(check(() => appendFile(image, 'data'))).rejects.toThrow('has just written');
+  await check(async () => {});
+});
+
+test('does not count an older shared disk as an unreferenced disk of a guest', async () => {
+  const { services } = bed;
+  const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 60_000);
+  await registerGuest(services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  later.mockRestore();
+  const task = testTask({ warn: vi.fn() });
+  await destroyGuest(services, guestDrivers.qemu, 200, { unreferenced: true }, task);
+  expect(task.warn).toHaveBeenCalledWith(expect.objectContaining({ id: 'guest.olderSharedVolume' }));
+  expect(existsSync(image)).toBe(true);
+});
+
+test('offers the backups of its own deleted guest, but not those of another host', async () => {
+  const { store, storage } = bed.services;
+  const text = (vmid: number) => `meta: uid=${String(vmid).repeat(7).slice(0, 20)}\n`;
+  for (const vmid of [100, 101]) {
+    const backup = await (await storage.driver('nas')).datastore?.begin({ type: 'ct', vmid, time: 1000 });
+    await backup?.addBlob('pct.conf', Buffer.from(text(vmid)));
+    await backup?.finish();
+  }
+  await registerGuest(store, 'lxc', 'pve1', 100, text(100), 'test');
+  await removeGuest(store, 'lxc', 'pve1', 100, 'test');
+  expect(await candidates()).toMatchObject({
+    items: [{ kind: 'backup', vmid: 100 }],
+    unknown: [{ kind: 'unknown-disk' }, { kind: 'backup', vmid: 101 }],
+  });
+});
