@@ -89,6 +89,8 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
 
   test('moves a running container through a broken connection, and reverts it', async () => {
     await source.create(200, { unprivileged: 1, onboot: 1, mp0: 'local:0.1,mp=/data,backup=0' });
+    await source.admin.call('POST', '/cluster/backup', { id: 'nightly', schedule: '2099-01-01', all: 1 });
+    const nightly = () => source.admin.get('/cluster/backup/nightly');
     await source.power(200, 'start');
     await source.inside(
       200,
@@ -118,7 +120,8 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     expect(pve.ssh.link.received - before).toBeLessThan((60 + 64 + 16) * mib);
     expect(await target.inside(200, inspect)).toBe(expected);
     expect(await target.config(200)).toMatchObject({ onboot: 1, unprivileged: 1 });
-    expect(await source.config(200)).toMatchObject({ onboot: 0 });
+    expect(await source.config(200)).toMatchObject({ onboot: 0, lock: 'migrate' });
+    expect(await nightly()).toMatchObject({ exclude: '200' });
     expect(await source.status(200)).toMatchObject({ status: 'stopped' });
 
     await writeFile(join(pve.configFolder, 'user.cfg'), 'pool:moved::200,201::\n', { flag: 'a' });
@@ -128,6 +131,7 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     await revert(entry);
     expect(await target.status(200)).toMatchObject({ status: 'stopped' });
     expect(await source.config(200)).toMatchObject({ onboot: 1 });
+    expect(await nightly()).not.toHaveProperty('exclude');
     expect(await source.inside(200, inspect)).toBe(expected);
     await target.node.cli('pct', 'unlock', '200');
   });

@@ -27,6 +27,17 @@ sub volume_size_info { 0 }
 1;
 `;
 
+/** `qm` and `pct`, as far as they lock and unlock a guest. */
+const lockProgram = String.raw`#!/usr/bin/perl
+my ($action, $vmid, undef, $lock) = @ARGV;
+my ($path) = glob("/etc/pve/nodes/*/{qemu-server,lxc}/$vmid.conf");
+open(my $old, '<', $path) or die "$path: $!\n";
+my $text = join('', grep { !/^lock:/ } <$old>);
+open(my $new, '>', $path) or die "$path: $!\n";
+print $new ($action eq 'set' ? "lock: $lock\n" : '') . $text;
+close($new) or die "$path: $!\n";
+`;
+
 /** Unpacks the server instead of installing it, which would start a service on this machine. */
 const unpackSshd = () =>
   cachedAsset(testCacheDir(), {
@@ -58,7 +69,7 @@ export async function startPveSsh(configFolder: string, storageFolder: string) {
   const files = {
     passwd: 'root:x:0:0::/etc/home:/bin/bash\nsshd:x:65534:65534::/run/sshd:/bin/false\n',
     shadow: `root:${hash.trim()}:19000:0:99999:7:::\n`,
-    'home/.bashrc': 'echo Welcome\n',
+    'home/.bashrc': 'echo Welcome\nPATH=/etc/home:$PATH\n',
     'perl/PVE/Storage.pm': storageModule,
     // Proxmox VE also installs a handler. This one fails every time, instead of only when it interrupts a read.
     'perl/PVE/RPCEnvironment.pm':
@@ -85,6 +96,7 @@ export async function startPveSsh(configFolder: string, storageFolder: string) {
     await mkdir(dirname(join(etc, name)), { recursive: true });
     await writeFile(join(etc, name), text);
   }
+  for (const name of ['qm', 'pct']) await writeFile(join(etc, 'home', name), lockProgram, { mode: 0o755 });
   await symlink(configFolder, join(etc, 'pve'));
   for (const name of ['host-key', 'user-key'])
     await run('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', join(etc, name)]);

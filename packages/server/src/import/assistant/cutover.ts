@@ -35,6 +35,7 @@ export async function cutOver(job: Job): Promise<void> {
     throw new RyokanError('not-found', msg('guest.missing')`guest ${job.entry.vmid} does not exist`);
   if (targets.pool !== undefined) await addToPool(services.store, targets.pool, vmid, task.user);
   const config = tryReadGuest(services, job.entry.type, vmid)?.file.properties;
+  await retireSource(job);
   if (config?.template === '1') {
     const driver = guestDrivers[job.entry.type];
     const keys = driver.config.disksOf(config).map(({ key }) => key);
@@ -49,6 +50,18 @@ export async function cutOver(job: Job): Promise<void> {
       'assistant.imported',
     )`'${job.entry.name}' is now guest ${vmid}. The source is kept and must stay off.`,
   );
+}
+
+/** Runs only once the new guest is complete, so that an unfinished import never leaves the original without backups. */
+async function retireSource(job: Job): Promise<void> {
+  const { source, entry, task } = job;
+  if (!source.retirement) return;
+  await assertSourceOff(job);
+  await source.retirement.retire(entry.guest, entry.retirement ?? {}, {
+    record: (retirement) => job.save({ retirement }),
+    log: (line) => task.log(line),
+    warn: (line) => task.warn(line),
+  });
 }
 
 /** Does everything that can fail while the source is still running. */

@@ -87,7 +87,7 @@ export class Job implements PlanContext {
 
   /** The user's confirmation counts only for a source that has no way to know. */
   async sourcePower(): Promise<PowerState> {
-    const power = await this.source.powerState(this.entry.guest);
+    const power = await this.source.powerState(this.entry.guest, this.entry.retirement);
     return power === 'unknown' && !this.source.control && this.targets['source-is-off'] ? 'off' : power;
   }
 

@@ -58,6 +58,14 @@ const entrySchema = Type.Object({
   /** When the source was asked to shut down. Stored before the request, and removed once the source is off. */
   shutdownRequestedMs: Optional(Type.Number()),
   isSourceOff: Optional(Type.Boolean()),
+  /** Each change is stored before it is made at the source. */
+  retirement: Optional(
+    Type.Object({
+      jobs: Optional(Type.Array(Type.String())),
+      pool: Optional(Type.String()),
+      isLocked: Optional(Type.Boolean()),
+    }),
+  ),
   /** The imported guest has been started, so a revert starts the source even if it was off. */
   hasCopyRun: Optional(Type.Boolean()),
   /** The source may hold a snapshot or mount of this entry. */

@@ -17,6 +17,8 @@ export async function revert(job: Job): Promise<void> {
   await job.enter('restore-source');
   await waitForShutdown(job);
   await restoreSource(job).catch((cause: unknown) => fallBackToCopy(job, vmid, cause));
+  // This follows the start, because the guest here may be used again if that fails.
+  if (entry.retirement) await job.source.retirement?.rejoinJobs(entry.guest, entry.retirement, job.task);
   // This comes last, so that a failed storage here does not keep the source off.
   if (isPartial) await withClaimLock(job, () => removeClaim(job));
 }
@@ -56,7 +58,9 @@ async function startObstacle(
   volumes: readonly MappedVolume[],
 ): Promise<AnyText | undefined> {
   // A source omits a disk whose file is missing, and reports it this way.
-  const blocker = (await source.describe(entry.guest)).notes.find(({ level }) => level === 'blocker');
+  const blocker = (await source.describe(entry.guest)).notes.find(
+    ({ level, key }) => level === 'blocker' && !(key === 'lock' && entry.retirement?.isLocked),
+  );
   if (blocker) return noteText(blocker);
   try {
     for (const { key } of volumes) await source.probe(entry.guest, key);
@@ -109,6 +113,7 @@ async function restoreSource({ source, entry, task }: Job): Promise<void> {
   if (!original) return;
   if (!source.control)
     return task.log(msg('assistant.startYourself')`You can now start '${name}' at the source.`);
+  if (entry.retirement?.isLocked) await source.retirement?.unlock(guest);
   await source.control.restoreAutostart(guest, original.autostart);
   const shouldRun = !original.wasOff || entry.hasCopyRun;
   if (!shouldRun || (await source.powerState(guest)) === 'on') return;

@@ -12,6 +12,7 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 
 /** A paused guest is 'on'. The assistant never treats 'unknown' as 'off'. */
 export type PowerState = 'on' | 'off' | 'unknown';
@@ -140,9 +141,12 @@ export interface ImportSource {
   probe(guest: string, key: string): Promise<{ bytesPerSecond?: number; note?: SourceNote }>;
   /** Searches a running container for files that cannot be copied. This can take minutes, so the plan skips it. */
   checkFiles?(guest: string): Promise<SourceNote[]>;
-  powerState(guest: string): Promise<PowerState>;
+  /** Without `retirement`, the lock of a retired guest looks like that of a running operation. */
+  powerState(guest: string, retirement?: Retirement): Promise<PowerState>;
   /** Absent if the source cannot control its guests, as with a folder. The user then confirms that they are off. */
   readonly control?: SourceControl;
+  /** Absent if the source has neither backup jobs nor locks. */
+  readonly retirement?: RetirementControl;
   openView(guest: string, request: ViewRequest): Promise<SourceView>;
   /** Removes what `openView` has created under this name, even halfway or in another process. Idempotent. */
   releaseView(guest: string, name: string): Promise<void>;
@@ -162,6 +166,29 @@ export interface SourceControl {
   /** Changes nothing. Returns the reason why `start` would be refused, if there is one. */
   startObstacle(guest: string): Promise<AnyText | undefined>;
   start(guest: string): Promise<void>;
+}
+
+/** What a cutover has changed at the source, so that the original is neither backed up nor started. */
+export interface Retirement {
+  /** IDs of the backup jobs that no longer include the guest. */
+  readonly jobs?: string[];
+  /** The pool that the guest has left, because a backup job selects it. */
+  readonly pool?: string;
+  readonly isLocked?: boolean;
+}
+
+type Output = Pick<TaskContext, 'log' | 'warn'>;
+
+/** All methods are idempotent. `retire` and `rejoinJobs` warn about a change that the source refuses. */
+export interface RetirementControl {
+  /** `done` is the state of an earlier attempt. Calls `record` before each change. */
+  retire(
+    guest: string,
+    done: Retirement,
+    output: Output & { record(state: Retirement): Promise<void> },
+  ): Promise<void>;
+  unlock(guest: string): Promise<void>;
+  rejoinJobs(guest: string, done: Retirement, output: Output): Promise<void>;
 }
 
 export interface SourceContext {

@@ -16,6 +16,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { jobs, jobsCfg } from '../../tasks/jobs.ts';
 import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
 import { absent, type SettingsContext, setting } from './context.ts';
+import { withRetiredGuests } from './retired-guests.ts';
 
 export interface PlannedJob {
   readonly result: ImportedSetting;
@@ -37,7 +38,7 @@ export function planBackupJobs(store: ConfigStore, context: SettingsContext): Pl
     if (taken.has(id)) return { result: setting('backup-job', id, 'exists') };
     taken.add(id);
     try {
-      return convertJob({ ...job, id }, context);
+      return convertJob({ ...withRetiredGuests(job, context.retirements ?? new Map()), id }, context);
     } catch (error) {
       return { result: setting('backup-job', id, 'omit', textOf(error)) };
     }

@@ -18,12 +18,14 @@ import { readConfigDb } from '../adopt/config-db.ts';
 import { oldGuests, parsePairs, presentVmids } from '../adopt/old-guests.ts';
 import { importedVmid } from '../assistant/claim.ts';
 import { listEntries } from '../assistant/queue.ts';
+import type { Retirement } from '../assistant/source.ts';
 import { withSource } from '../assistant/sources.ts';
 import { mergeAccess } from './access.ts';
 import { planBackupJobs } from './backup-jobs.ts';
 import type { SettingsContext } from './context.ts';
+import { withRetiredMembers } from './retired-guests.ts';
 
-type Origin = Pick<SettingsContext, 'files' | 'vmids'>;
+type Origin = Pick<SettingsContext, 'files' | 'vmids' | 'retirements'>;
 
 export async function readSettings(
   services: BackupServices,
@@ -36,11 +38,12 @@ export async function readSettings(
   );
   // A permission on a free VMID would apply to the next guest that gets it.
   for (const [, vmid] of given) requireGuestOwner(store, vmid);
-  const { files, vmids } = await readOrigin(services, selection, signal);
+  const { files, vmids, retirements } = await readOrigin(services, selection, signal);
   const storages = parsePairs(selection['storage-map']);
   return {
     selection,
     files,
+    retirements,
     kinds: selection.only?.split(',') ?? settingKinds,
     vmids: new Map([...vmids, ...given]),
     storageOf: (id) =>
@@ -71,12 +74,15 @@ const readSource = (services: BackupServices, id: string, signal: AbortSignal): 
     for (const name of [userCfg, shadowCfg, tfaCfg, jobsCfg, vzdumpCron])
       files.set(name, (await source.readClusterFile(name)) ?? '');
     const vmids = new Map<number, number>();
+    const retirements = new Map<string, Retirement>();
     for (const entry of listEntries(services.paths)) {
       const vmid =
         entry.source === id && entry.action === 'cutover' ? importedVmid(services, entry) : undefined;
       if (vmid !== undefined) vmids.set(Number(entry.guest), vmid);
+      if (vmid !== undefined && entry.retirement) retirements.set(entry.guest, entry.retirement);
     }
-    return { files, vmids };
+    files.set(userCfg, withRetiredMembers(files.get(userCfg) ?? '', retirements));
+    return { files, vmids, retirements };
   });
 
 const jobsOf = ({ store }: BackupServices, context: SettingsContext) =>

@@ -52,6 +52,11 @@ export class PveApi {
     readonly signal: AbortSignal,
   ) {}
 
+  /** An API token of root@pam is not root. */
+  get isRoot(): boolean {
+    return this.login.username === 'root@pam';
+  }
+
   get<Schema extends TSchema>(schema: Schema, path: string, params: Strings = {}): Promise<Static<Schema>> {
     return this.call(schema, 'GET', path, params);
   }

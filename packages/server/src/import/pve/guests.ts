@@ -7,7 +7,11 @@ import { invalidResponseError, type PveApi } from './api.ts';
 
 export interface PveGuest extends SourceGuest {
   readonly host: string;
+  readonly pool?: string | undefined;
 }
+
+/** Proxmox VE leaves the same lock on a guest that it has migrated to another cluster. */
+export const retirementLock = 'migrate';
 
 const resourceSchema = Type.Object({
   // Perl encodes a number as a string once it has been used as one.
@@ -16,6 +20,7 @@ const resourceSchema = Type.Object({
   node: Type.String(),
   name: Type.Optional(Type.Unknown()),
   status: Type.Optional(Type.Unknown()),
+  pool: Type.Optional(Type.Unknown()),
   maxdisk: Type.Optional(Type.Unknown()),
 });
 const statusSchema = Type.Object({
@@ -35,7 +40,7 @@ const powerOf = (status: unknown): PowerState =>
 export async function listGuests(api: PveApi): Promise<PveGuest[]> {
   const rows = await api.get(Type.Array(resourceSchema), '/cluster/resources', { type: 'vm' });
   return rows
-    .map(({ vmid, type, node, name, status, maxdisk }): PveGuest => {
+    .map(({ vmid, type, node, name, status, maxdisk, pool }): PveGuest => {
       const id = String(vmid);
       // These values become part of paths and of options for ssh.
       if (
@@ -50,6 +55,7 @@ export async function listGuests(api: PveApi): Promise<PveGuest[]> {
         vmid: Number(id),
         type,
         host: node,
+        ...(pool ? { pool: String(pool) } : {}),
         name: String(name ?? id),
         power: powerOf(status),
         size,
@@ -68,8 +74,9 @@ export async function findGuest(api: PveApi, id: string): Promise<PveGuest> {
   );
 }
 
-export async function currentPower(api: PveApi, guest: PveGuest): Promise<PowerState> {
+export async function currentPower(api: PveApi, guest: PveGuest, isRetired = false): Promise<PowerState> {
   const { status, qmpstatus, lock } = await api.get(statusSchema, `${guestPath(guest)}/status/current`);
+  if (isRetired && lock === retirementLock) return powerOf(status);
   // The backup of a stopped VM starts QEMU, but not the guest.
   if (lock === 'backup' && qmpstatus === 'prelaunch') return 'unknown';
   // A backup, migration or rollback stops a guest and then starts it again. A hibernated VM has unwritten data.

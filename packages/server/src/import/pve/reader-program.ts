@@ -366,7 +366,8 @@ sub unreadable {
 
 const main = String.raw`
 my %actions = (file => \&file, inspect => \&inspect, disk => \&disk, files => \&files,
-  unreadable => \&unreadable, release => \&release);
+  unreadable => \&unreadable, release => \&release,
+  command => sub { output_of(@{ $request->{command} }); respond({}) });
 my $error = eval { $actions{ $request->{action} }->(); 1 } ? '' : $@;
 $SIG{$_} = 'IGNORE' for qw(PIPE HUP TERM);
 while (my $cleanup = pop @cleanups) { eval { $cleanup->(); 1 } or warn $@ }

@@ -5,7 +5,7 @@ import { type Static, type TSchema, Type } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type IdKind, type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
 import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
-import type { ByteRange, DiskReader } from '../assistant/source.ts';
+import type { ByteRange, DiskReader, SourceGuest } from '../assistant/source.ts';
 import { printable } from '../assistant/translate.ts';
 import { invalidResponseError, parseResponse, unreachableError } from './api.ts';
 import { readerProgram, responseMarker } from './reader-program.ts';
@@ -99,6 +99,19 @@ export class ClusterReader {
   /** Removes the ZFS clones through which a snapshot was read. */
   async release(node: string, volids: readonly string[], snapshot: string): Promise<void> {
     await resultOf(emptySchema, await this.start(node, { action: 'release', volids, snapshot }));
+  }
+
+  /** Sets the lock of a guest, or removes it. */
+  async setLock(
+    node: string,
+    { type, id }: Pick<SourceGuest, 'type' | 'id'>,
+    lock: string | undefined,
+  ): Promise<void> {
+    const command = [
+      type === 'qemu' ? 'qm' : 'pct',
+      ...(lock ? ['set', id, '--lock', lock] : ['unlock', id]),
+    ];
+    await resultOf(emptySchema, await this.start(node, { action: 'command', command }));
   }
 
   /** `history` becomes part of the version, because a block device has no modification time. */

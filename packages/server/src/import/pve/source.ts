@@ -10,6 +10,7 @@ import { checkPermissions, guestControl } from './control.ts';
 import { describeGuest } from './describe.ts';
 import { currentPower, findGuest, listGuests } from './guests.ts';
 import { ClusterReader } from './reader.ts';
+import { retirementControl, retirementNotes } from './retirement.ts';
 import { SshClient, type SshLogin, scanHostKey } from './ssh.ts';
 import { checkFiles, openView, probeVolume, releaseView } from './view.ts';
 
@@ -45,11 +46,19 @@ export function openPveSource(
       return guests;
     },
     describe: async (id) => describeGuest(cluster, await findGuest(api, id)),
-    checkPermissions: async (id) => checkPermissions(api, await findGuest(api, id)),
+    async checkPermissions(id) {
+      const guest = await findGuest(api, id);
+      const notes = await checkPermissions(api, guest);
+      // Reading the jobs takes one of the privileges.
+      return notes.some(({ level }) => level === 'blocker')
+        ? notes
+        : [...notes, ...(await retirementNotes(api, guest))];
+    },
     probe: async (id, key) => probeVolume(reader, await findGuest(api, id), key),
     checkFiles: async (id) => checkFiles(cluster, await findGuest(api, id)),
-    powerState: async (id) => currentPower(api, await findGuest(api, id)),
+    powerState: async (id, retirement) => currentPower(api, await findGuest(api, id), retirement?.isLocked),
     control: guestControl(api),
+    retirement: retirementControl(api, reader),
     openView: async (id, request) => openView(cluster, await findGuest(api, id), request),
     releaseView: async (id, name) => releaseView(cluster, await findGuest(api, id), name),
     readClusterFile: (name) => reader.clusterFile(name),
