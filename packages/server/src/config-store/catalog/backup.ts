@@ -1,7 +1,16 @@
 /** Backups, replication and scheduled jobs. */
 import { Type } from '@ryokan/api/schema/types.ts';
+import { inspectJson } from '../../host/records/json-record.ts';
 import { defineDocument } from './define.ts';
 import { ofGuest, setting, workingState } from './policies.ts';
+
+function withoutReplacedDisks(text: string): string {
+  const state = inspectJson<{ replaced: unknown[] }>(
+    Type.Object({ replaced: Type.Array(Type.Unknown()) }),
+    text,
+  ).value;
+  return state?.replaced.length ? `${JSON.stringify({ ...state, replaced: [] })}\n` : text;
+}
 
 export const backupDocuments = {
   jobs: defineDocument({
@@ -24,7 +33,7 @@ export const backupDocuments = {
   backupState: defineDocument({
     path: 'backup-state/{vmid}.json',
     ...ofGuest,
-    onRestore: 'revise',
+    pendingDeletions: [{ what: 'the expiry of replaced disks', cancel: withoutReplacedDisks }],
     schema: Type.Object({
       replaced: Type.Optional(Type.Array(Type.Object({ volume: Type.String(), until: Type.Number() }))),
       liveRestore: Type.Optional(Type.Object({ archive: Type.String(), volumes: Type.Array(Type.String()) })),
@@ -52,7 +61,13 @@ export const backupDocuments = {
     path: 'replication.cfg',
     ...setting,
     onJoin: 'replace',
-    onRestore: 'revise',
+    pendingDeletions: [
+      {
+        what: 'the removal of a replica',
+        // With `local`, the job ends and its replica is set aside.
+        cancel: (text: string) => text.replace(/^([ \t]+remove_job[ \t]+)full\b/gm, '$1local'),
+      },
+    ],
     shown: { to: ['VM.Audit'], everywhere: true },
   }),
   replicationState: defineDocument({

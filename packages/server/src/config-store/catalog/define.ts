@@ -12,6 +12,13 @@ import {
 } from '../../host/records/json-record.ts';
 import { type ConfigStore, type Doc, type UpdateOptions, update } from '../store.ts';
 
+export interface PendingDeletion {
+  /** For the log. */
+  readonly what: string;
+  /** Returns the document without the order. Never throws, because a damaged document must not stop the start. */
+  cancel(text: string): string;
+}
+
 export interface Policies {
   /**
    * The owner of the document. A `guest` document is removed with the guest in its path, a `ceph` document when Ceph
@@ -36,9 +43,13 @@ export interface Policies {
    * - roll-back: The state of the backup applies.
    * - keep-newer: Like `roll-back`, but documents that were created after the backup are kept.
    * - drop: It is deleted, because it is an order or lock of that time.
-   * - revise: Its rule in node/restore/documents.ts corrects the state of the backup.
    */
-  readonly onRestore: 'roll-back' | 'keep-newer' | 'drop' | 'revise';
+  readonly onRestore: 'roll-back' | 'keep-newer' | 'drop';
+  /**
+   * Everything in the document that makes a node delete data later. A restore cancels it, because the user may have
+   * withdrawn the order after the backup.
+   */
+  readonly pendingDeletions?: readonly PendingDeletion[];
   /** Restricts the file in /etc/pve. */
   readonly file?: 'read-only' | 'hidden';
   /** Sent to a node that wants to join, which checks it for conflicts. */

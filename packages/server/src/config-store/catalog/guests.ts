@@ -1,10 +1,23 @@
 /** Guests and the resources that their configs refer to. */
 
 import { Type } from '@ryokan/api/schema/types.ts';
-import { defineDocument } from './define.ts';
+import { defineDocument, type PendingDeletion } from './define.ts';
 import { ofGuest, setting } from './policies.ts';
 
-const config = { ...ofGuest, onRestore: 'revise', shown: { to: ['VM.Audit'] } } as const;
+const pendingDeletions: readonly PendingDeletion[] = [
+  {
+    what: 'the removal of a disk',
+    // Without `!`, the disk becomes an unused one.
+    cancel: (text) => text.replace(/^delete:.*$/gm, (line) => line.replaceAll('!', '')),
+  },
+  {
+    // The user can keep a job's snapshot too, so both kinds of mark go. See guests/core/snapshots/marks.ts.
+    what: 'the automatic removal of snapshots',
+    cancel: (text) => text.replace(/^\[special:snapshots\].*(?:\r?\n(?!\[).*)*\n?/m, ''),
+  },
+];
+
+const config = { ...ofGuest, pendingDeletions, shown: { to: ['VM.Audit'] } } as const;
 const resource = { ...setting, onJoin: 'merge', shown: { to: ['Mapping.Audit'], everywhere: true } } as const;
 
 export const guestDocuments = {

@@ -9,9 +9,11 @@ import { newRecoveryKey, sealFile } from '../../backup/keep/node-config/sealed-f
 import { restoreConfig } from '../../config-store/backup-files.ts';
 import { restoreTimeWrite } from '../../config-store/documents/restore-time.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
+import { salvageConfigFile } from '../../guests/core/config/config-file.ts';
 import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
+import { expiredSnapshots } from '../../snapshot-jobs/expiry.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { reviseRestoredDocuments } from './documents.ts';
 
@@ -61,6 +63,40 @@ test.each(['restore-config', 'restore-node'])(
     });
     await writePending(paths.configDb);
     expect(await start()).toMatchObject(pending);
+  },
+  60_000,
+);
+
+test.each([
+  ['at the end', ''],
+  ['before another section', '\n[later]\nsnaptime: 7\n'],
+])(
+  'a restore cancels the expiry and the job marks of snapshots %s',
+  async (_title, rest) => {
+    const folder = await mkdtemp(join(tmpdir(), 'ryokan-restored-'));
+    onTestFinished(() => rm(folder, { recursive: true }));
+    const paths = dataPaths(join(folder, 'data'));
+    await mkdir(paths.root);
+    const path = 'nodes/pve1/lxc/100.conf';
+    const kept = 'memory: 32\n\n[manual]\nsnaptime: 5\n\n[hourly]\nsnaptime: 6\n\n';
+    const marks =
+      '[special:snapshots]\nsnap-manual: snaptime=5,expire=9\nsnap-hourly: snaptime=6,job=a,uid=b\n';
+    expect(expiredSnapshots(salvageConfigFile(kept + marks + rest).file, Date.now())).toHaveLength(1);
+    const backup = openSqliteStore(join(folder, 'config.db'));
+    await backup.commit(
+      [],
+      [
+        { path, text: kept + marks + rest },
+        { path: 'vmlist/100', text: 'lxc pve1\n' },
+      ],
+    );
+    await backup.close();
+    await restoreConfig(paths, join(folder, 'config.db'));
+    await reviseRestoredDocuments(paths, { warn() {} });
+    const store = openSqliteStore(paths.configDb);
+    const text = store.get(path)?.text;
+    await store.close();
+    expect(text).toBe(kept + rest.trimStart());
   },
   60_000,
 );
