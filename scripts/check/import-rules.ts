@@ -44,6 +44,7 @@ export const serverModules: readonly string[] = [
   'import',
   'migration',
   'placement',
+  'recovery',
   'reclaim',
   'snapshot-jobs',
   'replication',

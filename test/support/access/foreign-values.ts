@@ -135,6 +135,9 @@ export const references: Readonly<Record<string, Reference>> = {
   'ha.rebalance:moves': { own: '200:pve9', foreign: ['100:pve9'] },
   'backup.prune:vmid': { own: '200', foreign: ['100'], extraParams: { storage: 'theirs' } },
   'backup.restoreConfig:vmid': { foreign: ['100'] },
+  // This method needs privileges on the whole datacenter.
+  'backup.missingDisks.restore:vms': notOwned,
+  'backup.missingDisks.restore:target-storage': notOwned,
   'backup.restoreDisk:vmid': { foreign: ['100'] },
   // Only root@pam may call these methods.
   'snapshotJob.runOnNode:vmid': notOwned,

@@ -42,7 +42,9 @@ export async function restoreNode(args: string[]): Promise<number> {
   printLine(`restored the node's configuration and keys to ${root}`);
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
   printLine(outdatedGuestsWarning);
-  printLine(`Start the node with '${startCommand(paths)}', then restore the guests from their backups.`);
+  printLine(
+    `Start the node with '${startCommand(paths)}', then restore the guests from their backups with 'vzdump restore-missing'.`,
+  );
   return 0;
 }
 

@@ -33,6 +33,7 @@ export * from './ceph/summary.ts';
 export * from './storage/disk-replacement.ts';
 export * from './storage/disks.ts';
 export * from './backup/file-restore.ts';
+export * from './backup/missing-disks.ts';
 export * from './firewall/diagnostics.ts';
 export * from './firewall/firewall.ts';
 export * from './guests/guest-repair.ts';

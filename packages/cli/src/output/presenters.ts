@@ -9,6 +9,7 @@ import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
 import { adoptionPlanText } from './adoption-presenter.ts';
 import { cleanableList } from './cleanup-presenter.ts';
+import { missingDisksTable } from './missing-disks-presenter.ts';
 import { firewallStatus, networkStatus } from './network-presenters.ts';
 import { quotaTable } from './quota-presenter.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
@@ -281,6 +282,7 @@ const presentersByCommand: Readonly<Record<string, Presenter>> = {
   'pvesm alloc': (data) => (typeof data === 'string' ? `successfully created '${data}'\n` : undefined),
   'pvenode updates cleanable': cleanableList,
   'ryokan import adopt-plan': adoptionPlanText,
+  'vzdump missing-disks': missingDisksTable,
   'pvesm reclaimable': reclaimableList,
   'pvesm adopt-backups': adoptionList('adopted'),
   'pvesm adoptable': adoptionList('pvesm adopt-backups would adopt'),

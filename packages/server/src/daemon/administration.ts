@@ -10,6 +10,7 @@ import { accessRealmHandlers } from '../api/handlers/access/access-realms.ts';
 import { sessionHandlers } from '../api/handlers/access/access-sessions.ts';
 import { secondFactorHandlers } from '../api/handlers/access/access-tfa.ts';
 import { accessUserHandlers } from '../api/handlers/access/access-users.ts';
+import { missingDisksHandlers } from '../api/handlers/backup/missing-disks.ts';
 import { cephConfigHandlers } from '../api/handlers/ceph/config.ts';
 import { cephControlHandlers } from '../api/handlers/ceph/control.ts';
 import { cephDaemonHandlers } from '../api/handlers/ceph/daemons.ts';
@@ -75,6 +76,7 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   importAssistantHandlers(table, services);
   adoptionHandlers(table, services);
   rescanHandlers(table, services);
+  missingDisksHandlers(table, services);
   quotaHandlers(table, services);
   remoteMigrationTaskHandlers(table, services);
   sdnTaskHandlers(table, services);

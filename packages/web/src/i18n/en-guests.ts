@@ -12,6 +12,7 @@ import { hardware } from './en/hardware.ts';
 import { importing } from './en/import.ts';
 import { launch } from './en/launch.ts';
 import { mappings } from './en/mappings.ts';
+import { missingDisks } from './en/missing-disks.ts';
 import { reclaim } from './en/reclaim.ts';
 import { snapshots } from './en/snapshots.ts';
 import { templates } from './en/templates.ts';
@@ -31,6 +32,7 @@ export const enGuests = {
   ...importing,
   ...launch,
   ...mappings,
+  ...missingDisks,
   ...reclaim,
   ...snapshots,
   ...templates,

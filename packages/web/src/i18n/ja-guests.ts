@@ -12,6 +12,7 @@ import { hardware } from './ja/hardware.ts';
 import { importing } from './ja/import.ts';
 import { launch } from './ja/launch.ts';
 import { mappings } from './ja/mappings.ts';
+import { missingDisks } from './ja/missing-disks.ts';
 import { reclaim } from './ja/reclaim.ts';
 import { snapshots } from './ja/snapshots.ts';
 import { templates } from './ja/templates.ts';
@@ -31,6 +32,7 @@ export const jaGuests = {
   ...importing,
   ...launch,
   ...mappings,
+  ...missingDisks,
   ...reclaim,
   ...snapshots,
   ...templates,

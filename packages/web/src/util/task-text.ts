@@ -104,6 +104,7 @@ const texts: Readonly<Record<string, Key>> = {
   vncshell: 'task.vncshell',
   clustercreate: 'task.clustercreate',
   clusterjoin: 'task.clusterjoin',
+  restoremissing: 'task.restoremissing',
   recoverguests: 'task.recoverguests',
   clusterleave: 'task.clusterleave',
   startall: 'task.startall',

@@ -107,6 +107,14 @@ export interface BackupRestorer {
    * `current` are the two config values.
    */
   replacesVolume(key: string, current: string, saved: string): boolean;
+  /** Recreates the lost volumes whose content the node generates, and returns their config entries. */
+  recreateLostDrives?(
+    services: GuestServices,
+    vmid: number,
+    properties: ConfigProperties,
+    storage: string | undefined,
+    task: TaskContext,
+  ): Promise<ConfigProperties>;
 }
 
 export interface RestoreOptions {
@@ -124,6 +132,8 @@ export interface RestoreOptions {
    * access to the node or to the original's data.
    */
   readonly isolated?: boolean;
+  /** Restores only the VM disks with these keys, and returns a config with nothing else. */
+  readonly onlyDisks?: readonly string[];
   /** Number of days to keep the volumes of the replaced guest. */
   readonly keepReplaced?: number | undefined;
   /** Treats the replaced guest as the one in the backup, even if their identities differ. */

@@ -9,7 +9,8 @@ import { type ConfigProperties, newConfigFile } from '../../guests/core/config/c
 import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withoutUid } from '../../guests/core/identity.ts';
-import { createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
+import { volumeExists } from '../../guests/core/owned-volumes.ts';
+import { cloudInitKey, createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import {
   formatDrive,
   isCdrom,
@@ -38,6 +39,13 @@ export const vmRestorer: BackupRestorer = {
   parseConfig: (text) => configFromBackup(text).properties,
   restoreVolumes: restoreVmDisks,
   replacesVolume: (key, current) => salvageDrive(key, current)?.backup !== false,
+  async recreateLostDrives(services, vmid, properties, storage, task): Promise<ConfigProperties> {
+    const key = cloudInitKey(properties);
+    const drive = key === undefined ? undefined : salvageDrive(key, properties[key] ?? '');
+    if (!key || !drive || !refersToVolume(drive) || (await volumeExists(services, drive.file))) return {};
+    const target = storage ?? parseVolumeId(drive.file).storage;
+    return { [key]: formatDrive(key, await createCloudInitDrive(services, vmid, drive, target, task)) };
+  },
 };
 
 export type RestoreDisksOptions = Pick<RestoreOptions, 'source' | 'storage' | 'limit'>;
@@ -74,11 +82,14 @@ export function restoreVmDisks(
   task: TaskContext,
 ): Promise<RestoredGuest> {
   return withVmSource(options.source, task.signal, async (source) => {
-    const { properties, disks, problems } = configFromBackup(source.config);
+    const { problems, ...saved } = configFromBackup(source.config);
+    const isWanted = (key: string) => options.onlyDisks?.includes(key) ?? true;
+    const properties = Object.fromEntries(Object.entries(saved.properties).filter(([key]) => isWanted(key)));
+    const disks = saved.disks.filter(({ key }) => isWanted(key));
     for (const problem of problems)
       task.warn(msg('backup.configProblem')`configuration in the backup: ${problem}`);
     for (const device of source.sizes.keys())
-      if (!disks.some((disk) => disk.device === device))
+      if (!saved.disks.some((disk) => disk.device === device))
         task.warn(
           msg(
             'backup.deviceNotMapped',

@@ -124,6 +124,7 @@ export const frame = {
   'task.cephcreatemds': 'Ceph metadata server {{id}} – Create',
   'task.cephdestroymds': 'Ceph metadata server {{id}} – Destroy',
   'task.diskinit': '{{id}} – Initialize disk',
+  'task.restoremissing': 'Restore missing disks',
   'task.imgreclaim': '{{id}} – Reclaim space',
   'task.guestadopt': 'Adopt guests',
   'task.imgrecover': '{{id}} – Add set-aside volume',

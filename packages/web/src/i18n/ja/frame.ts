@@ -124,6 +124,7 @@ export const frame = {
   'task.cephcreatemds': 'Ceph メタデータサーバ {{id}} – 作成',
   'task.cephdestroymds': 'Ceph メタデータサーバ {{id}} – 削除',
   'task.diskinit': '{{id}} – ディスクの初期化',
+  'task.restoremissing': '失われたディスクのリストア',
   'task.imgreclaim': '{{id}} – 容量の解放',
   'task.guestadopt': 'ゲストの引き継ぎ',
   'task.imgrecover': '{{id}} – 退避済みボリュームの追加',

@@ -20,6 +20,7 @@ import { cluster } from './messages/cluster.ts';
 import { config } from './messages/config.ts';
 import { console } from './messages/console.ts';
 import { disk } from './messages/disk.ts';
+import { diskRecovery } from './messages/disk-recovery.ts';
 import { firewall } from './messages/firewall.ts';
 import { form } from './messages/form.ts';
 import { format } from './messages/format.ts';
@@ -118,6 +119,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...sdnRouting,
   ...sdnIpam,
   ...reclaim,
+  ...diskRecovery,
   ...recovery,
   ...snapshot,
   ...metrics,

@@ -132,7 +132,7 @@ function UncheckedAlert({ unchecked }: { unchecked: readonly UncheckedItem[] }) 
   );
 }
 
-function useColumns(timeTitle: Key): Column<ReclaimableItem>[] {
+function useColumns(timeTitle: 'reclaim.date' | 'reclaim.lastWrite'): Column<ReclaimableItem>[] {
   const t = useT();
   const format = useFormat();
   return [

@@ -1,0 +1,78 @@
+/** Finds the backups from which the disks of a guest can be restored. */
+import { textOf } from '@ryokan/api/errors.ts';
+import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { withBackup } from '../backup/core/source.ts';
+import { configToRestore } from '../backup/restore/preflight.ts';
+import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
+import { identityOf, isSameGuest } from '../guests/core/identity.ts';
+import type { Volume } from '../storage/manager.ts';
+import { contentOf, isOn } from '../storage/storage-config.ts';
+
+export interface UsableBackup {
+  readonly volid: string;
+  /** Seconds since the epoch. */
+  readonly time: number;
+  /** The config in the backup. */
+  readonly properties: ConfigProperties;
+}
+
+export interface SearchContext {
+  readonly services: GuestServices;
+  readonly signal: AbortSignal;
+  warn(text: AnyText): void;
+}
+
+/** Returns the backups on all storages of this node, newest first. Of two copies, the one in a folder comes first. */
+export async function listBackups({
+  services: { storage: storages },
+  warn,
+}: SearchContext): Promise<Volume[]> {
+  const configs = storages
+    .configs()
+    .filter((config) => !isOn(config.properties.disable) && contentOf(config, ['backup']).includes('backup'))
+    .sort((a, b) => Number(a.properties.path === undefined) - Number(b.properties.path === undefined));
+  const lists = configs.map(({ storage }) =>
+    storages.list(storage, { content: 'backup' }).catch((error: unknown) => {
+      warn(
+        msg(
+          'diskRecovery.storageUnreadable',
+        )`Storage '${storage}' cannot be read, and may have newer backups: ${textOf(error)}`,
+      );
+      return [];
+    }),
+  );
+  return (await Promise.all(lists)).flat().sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
+}
+
+/** Yields the backups of this very guest. Another guest may have had its VMID, here or on a host that shares the storage. */
+export async function* usableBackups(
+  { services, signal, warn }: SearchContext,
+  backups: readonly Volume[],
+  guest: { readonly type: GuestType; readonly vmid: number; readonly properties: ConfigProperties },
+): AsyncGenerator<UsableBackup, undefined> {
+  for (const { volid, vmid, ctime = 0, verified } of backups) {
+    if (vmid !== guest.vmid || isVmBackup(volid) !== (guest.type === 'qemu')) continue;
+    if (verified === 'failed') {
+      warn(damagedBackup(volid));
+      continue;
+    }
+    const properties = await withBackup(services.storage, volid, (source) =>
+      configToRestore(source, guest.type, signal),
+    ).catch((error: unknown) => {
+      signal.throwIfAborted();
+      warn(
+        msg(
+          'diskRecovery.backupUnreadable',
+        )`The backup '${volid}' is skipped, because it cannot be read: ${textOf(error)}`,
+      );
+    });
+    if (properties && isSameGuest(identityOf(properties), identityOf(guest.properties)))
+      yield { volid, time: ctime, properties };
+  }
+}
+
+export const damagedBackup = (volid: string): AnyText =>
+  msg('diskRecovery.backupDamaged')`The backup '${volid}' is skipped, because it is damaged.`;

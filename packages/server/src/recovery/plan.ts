@@ -1,0 +1,213 @@
+/** Finds the guests of this node whose disks are missing, and what a backup can restore of them. Changes nothing. */
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type { GuestWithMissingDisks } from '@ryokan/api/methods/backup/missing-disks.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { backupStrategies } from '../backup/strategies.ts';
+import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../guests/core/driver.ts';
+import type { GuestServices } from '../guests/core/guest-services.ts';
+import {
+  assertGuestUnlocked,
+  type GuestType,
+  guestOwner,
+  salvageGuest,
+  usedVmids,
+} from '../guests/core/guest-store.ts';
+import { attachedVolumesIn, volumeExists } from '../guests/core/owned-volumes.ts';
+import { parseStartup, warnOfAbsentGuests } from '../guests/startup-order.ts';
+import { listBackups, type SearchContext, type UsableBackup, usableBackups } from './backups.ts';
+
+export interface RecoveryContext extends SearchContext {
+  /** Undefined for all guests of this node. */
+  readonly vmids: ReadonlySet<number> | undefined;
+  readonly targetStorage: string | undefined;
+  mayRestore(vmid: number): boolean;
+}
+
+export interface LocalGuest {
+  readonly type: GuestType;
+  readonly vmid: number;
+  readonly properties: ConfigProperties;
+}
+
+export interface MatchedDisk extends GuestDisk {
+  /** The key that the disk has in the backup. */
+  readonly savedKey: string;
+  readonly storage: string;
+}
+
+export interface DiskRestore {
+  readonly backup: UsableBackup;
+  readonly disks: readonly MatchedDisk[];
+}
+
+export interface PlannedGuest extends LocalGuest {
+  /** Absent if nothing can be restored. */
+  readonly restore?: DiskRestore;
+  /** Why the guest will still be unable to start. */
+  readonly problem?: AnyText | undefined;
+  /** Plans with the next older backup. Absent if there was no backup. */
+  withOlderBackup?(): Promise<PlannedGuest>;
+}
+
+export async function planRecovery(context: RecoveryContext): Promise<PlannedGuest[]> {
+  const { services, signal } = context;
+  const planned: PlannedGuest[] = [];
+  let backups: ReturnType<typeof listBackups> | undefined;
+  for (const guest of guestsInOrder(context)) {
+    signal.throwIfAborted();
+    try {
+      const missing = await missingDisks(services, guest);
+      if (missing.length === 0) continue;
+      assertIdle(services, guest);
+      backups ??= listBackups(context);
+      planned.push(await planGuest(context, guest, missing, usableBackups(context, await backups, guest)));
+    } catch (error) {
+      signal.throwIfAborted();
+      planned.push({ ...guest, problem: textOf(error) });
+    }
+  }
+  return planned;
+}
+
+function guestsInOrder({
+  services: { store, settings },
+  vmids,
+  mayRestore,
+  warn,
+}: RecoveryContext): LocalGuest[] {
+  const rank = ({ properties }: LocalGuest) =>
+    properties.template === '1' ? -1 : parseStartup(properties.startup).order;
+  warnOfAbsentGuests({ store, settings }, vmids, { warn });
+  return [...(vmids ?? usedVmids(store))]
+    .flatMap((vmid) => {
+      const owner = guestOwner(store, vmid);
+      if (owner?.node !== settings.node || !mayRestore(vmid)) return [];
+      return {
+        type: owner.type,
+        vmid,
+        properties: salvageGuest(store, owner.type, owner.node, vmid).file.properties,
+      };
+    })
+    .sort((a, b) => rank(a) - rank(b) || a.vmid - b.vmid);
+}
+
+/** Throws if a storage does not respond, because its disks may be intact and newer than any backup. */
+export async function missingDisks(
+  services: GuestServices,
+  { type, properties }: LocalGuest,
+): Promise<GuestDisk[]> {
+  const missing: GuestDisk[] = [];
+  for (const disk of attachedVolumesIn(properties, backupStrategies[type].driver.config)) {
+    const exists = await volumeExists(services, disk.volid).catch((cause: unknown) => {
+      throw new RyokanError(
+        'state',
+        msg(
+          'diskRecovery.diskUnknown',
+        )`It is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
+        { cause },
+      );
+    });
+    if (!exists) missing.push(disk);
+  }
+  return missing;
+}
+
+/** A hibernated VM qualifies, and loses its saved memory. */
+export function assertIdle({ paths }: GuestServices, { type, vmid, properties }: LocalGuest): void {
+  const { label, lifecycle } = backupStrategies[type].driver;
+  if (properties.lock !== 'suspended') assertGuestUnlocked(properties, type);
+  if (lifecycle.isRunning(paths, vmid))
+    throw new RyokanError(
+      'state',
+      msg(
+        'backup.replaceRunning',
+      )`unable to restore ${label} ${vmid} - ${label} ${vmid} is running. Stop it first`,
+    );
+}
+
+/** An older backup is never used for a disk that the newest one lacks, because the disks would not match in time. */
+async function planGuest(
+  context: RecoveryContext,
+  guest: LocalGuest,
+  missing: readonly GuestDisk[],
+  backups: AsyncGenerator<UsableBackup, undefined>,
+): Promise<PlannedGuest> {
+  const { value: backup } = await backups.next();
+  if (!backup)
+    return {
+      ...guest,
+      problem: msg(
+        'diskRecovery.noBackup',
+      )`No storage of this node has a usable backup of the guest. Add the storage that has one.`,
+    };
+  const disks = missing.flatMap(
+    (disk) => matchDisk(guest, disk, backup.properties, context.targetStorage) ?? [],
+  );
+  for (const { storage } of disks) assertTarget(context.services, guest.type, storage);
+  const keys = missing.flatMap(({ key }) => (disks.some((disk) => disk.key === key) ? [] : key)).join(', ');
+  return {
+    ...guest,
+    ...(disks.length > 0 ? { restore: { backup, disks } } : {}),
+    problem: keys
+      ? msg(
+          'diskRecovery.notInBackup',
+        )`The backup does not include ${keys}. Detach or replace what is missing before you start the guest.`
+      : undefined,
+    withOlderBackup: () => planGuest(context, guest, missing, backups),
+  };
+}
+
+/** Since the backup, the disk may have got another key, or moved to another volume. */
+function matchDisk(
+  { type, properties }: LocalGuest,
+  disk: GuestDisk,
+  saved: ConfigProperties,
+  targetStorage: string | undefined,
+): MatchedDisk | undefined {
+  const { driver, writer, restorer } = backupStrategies[type];
+  const { included } = writer.coverage(saved);
+  const attached = attachedVolumesIn(properties, driver.config).map(({ volid }) => volid);
+  const isPredecessor = ({ key, volid }: GuestDisk) =>
+    key === disk.key &&
+    !attached.includes(volid) &&
+    restorer.replacesVolume(key, properties[key] ?? '', saved[key] ?? '');
+  const match = included.find(({ volid }) => volid === disk.volid) ?? included.find(isPredecessor);
+  return (
+    match && { ...disk, savedKey: match.key, storage: targetStorage ?? parseVolumeId(match.volid).storage }
+  );
+}
+
+function assertTarget({ storage: storages }: GuestServices, type: GuestType, storage: string): void {
+  try {
+    storages.assertContentAllowed(storage, backupStrategies[type].driver.volumes.content);
+  } catch (cause) {
+    throw new RyokanError(
+      'state',
+      msg(
+        'diskRecovery.noTarget',
+      )`The disks need another target storage (--target-storage): ${textOf(cause)}`,
+      { cause },
+    );
+  }
+}
+
+export function describeGuest({
+  vmid,
+  type,
+  properties,
+  restore,
+  problem,
+}: PlannedGuest): GuestWithMissingDisks {
+  const name = properties[backupStrategies[type].nameKey];
+  return {
+    vmid,
+    type,
+    ...(name === undefined ? {} : { name }),
+    template: properties.template === '1' ? 1 : 0,
+    disks: restore?.disks.map(({ key }) => key) ?? [],
+    ...(restore && { backup: restore.backup.volid, time: restore.backup.time }),
+    ...withTexts({ problem }),
+  };
+}

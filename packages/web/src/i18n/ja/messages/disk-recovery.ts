@@ -1,0 +1,30 @@
+/** Japanese messages about restoring missing disks. */
+export const diskRecovery = {
+  'diskRecovery.backupDamaged': 'バックアップ「{0}」は破損しているためスキップします。',
+  'diskRecovery.backupUnreadable': 'バックアップ「{0}」は読み取れないためスキップします: {1}',
+  'diskRecovery.changed':
+    '計画の作成後にゲストのディスクが変更されました。リストアをもう一度実行してください。',
+  'diskRecovery.diskUnknown':
+    '「{0}」が存在するかどうかを確認できません。ストレージをオンラインにするか、失われている場合はストレージを削除してください。原因: {1}',
+  'diskRecovery.incomplete':
+    '次のゲストのディスクがまだ不足しています: {0}。ログに示された原因を解消し、リストアをもう一度実行してください',
+  'diskRecovery.noBackup':
+    'このノードのストレージには、このゲストの使用可能なバックアップがありません。バックアップのあるストレージを追加してください。',
+  'diskRecovery.noData': '{0}: バックアップにこのディスクのデータがありません',
+  'diskRecovery.noTarget': '別のリストア先のストレージ (--target-storage) が必要です: {0}',
+  'diskRecovery.notInBackup':
+    'バックアップに {0} が含まれていません。ゲストを起動する前に、失われたディスクを切り離すか置き換えてください。',
+  'diskRecovery.notRestored': '{0}: リストアできません。{1}',
+  'diskRecovery.nothingMissing': 'このノードに、ディスクを失ったゲストはありません。',
+  'diskRecovery.planned': '{0}: {1} を {3} の「{2}」からリストアします。',
+  'diskRecovery.restored': '{0}: {1} を {3} の「{2}」からリストアしました。',
+  'diskRecovery.restoring': '{0} を「{1}」からリストアしています',
+  'diskRecovery.results': '結果:',
+  'diskRecovery.searching': '失われたディスクを探しています',
+  'diskRecovery.snapshotLost': 'スナップショット「{0}」はディスクとともに失われました',
+  'diskRecovery.snapshotPartlyLost':
+    'スナップショット「{0}」は一部のディスクを失っているため、ロールバックできません。--force を付けて削除してください。',
+  'diskRecovery.storageUnreadable':
+    'ストレージ「{0}」を読み取れません。より新しいバックアップがある可能性があります: {1}',
+  'diskRecovery.verifying': '「{0}」が破損していないか確認しています',
+} as const;

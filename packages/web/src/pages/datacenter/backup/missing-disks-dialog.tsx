@@ -1,0 +1,122 @@
+import {
+  type GuestWithMissingDisks,
+  missingDisksPlan,
+  missingDisksRestore,
+} from '@ryokan/api/methods/backup/missing-disks.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { useState } from 'react';
+import { useResources } from '../../../api/hooks.ts';
+import { useCall } from '../../../api/query.ts';
+import { guestDisplayName } from '../../../api/rows.ts';
+import { waitForTaskSuccess } from '../../../api/run.ts';
+import { api } from '../../../api/session.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { CheckField, SelectField } from '../../../forms/fields.tsx';
+import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
+import { useFormat } from '../../../util/use-format.ts';
+
+/** Plans and restores the missing disks of a node's guests. Afterward, it shows which guests are complete. */
+export default function MissingDisksDialog({ node, onClose }: { node: string; onClose: () => void }) {
+  const t = useT();
+  const [storage, setStorage] = useState('');
+  const [start, setStart] = useState(false);
+  const [task, setTask] = useState<string>();
+  const [attempted, setAttempted] = useState<readonly GuestWithMissingDisks[]>([]);
+  const selection = { node, ...(storage ? { 'target-storage': storage } : {}) };
+  const plan = useCall(missingDisksPlan, selection, { staleTime: 0 });
+  const guests = plan.data?.guests ?? [];
+  const restored = attempted.filter(({ vmid }) => !guests.some((guest) => guest.vmid === vmid));
+  const storages = useResources().rows.flatMap((row) =>
+    row.type === 'storage' && row.node === node && /images|rootdir/.test(row.content ?? '')
+      ? (row.storage ?? [])
+      : [],
+  );
+  const restore = async () => {
+    const upid = await api.call(missingDisksRestore, { ...selection, start });
+    setAttempted([...restored, ...guests]);
+    setTask(upid);
+    await waitForTaskSuccess(upid).finally(() => plan.refetch());
+    return stayOpen;
+  };
+  return (
+    <FormDialog
+      wide
+      title={t('task.restoremissing')}
+      submit={t('missingDisks.restore')}
+      ready={guests.some(({ backup }) => backup !== undefined)}
+      task={task}
+      onClose={onClose}
+      onSubmit={restore}
+    >
+      <p>{t('missingDisks.about')}</p>
+      <Loaded answer={plan}>
+        {({ warnings }) => (
+          <>
+            {warnings.map((warning) => (
+              <Alert
+                key={warning.message}
+                isInline
+                variant="warning"
+                title={localized(textIn(warning, 'message') ?? '')}
+              />
+            ))}
+            {restored.map((guest) => (
+              <div key={guest.vmid}>
+                <strong>{guestDisplayName(guest)}</strong>{' '}
+                <Badge tone="good">{t('missingDisks.restored')}</Badge>
+              </div>
+            ))}
+            {guests.map((guest) => (
+              <PlannedGuest key={guest.vmid} guest={guest} />
+            ))}
+            {guests.length === 0 ? <Alert isInline variant="info" title={t('missingDisks.none')} /> : null}
+          </>
+        )}
+      </Loaded>
+      <SelectField
+        id="missing-disks-storage"
+        name="target-storage"
+        label={t('missingDisks.storage')}
+        value={storage}
+        onChange={setStorage}
+        choices={[
+          { value: '', label: t('missingDisks.originalStorage') },
+          ...storages.map((value) => ({ value, label: value })),
+        ]}
+      />
+      <CheckField
+        id="missing-disks-start"
+        name="start"
+        label={t('missingDisks.start')}
+        value={start}
+        onChange={setStart}
+      />
+    </FormDialog>
+  );
+}
+
+function PlannedGuest({ guest }: { guest: GuestWithMissingDisks }) {
+  const t = useT();
+  const format = useFormat();
+  const { disks, backup, time = 0 } = guest;
+  const problem = textIn(guest, 'problem');
+  return (
+    <div>
+      <strong>{guestDisplayName(guest)}</strong>
+      {backup ? (
+        <div className="ry-subtle" title={backup}>
+          {t('missingDisks.from', {
+            disks: disks.join(', '),
+            time: format.dateTime(time),
+            storage: backup.split(':')[0] ?? '',
+          })}
+        </div>
+      ) : null}
+      {problem ? <Alert isInline variant="warning" title={localized(problem)} /> : null}
+    </div>
+  );
+}
