@@ -13,6 +13,7 @@ import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
+import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
 import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
@@ -169,6 +170,7 @@ export async function removeExpired(
         await updateBackupState(store, vmid, { liveRestore: undefined, replaced: [] });
       const { waiting, due } = sort(log);
       for (const { volume } of due) {
+        await assertNoForeignUser(services, [volume]);
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),
         );
@@ -195,6 +197,7 @@ export async function removeOldVolumes(
 ): Promise<void> {
   for (const volid of withoutForeignReferences(services, vmid, volids, task)) {
     try {
+      await assertNoForeignUser(services, [volid]);
       await services.storage.remove(volid, 'requested');
       task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
     } catch (error) {

@@ -203,10 +203,8 @@ export async function assertNoForeignUser(
   for (const volid of volids) {
     const { storage, name } = parseVolumeId(volid);
     // The removal reports a missing volume or an unreachable storage.
-    const local = await storages
-      .driver(storage)
-      .then((driver) => locate(driver, name))
-      .catch(() => undefined);
+    const find = async () => locate(await storages.driver(storage), name);
+    const local = await find().catch(() => undefined);
     if (!local?.stats.isFile()) continue;
     holdersOf ??= await indexLocalHolders();
     const writers = (await holdersOf(local.path)).filter(({ isWriter }) => isWriter);

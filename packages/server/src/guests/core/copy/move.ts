@@ -3,6 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoForeignUser } from '../../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { VolumeUser } from '../../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -114,6 +115,7 @@ export async function moveVolume(
       await writeGuest(services.store, moved, dropVolume(driver.config, moved.file, source), task.user);
     }
     if (!request.delete || withoutForeignReferences(services, undefined, [source], task).length === 0) return;
+    await assertNoForeignUser(services, [source]);
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
     await services.storage.remove(source, 'requested');
     stale = findUnusedEntries(services, source).filter((user) => user.vmid !== vmid);
