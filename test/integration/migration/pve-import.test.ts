@@ -69,7 +69,7 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
     source = pve.lab;
     target = await openContainerLab('pveto', {});
     for (const { admin } of [source, target])
-      await admin.call('PUT', '/storage/local', { content: 'images,rootdir,vztmpl,snippets' });
+      await admin.call('PUT', '/storage/local', { content: 'images,rootdir,vztmpl,snippets,backup' });
     await target.admin.call('PUT', `${base}/sources/old`, pve.settings);
   }, 400_000);
   afterAll(async () => {
