@@ -1,4 +1,5 @@
 /** Starts a deduplicated backup, for a backup run or a copy. */
+import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isNoSpace } from '../../host/files.ts';
 import type { Datastore, NewBackup, NewBackupRequest } from '../../storage/datastore/datastore.ts';
@@ -24,8 +25,15 @@ export function beginSnapshot(
   const damaged = failed.sourcesOfDamage().map((name) => name.slice('backup/'.length));
   const space =
     datastore instanceof FolderDatastore ? new TargetSpace(services, storage, datastore.place) : undefined;
+  const onWait = () =>
+    task.log(
+      msg(
+        'backup.waitsForOtherSite',
+      )`waiting for another node or cluster that has locked storage '${storage}'`,
+    );
+  const options = { damaged, guard: space?.guard, signal: task.signal, onWait };
   return datastore
-    .begin({ ...request, damaged, guard: space?.guard }, (name) => task.undo(snapshotUndo, { storage, name }))
+    .begin({ ...request, ...options }, (name) => task.undo(snapshotUndo, { storage, name }))
     .catch((error: unknown) => {
       throw isServerFull(error) || isNoSpace(error) ? storageFull(storage, error) : error;
     });

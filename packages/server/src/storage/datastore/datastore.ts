@@ -65,6 +65,10 @@ export interface NewBackupRequest {
   readonly guard?: WriteGuard;
   /** Backups of any guest that failed a verification which the datastore itself could not record. */
   readonly damaged?: readonly string[];
+  /** Aborts the wait for another node that has locked a bucket. */
+  readonly signal?: AbortSignal;
+  /** Called if that wait takes more than a moment. */
+  readonly onWait?: () => void;
 }
 
 /** Runs a write of `bytes`. Rejects with 'no-space' if it does not fit. */

@@ -2,10 +2,12 @@
  * Drivers for remote storages that hold only backups: `pbs` for a Proxmox Backup Server and `s3` for an S3
  * bucket.
  */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../host/files.ts';
 import { queryRetries } from '../datastore/backoff.ts';
 import { keysOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
@@ -71,13 +73,16 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
   };
   const keyPrefix = folder === '' ? '' : `${folder.replace(/^\/+|\/+$/g, '')}/`;
   // Storages with the same bucket and prefix share chunks. The endpoint is left out, because a service can have several names.
-  const location = createHash('sha256').update(`${bucket}/${keyPrefix}`).digest('hex').slice(0, 16);
+  const location = shortHash(`${bucket}/${keyPrefix}`);
+  // A node that was restored or cloned from another has its name and its paths, but not its boot ID.
+  const bootId = readTextIfPresent('/proc/sys/kernel/random/boot_id') ?? randomUUID();
   const store = new BucketDatastore(new S3Client(target), `${endpoint}/${bucket}/${folder}`, {
     prefix: keyPrefix,
     ...keysOf(host),
     queryClient: new S3Client(target, queryRetries),
     indexCache: host.stateFolder === undefined ? undefined : { folder: indexCacheFolder(host.stateFolder) },
     immutableDays: Number(properties['immutable-days'] ?? 0),
+    holderId: shortHash(`${bootId} ${hostname()} ${host.runFolder}`),
     // Nodes with an earlier version take only the lock of the storage.
     exclusive: (work) =>
       host.exclusive(`bucket-${storage}`, (assertStorageHeld) =>
@@ -91,6 +96,8 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
   });
   return createBackupOnlyDriver(storage, store);
 }
+
+const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 16);
 
 const createBackupOnlyDriver = (storage: string, datastore: RemoteDatastore): StorageDriver =>
   withVolumeRules(storage, new BackupOnlyDriver(storage, datastore));

@@ -299,7 +299,7 @@ test('storages with the same bucket and prefix share a lock', async () => {
         },
       },
     );
-    await store?.collect?.();
+    (await store?.begin({ type: 'ct', vmid: 100, time: 1000 }))?.close();
     return names;
   };
   const [first, same, other] = [await locksOf('a', 'x'), await locksOf('b', '/x/'), await locksOf('c', 'y')];
@@ -337,18 +337,26 @@ test('the user can remove a recent unfinished backup of an earlier version, whic
 test('garbage collection stops when its node is cut off and another node takes over the lock', async () => {
   const locks = new MemoryStore();
   const onNode = (node: string) =>
-    datastore(0, (work) => withClusterLock(locks, 'bucket', work, { node, expiry: 200 }));
+    datastore(0, (work) => withClusterLock(locks, 'bucket', work, { node, expiry: 2000 }));
   const [cutOff, other] = [onNode('a'), onNode('b')];
   const commit = locks.commit.bind(locks);
   let name = '';
-  beforeChunkList = async () => {
+  await (await backUp(cutOff, ['kept'])).finish();
+  const removed = await backUp(cutOff, ['new']);
+  await removed.finish();
+  await cutOff.remove(removed.name);
+  // The second read of the index is the last step before the deletions.
+  let reads = 0;
+  beforeIndexRead = async () => {
+    if (++reads !== 2) return;
     locks.commit = (conditions, writes, options) =>
       options?.author === 'a' ? Promise.reject(new Error('no quorum')) : commit(conditions, writes, options);
+    // An earlier release takes only the lock of the cluster.
+    for (const key of objects.keys()) if (key.includes('.locks/')) objects.delete(key);
     const backup = await backUp(other, ['new']);
     await backup.finish();
     name = backup.name;
   };
-  await cutOff.put('.collect', Buffer.alloc(0));
   const result = await cutOff.collect().catch((error: unknown) => error);
   expect(await verify(other, name)).toEqual([]);
   expect(result).toMatchObject({ message: expect.stringMatching(/could not be renewed/) });

@@ -1,10 +1,11 @@
 /**
  * A datastore in an S3-compatible bucket, with the same layout as a datastore in a directory. S3 has no
- * rename and no atomic listing, so chunks are removed only while no backup is running. During the removal,
- * `exclusive` prevents new backups from starting on any node of the cluster. Each cluster needs its own
- * bucket or prefix.
+ * rename and no atomic listing, so chunks are removed only while no backup is running. Starting a backup, finishing it
+ * and removing chunks exclude each other through the lock of the cluster and the lock in the bucket (bucket-lock.ts), so
+ * any number of clusters can share the datastore.
  */
 
+import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { Coalescer } from '../../../util/coalesce.ts';
@@ -43,17 +44,11 @@ import {
   withFreeName,
   withoutManifest,
 } from '../snapshots.ts';
+import { BucketLock, type LockWait } from './bucket-lock.ts';
 import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
-import {
-  type BackupFiles,
-  backupFolders,
-  chunkKey,
-  isUnfinished,
-  splitByBackup,
-  startedMarkerFile,
-} from './layout.ts';
+import { type BackupFiles, chunkKey, isUnfinished, splitByBackup, startedMarkerFile } from './layout.ts';
 import { NewBucketBackup } from './new-backup.ts';
 import type { StoredObject } from './responses.ts';
 
@@ -65,7 +60,11 @@ export interface BucketOptions extends DatastoreKeys {
   readonly queryClient?: ObjectStore;
   /** Without it, garbage collection downloads all indexes. */
   readonly indexCache?: IndexCacheOptions | undefined;
-  /** Runs `work` under an exclusive lock. See `DriverHost`. */
+  /** Identifies this node to other clusters. See `BucketLockOptions.holderId`. */
+  readonly holderId?: string;
+  /** Overrides the expiry of the lock in the bucket, for tests. */
+  readonly lockExpiryMs?: number;
+  /** Runs `work` under the lock of the cluster. See `DriverHost`. */
   exclusive<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T>;
 }
 
@@ -82,35 +81,33 @@ export class BucketDatastore implements Datastore {
   private readonly markerWrites = new Coalescer<void>();
   /** Each check can hold all indexes of a backup in memory. */
   private readonly lostChunkChecks = new ConcurrencyLimit(16, Number.POSITIVE_INFINITY);
+  private readonly lock: BucketLock;
 
   constructor(
     private readonly client: ObjectStore,
     readonly place: string,
     private readonly options: BucketOptions,
-  ) {}
+  ) {
+    const { prefix, queryClient, holderId = randomUUID(), lockExpiryMs: expiryMs } = options;
+    this.lock = new BucketLock(client, { prefix, queryClient, holderId, expiryMs });
+  }
 
   private get queryClient(): ObjectStore {
     return this.options.queryClient ?? this.client;
   }
 
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
-    return this.withLockRetry(async (assertHeld) => {
-      const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
-      const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
-      const own = {
-        type: request.type,
-        vmid: request.vmid,
-        time: request.keepsTime
-          ? request.time
-          : Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1),
-      };
-      const backup = new NewBucketBackup(this, withFreeName(own, names), last, this.options);
-      onName?.(backup.name);
+    let backup: NewBucketBackup | undefined;
+    return this.withLockRetry(request, async (assertHeld) => {
+      if (!backup) {
+        backup = await this.nextBackup(request);
+        onName?.(backup.name);
+      }
       await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
       await backup.heartbeat.start();
       try {
         // Retries can outlast the lock. Another node may then be collecting garbage without waiting for this backup.
-        assertHeld?.();
+        assertHeld();
       } catch (error) {
         backup.close();
         throw error;
@@ -119,30 +116,59 @@ export class BucketDatastore implements Datastore {
     });
   }
 
+  private async nextBackup(request: NewBackupRequest): Promise<NewBucketBackup> {
+    const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
+    const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
+    const time = request.keepsTime
+      ? request.time
+      : Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1);
+    return new NewBucketBackup(this, withFreeName({ ...request, time }, names), last, this.options);
+  }
+
   /** Writes the manifest of a running backup, unless garbage collection has discarded the backup as abandoned. */
-  complete(name: string, manifest: Buffer): Promise<void> {
-    return this.withLockRetry(async () => {
-      if (!(await this.get(`${name}/${startedMarkerFile}`)))
+  complete(name: string, manifest: Buffer, wait: LockWait): Promise<void> {
+    let isWritten = false;
+    return this.withLockRetry(wait, async (assertHeld) => {
+      if (!(await this.get(`${name}/${startedMarkerFile}`))) {
+        if (isWritten) await this.delete(`${name}/${manifestFile}`);
         throw new RyokanError(
           'failed',
           msg(
             'backup.discarded',
           )`The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
         );
+      }
       await this.put(`${name}/${manifestFile}`, manifest);
+      isWritten = true;
+      assertHeld();
     });
   }
 
+  /** The lock of the cluster comes first. It serializes the uses of `holderId`, and earlier releases take no other. */
+  private exclusive<T>(wait: LockWait, work: (assertHeld: () => void) => Promise<T>): Promise<T> {
+    return this.options.exclusive((assertClusterLockHeld) =>
+      this.lock.run(
+        (assertBucketLockHeld) =>
+          work(() => {
+            assertClusterLockHeld?.();
+            assertBucketLockHeld();
+          }),
+        wait,
+      ),
+    );
+  }
+
   /**
-   * Retries on lock timeouts, because garbage collection of a large bucket can hold the lock for longer than
-   * the timeout.
+   * Repeats `work` if the lock in the bucket lapses during an outage of the service. Also retries on lock timeouts,
+   * because garbage collection of a large bucket can hold the lock for longer than the timeout.
    */
-  private async withLockRetry<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T> {
+  private async withLockRetry<T>(wait: LockWait, work: (assertHeld: () => void) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.options.exclusive(work);
+        return await this.exclusive(wait, work);
       } catch (error) {
         if (!(error instanceof RyokanError) || error.code !== 'locked' || attempt >= 30) throw error;
+        wait.signal?.throwIfAborted();
       }
     }
   }
@@ -207,20 +233,21 @@ export class BucketDatastore implements Datastore {
     return this.get(name);
   }
 
-  collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
-    return this.options.exclusive(async (assertHeld) => {
-      if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
-      const {
-        client,
-        options: { prefix, indexCache },
-      } = this;
-      const { backups, otherObjects } = splitByBackup(prefix, await this.listObjects(backupFolders));
-      const discard = (name: string) => this.removeAll(name, backups.get(name)?.keys() ?? []);
-      const bucket = { client, prefix, backups, otherObjects, indexCache, discard, assertHeld };
-      const result = await collectBucketGarbage(bucket, signal);
-      if (result.waitsFor.length === 0) await client.remove(prefix + gcNeededMarkerFile);
-      return result;
-    });
+  async collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
+    if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
+    const { prefix, indexCache } = this.options;
+    const result = await collectBucketGarbage(
+      {
+        client: this.client,
+        prefix,
+        indexCache,
+        exclusive: (work) => this.exclusive({ signal }, work),
+        discard: (name, files) => this.removeAll(name, files),
+      },
+      signal,
+    );
+    if (result.waitsFor.length === 0) await this.delete(gcNeededMarkerFile);
+    return result;
   }
 
   /** Returns the backups, oldest first, including unreadable ones. */

@@ -37,7 +37,8 @@ export interface ObjectStore {
   /** Returns false if the object does not exist or is shorter than `minBytes`. */
   has(key: string, minBytes?: number): Promise<boolean>;
   put(key: string, data: Buffer): Promise<void>;
-  remove(key: string): Promise<void>;
+  /** `beforeAttempt` runs before the request and each of its retries, and throws to cancel them. */
+  remove(key: string, beforeAttempt?: () => void): Promise<void>;
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
   list(prefix: string): Promise<StoredObject[]>;
   /** Like `list`, for more objects than fit in memory. */
@@ -51,6 +52,7 @@ interface S3Request {
   /** These headers are not signed. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Buffer;
+  readonly beforeAttempt?: (() => void) | undefined;
 }
 
 interface S3Response {
@@ -122,8 +124,8 @@ export class S3Client implements ObjectStore {
     await this.send({ method: 'PUT', key, body: data }, [200, 201, 204]);
   }
 
-  async remove(key: string): Promise<void> {
-    await this.send({ method: 'DELETE', key }, [200, 204, 404]);
+  async remove(key: string, beforeAttempt?: () => void): Promise<void> {
+    await this.send({ method: 'DELETE', key, beforeAttempt }, [200, 204, 404]);
   }
 
   /** Returns all objects whose keys start with `prefix`, sorted by key. */
@@ -151,6 +153,7 @@ export class S3Client implements ObjectStore {
    */
   private async send(request: S3Request, expected: readonly number[]): Promise<S3Response> {
     for (const backoff = new Backoff(this.retries); ; ) {
+      request.beforeAttempt?.();
       const result = await this.sendOnce(request).catch(async (error: unknown) => {
         if (!(error instanceof CertificateError) && (await backoff.wait())) return undefined;
         throw this.failure(messageOf(error), error);

@@ -1,32 +1,28 @@
-/** Removes the chunks of a bucket that no backup references. The caller must hold the lock of the bucket. */
-import { posix } from 'node:path';
+/**
+ * Removes the chunks of a bucket that no backup references. Finding them takes long and needs no lock. Under the lock,
+ * the backups are listed again, and the chunks that none of the new ones references are deleted.
+ */
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
 import type { DigestSet } from '../digest-set.ts';
 import { activityOf, heartbeatFile } from '../heartbeat.ts';
-import { manifestFile } from '../manifest.ts';
 import { parseSnapshotName } from '../snapshots.ts';
 import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
-import { type BackupFiles, chunksFolder, isUnfinished } from './layout.ts';
+import { chunkKey, isIndex, isUnfinished } from './layout.ts';
+import { type BucketPlace, forEachChunk, isBackupRemoved, listAllBackups } from './listing.ts';
 import { referencedChunks } from './references.ts';
-import type { StoredObject } from './responses.ts';
+import { type StoredObject, versionOf } from './responses.ts';
 
-/** The pages of a listing can only be requested one by one, so the chunks are listed by their first hex digit. */
-const chunkListings = 16;
+/** Bounds the memory, and the time for which backups wait. Further garbage takes another pass. */
+const maxChunksPerPass = 250_000;
 
-export interface CollectedBucket {
-  readonly client: ObjectStore;
-  readonly prefix: string;
-  /** All backups, including unfinished ones. */
-  readonly backups: BackupFiles;
-  /** The objects of `backupFolders` that belong to none of `backups`. */
-  readonly otherObjects: readonly StoredObject[];
+export interface CollectedBucket extends BucketPlace {
   readonly indexCache?: IndexCacheOptions | undefined;
+  /** Runs `work` while no backup can start or finish. `assertHeld` throws once that is no longer certain. */
+  exclusive<T>(work: (assertHeld: () => void) => Promise<T>): Promise<T>;
   /** Removes the files of an unfinished backup and prevents it from finishing. */
-  discard(name: string): Promise<void>;
-  /** Throws if the lock may have been lost. Other nodes can then start backups that are not in `backups`. */
-  readonly assertHeld?: (() => void) | undefined;
+  discard(name: string, files: Iterable<string>): Promise<void>;
 }
 
 /** Removes no chunks while a backup is running. Rejects without removing any if an index cannot be read. */
@@ -34,68 +30,75 @@ export async function collectBucketGarbage(
   bucket: CollectedBucket,
   signal: AbortSignal | undefined,
 ): Promise<GarbageCollectionResult> {
-  const { client, indexCache } = bucket;
-  const kept: StoredObject[] = [];
-  const waitsFor: string[] = [];
-  const discarded: string[] = [];
-  for (const [name, files] of bucket.backups) {
-    const activity = isUnfinished(files) ? await readActivity(client, name, files) : undefined;
-    if (activity === 'running') waitsFor.push(name);
-    else if (activity === 'abandoned') {
-      bucket.assertHeld?.();
-      await bucket.discard(name);
-      discarded.push(name);
-    } else kept.push(...files.values());
-  }
-  const result = { chunks: 0, bytes: 0, waitsFor, ...(discarded.length > 0 ? { discarded } : {}) };
-  if (waitsFor.length > 0) return result;
-  const indexes = [...kept, ...bucket.otherObjects].filter(({ key }) => /\.[fd]idx$/.test(key));
-  const isRemoved = (key: string) => isBackupRemoved(bucket, key);
-  const used = await referencedChunks({ client, indexCache, isRemoved }, indexes, signal);
-  return { ...result, ...(await removeUnusedChunks(bucket, used, signal)) };
+  const collection = new BucketCollection(bucket, signal);
+  while (await collection.pass());
+  const { freed, waitsFor, discarded } = collection;
+  return { ...freed, waitsFor, ...(discarded.length > 0 ? { discarded } : {}) };
 }
 
-async function removeUnusedChunks(
-  { client, prefix, assertHeld }: CollectedBucket,
-  used: DigestSet,
-  signal: AbortSignal | undefined,
-): Promise<Pick<GarbageCollectionResult, 'chunks' | 'bytes'>> {
-  const removed = { chunks: 0, bytes: 0 };
-  const failure = new AbortController();
-  const sweep = async (digit: number) => {
-    for await (const page of client.listPages(prefix + chunksFolder + digit.toString(16)))
-      await mapConcurrent(page.length, maxConcurrentRequests / chunkListings, async (number) => {
-        signal?.throwIfAborted();
-        failure.signal.throwIfAborted();
-        const { key, size } = page[number] as StoredObject;
-        const digest = /\/([0-9a-f]{64})$/.exec(key)?.[1];
-        if (digest === undefined || used.has(digest)) return;
-        assertHeld?.();
-        await client.remove(key);
-        removed.chunks++;
-        removed.bytes += size;
+class BucketCollection {
+  readonly freed = { chunks: 0, bytes: 0 };
+  readonly waitsFor: string[] = [];
+  readonly discarded: string[] = [];
+
+  constructor(
+    private readonly bucket: CollectedBucket,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** Returns true if there may be more garbage to remove. */
+  async pass(): Promise<boolean> {
+    const { bucket } = this;
+    const scanned = await bucket.exclusive((assertHeld) => this.listIndexes(assertHeld));
+    if (!scanned) return false;
+    const used = await this.chunksOf(scanned, bucket.indexCache);
+    const garbage: { readonly digest: string; readonly size: number }[] = [];
+    await forEachChunk(bucket, this.signal, (digest, { size }) => {
+      if (!used.has(digest) && garbage.length < maxChunksPerPass) garbage.push({ digest, size });
+    });
+    if (garbage.length === 0) return false;
+    return bucket.exclusive(async (assertHeld) => {
+      const current = await this.listIndexes(assertHeld);
+      if (!current) return false;
+      const usedSince = await this.chunksOf(changedSince(scanned, current));
+      const unused = garbage.filter(({ digest }) => !usedSince.has(digest));
+      await mapConcurrent(unused.length, maxConcurrentRequests, async (number) => {
+        this.signal?.throwIfAborted();
+        const { digest, size } = unused[number] as (typeof unused)[number];
+        await bucket.client.remove(bucket.prefix + chunkKey(digest), assertHeld);
+        this.freed.chunks++;
+        this.freed.bytes += size;
       });
-  };
-  // No deletion may outlast the lock, so a failure stops the other listings and waits for them.
-  await mapConcurrent(chunkListings, chunkListings, (digit) =>
-    sweep(digit).catch((error: unknown) => failure.abort(error)),
-  );
-  failure.signal.throwIfAborted();
-  return removed;
+      return garbage.length === maxChunksPerPass;
+    });
+  }
+
+  /** Discards the abandoned backups and returns the indexes of all others, or undefined if one is running. */
+  private async listIndexes(assertHeld: () => void): Promise<StoredObject[] | undefined> {
+    const { bucket } = this;
+    const { backups, otherObjects: kept } = await listAllBackups(bucket);
+    for (const [name, files] of backups) {
+      const activity = isUnfinished(files) ? await readActivity(bucket.client, name, files) : undefined;
+      if (activity === 'running') this.waitsFor.push(name);
+      else if (activity === 'abandoned') {
+        assertHeld();
+        await bucket.discard(name, files.keys());
+        this.discarded.push(name);
+      } else kept.push(...files.values());
+    }
+    return this.waitsFor.length > 0 ? undefined : kept.filter(isIndex);
+  }
+
+  private chunksOf(indexes: readonly StoredObject[], indexCache?: IndexCacheOptions): Promise<DigestSet> {
+    const isRemoved = (key: string) => isBackupRemoved(this.bucket, key);
+    return referencedChunks({ client: this.bucket.client, indexCache, isRemoved }, indexes, this.signal);
+  }
 }
 
-/**
- * Returns true if the backup of an index was removed after it was listed, which does not need the lock. A removal
- * deletes the manifest first, so a missing index next to a manifest is damage.
- */
-async function isBackupRemoved(
-  { client, prefix, backups }: CollectedBucket,
-  indexKey: string,
-): Promise<boolean> {
-  const folder = posix.dirname(indexKey);
-  if (!backups.has(folder.slice(prefix.length))) return false;
-  const remaining = await client.list(`${folder}/`);
-  return !remaining.some(({ key }) => key === indexKey || key === `${folder}/${manifestFile}`);
+/** A backup can be removed and created again under its name, so an index without a time may always have changed. */
+function changedSince(before: readonly StoredObject[], current: readonly StoredObject[]): StoredObject[] {
+  const versions = new Set(before.map(versionOf));
+  return current.filter((index) => index.modifiedMs === undefined || !versions.has(versionOf(index)));
 }
 
 async function readActivity(

@@ -9,8 +9,13 @@ export const chunkKey = (digest: string): string => `${chunksFolder}${digest.sli
 /** Other programs store backups that Ryokan does not list in these folders too. They can reference any chunk. */
 export const backupFolders = ['vm/', 'ct/', 'host/', 'ns/', '.cnt/'];
 
+/** Holds one object for each node that has or wants the lock of the bucket. See bucket-lock.ts. */
+export const locksFolder = '.locks/';
+
 /** Marks a backup as started. A backup whose marker is gone has lost its chunks and must not finish. */
 export const startedMarkerFile = '.begun';
+
+export const isIndex = ({ key }: StoredObject): boolean => /\.[fd]idx$/.test(key);
 
 /** The objects of each backup, by backup name and file name. */
 export type BackupFiles = Map<string, Map<string, StoredObject>>;

@@ -88,7 +88,7 @@ export class NewBucketBackup implements NewBackup {
     await assertNoChunkLost(this.store, this.indexes);
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
     const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
-    await this.store.complete(this.name, await encodeManifest(manifest));
+    await this.store.complete(this.name, await encodeManifest(manifest), this.request);
     this.heartbeat.stop();
     // The backup is complete, and its heartbeat no longer has any effect.
     await this.store.delete(`${this.name}/${heartbeatFile}`).catch(() => {});

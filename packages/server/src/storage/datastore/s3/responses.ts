@@ -10,6 +10,10 @@ export interface StoredObject {
   readonly etag?: string;
 }
 
+/** Returns a string that changes when the object is replaced, if the service reports an ETag or a time. */
+export const versionOf = ({ key, size, etag, modifiedMs }: StoredObject): string =>
+  `${key} ${size} ${etag} ${modifiedMs}`;
+
 export interface ListPage {
   readonly objects: StoredObject[];
   /** Continuation token, or undefined on the last page. */

@@ -267,6 +267,7 @@ export const storage = {
   'storage.immutable': 'バックアップ「{0}」は変更不可のため、{1} まで削除できません',
   'storage.bucketHostName': '「{0}」は有効なホスト名ではありません。「virtual-hosted」を無効にしてください',
   'storage.bucketListIncomplete': 'オブジェクトの一覧が不完全です',
+  'storage.bucketLockLapsed': 'バケット内のロックを更新できませんでした。サービスへの接続を確認してください',
   'storage.bucket': 'バケット「{0}」を使用できません: {1}',
   'storage.backupServer': 'バックアップサーバ {0} の応答: {1}',
   'storage.backupServerLogin':

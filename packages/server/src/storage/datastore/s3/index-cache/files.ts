@@ -23,7 +23,7 @@ const blockBytes = 4096;
 const fileNameOf = (series: string): string => createHash('sha256').update(series).digest('hex');
 const spaceOf = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
 
-/** Only one garbage collection may use a folder at a time, or the size limit can be exceeded. */
+/** Concurrent users of a folder can exceed the size limit by the files that they add. */
 export class IndexCacheFiles {
   /** The space that each file takes, by file name. */
   private readonly sizes = new Map<string, number>();

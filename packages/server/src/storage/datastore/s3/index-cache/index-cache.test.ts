@@ -3,7 +3,6 @@
  *
  * @module-tag safety
  */
-import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -14,39 +13,12 @@ import { MemoryStore } from '../../../../config-store/memory-store.ts';
 import { storageStateFolder } from '../../../driver-host.ts';
 import { storageConfigPath } from '../../../storage-config.ts';
 import { sha256 } from '../../index-file.ts';
-import type { ObjectStore } from '../client.ts';
+import { MemoryObjects } from '../bucket-testbed.ts';
 import { referencedChunks } from '../references.ts';
-import type { StoredObject } from '../responses.ts';
 import { indexCacheFolder, removeUnusedIndexCaches } from './cleanup.ts';
 import type { IndexCacheOptions } from './files.ts';
 import { indexOf, listingQuirks, runCacheModel } from './model-testbed.ts';
 import { IndexSeries } from './series.ts';
-
-class MemoryObjects implements ObjectStore {
-  private readonly objects = new Map<string, StoredObject & { readonly data: Buffer }>();
-  private clock = 0;
-
-  async get(key: string, firstBytes?: number) {
-    return this.objects.get(key)?.data.subarray(0, firstBytes);
-  }
-  async has(key: string) {
-    return this.objects.has(key);
-  }
-  async put(key: string, data: Buffer) {
-    const etag = createHash('md5').update(data).digest('hex');
-    this.objects.set(key, { key, size: data.length, etag, modifiedMs: ++this.clock, data });
-  }
-  async remove(key: string) {
-    this.objects.delete(key);
-  }
-  async list(prefix: string): Promise<StoredObject[]> {
-    const found = [...this.objects.values()].filter(({ key }) => key.startsWith(prefix));
-    return found.sort((a, b) => (a.key < b.key ? -1 : 1));
-  }
-  async *listPages(prefix: string) {
-    yield await this.list(prefix);
-  }
-}
 
 let folder: string;
 let client: MemoryObjects;
