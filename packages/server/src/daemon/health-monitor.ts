@@ -30,6 +30,7 @@ import { haStateForFailure, witnessOf } from '../node/witness-status.ts';
 import { notify } from '../notifications/outbox.ts';
 import { replicasCheck } from '../replication/health.ts';
 import { snapshotsCheck } from '../snapshot-jobs/health.ts';
+import { bucketSettingsCheck } from '../storage/datastore/integrity/risks.ts';
 import { lvmDisksCheck } from '../storage/disks/lvm-health.ts';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
 import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
@@ -102,6 +103,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
       (name) => resources.get(`storage/${settings.node}/${name}`)?.status,
       services.measureStorages,
     ),
+    bucketSettingsCheck(store, storage),
     sanPathsCheck(services),
     sanInitiatorsCheck(services, () => readClusterStatus(services)),
     cephHealthCheck(services),

@@ -10,6 +10,7 @@ import { copyBackup } from '../../storage/datastore/copy.ts';
 import { keysOf } from '../../storage/datastore/data-key.ts';
 import type { Datastore, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../storage/datastore/free-space.ts';
+import { checkAfterLoss, checkBackupStorage } from '../../storage/datastore/integrity/report.ts';
 import { NodeFolder } from '../../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../../storage/datastore/s3/bucket-datastore.ts';
 import { parseSnapshotName, type SnapshotInfo } from '../../storage/datastore/snapshots.ts';
@@ -200,6 +201,7 @@ async function copyFrom(
   // A bucket keeps the chunks of a failed copy, so that the next attempt need not upload them again.
   if (problems.length === 0 || (await storages.driver(to)).capabilities.localPath)
     await collectStorageGarbage(storages, to, task);
+  await checkBackupStorage(storages, to, task);
   if (problems.length === 0) return;
   throw new RyokanError(
     'failed',
@@ -282,6 +284,7 @@ async function copyOne(
             'backup.copyDecrypted',
           )`the copy of the encrypted backup '${request.name}' is not encrypted, because storage '${to}' has no key. To encrypt later copies, set 'encryption-key' on that storage`,
         );
+      await checkAfterLoss(services.storage, to, backup, task);
       return { name: backup.name, stored: bytes };
     } finally {
       backup.close();

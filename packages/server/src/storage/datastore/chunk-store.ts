@@ -25,7 +25,7 @@ import {
   writeNew,
 } from './chunk-files.ts';
 import { isStamped, stamp } from './chunk-stamp.ts';
-import { corruptChunk, damagedFolder, ignoreMissing, missingChunk } from './damage.ts';
+import { corruptChunk, damagedFolder, ignoreMissing, missingChunk, vanishedChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 import { digestOf, type WriteGuard } from './datastore.ts';
 
@@ -233,12 +233,7 @@ export class ChunkStore {
       if (await isPresent()) return;
       // A local collection has seen this backup, and brings back what it has moved.
       if ((await this.isLocal()) && (await this.findBlob(digest))) return;
-      throw new RyokanError(
-        'failed',
-        msg(
-          'backup.chunkVanished',
-        )`The chunk '${digest}' disappeared from the storage while this backup was using it. Run the backup again`,
-      );
+      throw vanishedChunk(digest);
     });
   }
 

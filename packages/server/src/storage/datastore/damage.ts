@@ -23,6 +23,14 @@ export const corruptChunk = (digest: string): DamageError =>
     msg('backup.chunkDamaged')`The chunk '${digest}' of the datastore is damaged. Restore another backup`,
   );
 
+export const vanishedChunk = (digest: string): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'backup.chunkVanished',
+    )`The chunk '${digest}' disappeared from the storage while this backup was using it. Run the backup again`,
+  );
+
 /** Names the file, because garbage collection cannot continue until the user removes its backup. */
 export const unusableIndex = (path: string): DamageError =>
   new DamageError(

@@ -52,6 +52,31 @@ export interface Datastore {
    * which there may have been no space. Not implemented if the server runs its own garbage collection.
    */
   collect?(signal?: AbortSignal, isForced?: boolean): Promise<GarbageCollectionResult>;
+  /** Marks the backups whose files or chunks no longer exist. Not implemented if a server manages the datastore. */
+  findLostData?(options?: LostDataOptions): Promise<LostData | undefined>;
+  /** Returns the settings of the storage service that harm backups or keep their space billed. */
+  risks?(): Promise<readonly StorageRisk[]>;
+}
+
+export type StorageRisk =
+  | { readonly kind: 'expiry'; readonly rule: string }
+  | { readonly kind: 'archive'; readonly storageClass: string }
+  /** Not certain if the lifecycle rules cannot be read. */
+  | { readonly kind: 'versions'; readonly isCertain: boolean };
+
+export interface LostDataOptions {
+  readonly signal?: AbortSignal | undefined;
+  /** Checks even a large datastore that was checked recently. */
+  readonly isForced?: boolean;
+}
+
+/** Each list has names of backups. */
+export interface LostData {
+  /** The damaged backups that had no mark before this check. */
+  readonly found: string[];
+  readonly known: string[];
+  readonly repaired: string[];
+  readonly unchecked: { readonly name: string; readonly error: unknown }[];
 }
 
 export interface NewBackupRequest {
@@ -111,6 +136,8 @@ export interface NewBackup extends ChunkLocation {
   readonly uuid: string;
   /** Name of the guest's most recent backup, which `previous` reads from. */
   readonly lastName: string | undefined;
+  /** True once `previous` has missed a chunk that no verification has reported. Other backups may share it. */
+  readonly hasFoundLoss?: boolean;
   /**
    * Returns an index file (such as `drive-scsi0.img.fidx`) and the UUID of the guest's most recent backup.
    * The chunks of that index can be reused. Returns undefined if one of them may be damaged.
@@ -122,7 +149,7 @@ export interface NewBackup extends ChunkLocation {
    * stream, pass only a name such as `root.tar`.
    */
   beginIndex(name: string, size?: number): Promise<NewIndex>;
-  /** Completes the backup. It is durably stored once the promise resolves. */
+  /** Completes the backup. It is durably stored once the promise resolves. Rejects if one of its chunks is gone. */
   finish(): Promise<void>;
   /** Closes any connections. The backup is abandoned if `finish` was not called. */
   close(): void;

@@ -30,9 +30,13 @@ export class DigestSet {
     }
   }
 
-  /** `digest` is in hex. */
-  has(digest: string): boolean {
-    const value = Number.parseInt(digest.slice(0, 2 * prefixBytes), 16) + 1;
+  /** A string is in hex. */
+  has(digest: string | Buffer): boolean {
+    const prefix =
+      typeof digest === 'string'
+        ? Number.parseInt(digest.slice(0, 2 * prefixBytes), 16)
+        : digest.readUIntBE(0, prefixBytes);
+    const value = prefix + 1;
     return this.slots[this.slotOf(value)] === value;
   }
 

@@ -12,14 +12,25 @@ import type { DataKey, DatastoreKeys } from './data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
+  LostData,
+  LostDataOptions,
   NewBackup,
   NewBackupRequest,
   NewIndex,
   StoredBackup,
 } from './datastore.ts';
-import { collectGarbage } from './garbage-collection.ts';
+import { belongsToServer, collectGarbage } from './garbage-collection.ts';
 import { Heartbeat, heartbeatFile } from './heartbeat.ts';
-import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf, zerosDigest } from './index-file.ts';
+import {
+  type DynamicIndex,
+  type FixedIndex,
+  sha256,
+  uniqueDigests,
+  uuidOf,
+  zerosDigest,
+} from './index-file.ts';
+import { folderContents } from './integrity/folder-contents.ts';
+import { findLostData } from './integrity/lost-data.ts';
 import {
   addMasterBlob,
   entryOf,
@@ -38,6 +49,7 @@ import {
   dropUnfinished,
   immutableFor,
   listSnapshots,
+  logFile,
   readManifest,
   type SnapshotInfo,
   snapshotFolders,
@@ -116,20 +128,25 @@ export class FolderDatastore implements Datastore {
 
   async writeLog(name: string, text: string): Promise<void> {
     const blob = await encodeBlob(Buffer.from(text), this.keys.key);
-    await writeFileAtomic(join(this.place, name, 'client.log.blob'), blob, { owner: datastoreOwner });
+    await writeFileAtomic(join(this.place, name, logFile), blob, { owner: datastoreOwner });
   }
 
   collect(signal?: AbortSignal, isForced?: boolean): Promise<GarbageCollectionResult> {
     return collectGarbage(this.place, signal, isForced);
   }
+
+  async findLostData(options: LostDataOptions = {}): Promise<LostData | undefined> {
+    await this.assertResponds?.();
+    if (await belongsToServer(new ChunkStore(this.place))) return undefined;
+    return findLostData(folderContents(this.place, options.signal), options);
+  }
 }
 
 export class NewFolderBackup implements NewBackup {
+  hasFoundLoss = false;
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
   private readonly indexes: Buffer[] = [];
-  /** The chunks that this backup has found or stored, as opposed to those taken from the previous index. */
-  private readonly added = new Set<string>();
   private readonly heartbeat = new Heartbeat((content) =>
     writeFile(join(this.folder, heartbeatFile), content),
   );
@@ -209,10 +226,15 @@ export class NewFolderBackup implements NewBackup {
    * the guest, which checks or replaces that chunk.
    */
   private async retainChunks(index: Buffer): Promise<boolean> {
+    const { store } = this;
     const digests = uniqueDigests(index);
     let isIntact = true;
     await mapConcurrent(digests.length, statConcurrency, async (number) => {
-      if (isIntact && !(await this.store.reuseIfStamped(digests[number] as string))) isIntact = false;
+      const digest = digests[number] as string;
+      if (!isIntact || (await store.reuseIfStamped(digest))) return;
+      isIntact = false;
+      if (!(await store.hasChunk(digest)) && !(await store.quarantined()).includes(digest))
+        this.hasFoundLoss = true;
     });
     return isIntact;
   }
@@ -226,15 +248,8 @@ export class NewFolderBackup implements NewBackup {
     const { store } = this;
     return {
       key: store.key,
-      reuse: async (digest) => {
-        const exists = await store.reuse(digest);
-        if (exists) this.added.add(digest);
-        return exists;
-      },
-      insert: (digest, content) => {
-        this.added.add(digest);
-        return store.insert(digest, content);
-      },
+      reuse: (digest) => store.reuse(digest),
+      insert: (digest, content) => store.insert(digest, content),
       finish: (index) => this.addIndex(name, index),
     };
   }
@@ -247,10 +262,9 @@ export class NewFolderBackup implements NewBackup {
   private async commit(): Promise<void> {
     await this.store.flush();
     await assertNoChunkLost(this.store, this.indexes);
-    // A collection on a full disk may have deleted an unreferenced chunk just as this backup started, and then crashed.
-    if (await this.store.isLocal()) await this.store.assertPresent([...this.added]);
-    // This node's cache may have shown a chunk that the garbage collection of another node had already taken.
-    else for (const index of this.indexes) await this.store.assertPresent(uniqueDigests(index));
+    // Besides other programs, a collection that crashed on a full disk may have deleted a chunk. And on a share, this
+    // node's cache may have shown a chunk that the collection of another node had already taken.
+    await this.store.assertPresent(uniqueDigests(...this.indexes));
     // The directories above the backup may be new as well.
     const group = dirname(this.folder);
     for (const folder of [group, dirname(group), this.store.root]) await syncFolder(folder);
@@ -279,10 +293,6 @@ export class NewFolderBackup implements NewBackup {
     this.files.push(entryOf(filename, size, csum, this.store.key));
   }
 }
-
-const uniqueDigests = (index: Buffer): string[] => [
-  ...new Set(Array.from(digestsIn(index), (digest) => digest.toString('hex'))),
-];
 
 class FolderBackup implements StoredBackup {
   constructor(

@@ -4,6 +4,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { StorageManager } from '../manager.ts';
+import { riskLine } from './integrity/risks.ts';
 
 export const discardedText = (name: string, storage: string): Text =>
   msg(
@@ -39,6 +40,9 @@ export async function collectStorageGarbage(
       );
     for (const name of discarded) task.log(discardedText(name, storage));
     if (chunks > 0) task.log(msg('backup.spaceFreed')`freed ${readableSize(bytes)} on storage '${storage}'`);
+    // In a bucket that keeps old versions, the freed space stays billed.
+    const risks = chunks > 0 ? await datastore.risks?.().catch(() => undefined) : undefined;
+    for (const risk of risks ?? []) if (risk.kind === 'versions') task.log(riskLine(risk, storage));
     if (waitsFor.length > 0)
       task.log(
         msg(

@@ -50,7 +50,7 @@ export async function collectGarbage(
   const isDue = isForced || (await exists(join(root, gcMarkerFile)));
   const owner = await store.chunkOwner();
   if (!owner) return { ...freed, waitsFor: [] };
-  if (owner !== store || (await exists(join(root, serverLockFile)))) {
+  if (await belongsToServer(store)) {
     // The server neither looks for chunks in the trash nor announces all of its running backups.
     for (const name of await store.collections()) await revert(store, join(store.trash, name));
     return {
@@ -83,6 +83,10 @@ export async function collectGarbage(
   }
   return { ...freed, waitsFor: [...run.waitsFor], ...(discarded.length > 0 ? { discarded } : {}) };
 }
+
+/** Returns true for a datastore of Proxmox Backup Server, and for a namespace in one. */
+export const belongsToServer = async (store: ChunkStore): Promise<boolean> =>
+  ((await store.chunkOwner()) ?? store) !== store || (await exists(join(store.root, serverLockFile)));
 
 const exists = async (path: string): Promise<boolean> =>
   (await stat(path).catch(ignoreMissing)) !== undefined;

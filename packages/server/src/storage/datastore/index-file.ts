@@ -169,6 +169,13 @@ export function* digestsIn(file: Buffer): Generator<Buffer> {
   }
 }
 
+/** Returns each digest of the index files once, in hex. */
+export function uniqueDigests(...files: readonly Buffer[]): string[] {
+  const found = new Set<string>();
+  for (const file of files) for (const digest of digestsIn(file)) found.add(digest.toString('hex'));
+  return [...found];
+}
+
 export const sha256 = (data: Buffer): Buffer => createHash('sha256').update(data).digest();
 
 const zeroDigestCache = new Map<string, Buffer>();

@@ -86,13 +86,20 @@ export function newManifest({ type, vmid, time, files, key, unprotected }: Manif
   };
 }
 
+/** Unsigned field that marks a backup whose data is incomplete. See integrity/lost-data.ts. */
+export const lostDataField = 'ryokan-lost-data';
+
 /**
  * Returns the unsigned field for the result of a verification. Proxmox Backup Server ignores the result unless the
  * UPID has its own format, with a task number before the start time.
  */
 export const verificationRecord = (state: 'ok' | 'failed', upid: string) => ({
+  [lostDataField]: undefined,
   verify_state: { state, upid: upid.replace(/^(?:[^:]+:){4}/, (start) => `${start}00000000:`) },
 });
+
+export const isVerificationFailed = ({ unprotected }: Manifest): boolean =>
+  (unprotected?.verify_state as { readonly state?: string } | undefined)?.state === 'failed';
 
 export const encodeManifest = (manifest: Manifest): Promise<Buffer> =>
   encodeBlob(Buffer.from(JSON.stringify(manifest)));

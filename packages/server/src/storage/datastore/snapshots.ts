@@ -14,12 +14,16 @@ import { activityOf, expiredHeartbeat, heartbeatFile } from './heartbeat.ts';
 import {
   decodeManifest,
   encodeManifest,
+  lostDataField,
   type Manifest,
   manifestFile,
   type SnapshotType,
 } from './manifest.ts';
 
 export const protectedFile = '.protected';
+
+/** The log is added to a finished backup, so it proves that a backup without a manifest has had one. */
+export const logFile = 'client.log.blob';
 
 export interface SnapshotInfo {
   /** Backup name, such as `vm/100/2026-01-31T23:59:59Z`. */
@@ -32,7 +36,7 @@ export interface SnapshotInfo {
   readonly size: number;
   readonly notes?: string;
   readonly protected: boolean;
-  /** Result of the last verification. */
+  /** Result of the last verification. Also `failed` while the storage lacks data of the backup. */
   readonly verified?: 'ok' | 'failed';
   /** Fingerprint of the encryption key, if the backup is encrypted. */
   readonly encrypted?: string;
@@ -109,7 +113,7 @@ export async function snapshotInfo(root: string, name: string): Promise<Snapshot
   return withoutManifest(name, {
     hasHeartbeat: (await statOf(heartbeatFile)) !== undefined,
     isProtected,
-    modifiedMs,
+    modifiedMs: (await statOf(logFile)) ? 0 : modifiedMs,
   });
 }
 
@@ -154,6 +158,7 @@ export function infoFrom(
     size: manifest.files.reduce((sum, { size }) => sum + size, 0),
     ...(metadata.notes ? { notes: metadata.notes } : {}),
     ...(metadata.verify_state?.state ? { verified: metadata.verify_state.state } : {}),
+    ...(manifest.unprotected?.[lostDataField] === true ? { verified: 'failed' } : {}),
     ...(metadata[immutableField] ? { immutableUntil: metadata[immutableField] } : {}),
     ...(isEncrypted ? { encrypted: metadata['key-fingerprint'] ?? '1' } : {}),
   };

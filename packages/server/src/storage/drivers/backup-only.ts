@@ -30,9 +30,12 @@ import type {
 import { isOn } from '../storage-config.ts';
 import { withVolumeRules } from '../volumes.ts';
 import { volumeOf } from './dir/dir-datastore.ts';
-import { StatusCache } from './status-cache.ts';
+import { defaultTimes, StatusCache } from './status-cache.ts';
 
 const prefix = 'backup/';
+
+/** Services charge for each request, and some limit their number per day. */
+const bucketProbeIntervalMs = 300_000;
 
 /** A datastore that also supports the status and management operations needed by a storage driver. */
 export interface RemoteDatastore extends Datastore {
@@ -94,13 +97,16 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
         ),
       ),
   });
-  return createBackupOnlyDriver(storage, store);
+  return createBackupOnlyDriver(storage, store, bucketProbeIntervalMs);
 }
 
 const shortHash = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 16);
 
-const createBackupOnlyDriver = (storage: string, datastore: RemoteDatastore): StorageDriver =>
-  withVolumeRules(storage, new BackupOnlyDriver(storage, datastore));
+const createBackupOnlyDriver = (
+  storage: string,
+  datastore: RemoteDatastore,
+  probeIntervalMs?: number,
+): StorageDriver => withVolumeRules(storage, new BackupOnlyDriver(storage, datastore, probeIntervalMs));
 
 class BackupOnlyDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities = {
@@ -122,15 +128,20 @@ class BackupOnlyDriver implements StorageDriver {
     attributes: ['backup'],
   };
 
-  private readonly state = new StatusCache(() => this.datastore.status());
+  private readonly state: StatusCache<Awaited<ReturnType<RemoteDatastore['status']>>>;
 
+  /** With `probeIntervalMs`, an available datastore is queried only that often, and each listing counts as a query. */
   constructor(
     private readonly storage: string,
     readonly datastore: RemoteDatastore,
-  ) {}
+    private readonly probeIntervalMs: number | undefined,
+  ) {
+    const ttlMs = probeIntervalMs ?? defaultTimes.ttlMs;
+    this.state = new StatusCache(() => datastore.status(), { ...defaultTimes, ttlMs });
+  }
 
   async activate(): Promise<void> {
-    await this.state.refresh();
+    await (this.probeIntervalMs ? this.state.confirm() : this.state.refresh());
   }
 
   async deactivate(): Promise<void> {}
@@ -142,7 +153,8 @@ class BackupOnlyDriver implements StorageDriver {
 
   async list({ content, vmid }: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
     if (content !== undefined && content !== 'backup') return [];
-    return (await this.datastore.list(vmid)).map(volumeOf);
+    const listing = this.datastore.list(vmid);
+    return (await (this.probeIntervalMs ? this.state.observe(listing) : listing)).map(volumeOf);
   }
 
   async info(name: string): Promise<VolumeInfo> {

@@ -17,7 +17,7 @@ export interface StatusTimes {
   readonly timeoutMs: number;
 }
 
-const defaultTimes: StatusTimes = { ttlMs: 5000, failureTtlMs: 30_000, timeoutMs: 2000 };
+export const defaultTimes: StatusTimes = { ttlMs: 5000, failureTtlMs: 30_000, timeoutMs: 2000 };
 
 export class StatusCache<T> {
   private last: { readonly result: Promise<T>; readonly failed: boolean; readonly until: number } | undefined;
@@ -45,6 +45,27 @@ export class StatusCache<T> {
       timer = setTimeout(() => reject(noResponseError()), this.times.timeoutMs);
     });
     return Promise.race([response, timeout]).finally(() => clearTimeout(timer));
+  }
+
+  /** Like `refresh`, but sends no query while the last one has succeeded and is still cached. */
+  confirm(): Promise<T> {
+    const { last } = this;
+    return last && !last.failed && last.until > performance.now() ? last.result : this.refresh();
+  }
+
+  /** Lets another request to the server count as a query, for a status that consists only of being available. */
+  async observe<Result>(request: Promise<Result>): Promise<Result> {
+    const keepFor = (cacheMs: number) => {
+      if (this.last && !this.last.failed) this.last = { ...this.last, until: performance.now() + cacheMs };
+    };
+    try {
+      const result = await request;
+      keepFor(this.times.ttlMs);
+      return result;
+    } catch (error) {
+      keepFor(0);
+      throw error;
+    }
   }
 
   /** Queries the server and waits for the response. Concurrent callers share one query. */

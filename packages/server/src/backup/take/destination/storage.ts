@@ -8,6 +8,7 @@ import { currentIdentity } from '../../../guests/core/identity.ts';
 import { holdMount } from '../../../storage/activation/mount-point.ts';
 import { backupFolder } from '../../../storage/backup-folder.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import { checkBackupStorage } from '../../../storage/datastore/integrity/report.ts';
 import { prepareBackupKeys } from '../../../storage/driver-host.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -100,6 +101,7 @@ export function storageDestination(
     async finish(task) {
       await storeNodeCopy(services, id, task);
       await collectStorageGarbage(storages, id, task);
+      await checkBackupStorage(storages, id, task);
     },
 
     async close() {

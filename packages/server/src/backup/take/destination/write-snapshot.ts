@@ -5,6 +5,7 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { reuseFreedMemory } from '../../../host/native/allocator.ts';
 import { withDiskPriority } from '../../../host/process/ionice.ts';
 import type { Datastore } from '../../../storage/datastore/datastore.ts';
+import { checkAfterLoss } from '../../../storage/datastore/integrity/report.ts';
 import { isServerFull } from '../../../storage/datastore/pbs/api.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { beginSnapshot } from '../../core/new-backup.ts';
@@ -44,5 +45,6 @@ export async function writeSnapshot(
   } finally {
     backup.close();
   }
+  await checkAfterLoss(services.storage, storage, backup, task);
   return formatVolumeId(storage, `backup/${backup.name}`);
 }

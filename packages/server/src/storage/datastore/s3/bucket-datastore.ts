@@ -12,19 +12,23 @@ import { Coalescer } from '../../../util/coalesce.ts';
 import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { cachedInOperation } from '../../../util/operation-cache.ts';
-import { encodeBlob, minBlobBytes } from '../blob.ts';
+import { encodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { damagedFolder, missingChunk } from '../damage.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
+  LostData,
+  LostDataOptions,
   NewBackup,
   NewBackupRequest,
+  StorageRisk,
   StoredBackup,
 } from '../datastore.ts';
 import { zeroChunkDigests } from '../folder-datastore.ts';
 import { expiredHeartbeat, heartbeatFile } from '../heartbeat.ts';
+import { findLostData } from '../integrity/lost-data.ts';
 import {
   encodeManifest,
   manifestFile,
@@ -37,6 +41,7 @@ import {
 import { hasLostChunk, mayLackChunks } from '../quarantine.ts';
 import {
   infoFromBlob,
+  logFile,
   parseSnapshotName,
   protectedFile,
   type SnapshotInfo,
@@ -44,20 +49,24 @@ import {
   withFreeName,
   withoutManifest,
 } from '../snapshots.ts';
+import { bucketContents } from './bucket-contents.ts';
 import { BucketLock, type LockWait } from './bucket-lock.ts';
-import { maxConcurrentRequests, type ObjectStore } from './client.ts';
+import { ChunkLookup } from './chunk-lookup.ts';
+import { maxConcurrentRequests, type ObjectStore, type S3Client } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
 import { type BackupFiles, chunkKey, isUnfinished, splitByBackup, startedMarkerFile } from './layout.ts';
-import { NewBucketBackup } from './new-backup.ts';
+import { ListedInfos } from './listed-infos.ts';
+import { discardedBackup, NewBucketBackup } from './new-backup.ts';
 import type { StoredObject } from './responses.ts';
+import { findBucketRisks } from './settings.ts';
 
 export interface BucketOptions extends DatastoreKeys {
   /** Key prefix such as `ryokan/`, or an empty string. */
   readonly prefix: string;
   readonly immutableDays?: number | undefined;
   /** Client with fewer retries, so that neither an outage nor one failing manifest stalls a listing for minutes. */
-  readonly queryClient?: ObjectStore;
+  readonly queryClient?: S3Client;
   /** Without it, garbage collection downloads all indexes. */
   readonly indexCache?: IndexCacheOptions | undefined;
   /** Identifies this node to other clusters. See `BucketLockOptions.holderId`. */
@@ -82,6 +91,7 @@ export class BucketDatastore implements Datastore {
   /** Each check can hold all indexes of a backup in memory. */
   private readonly lostChunkChecks = new ConcurrencyLimit(16, Number.POSITIVE_INFINITY);
   private readonly lock: BucketLock;
+  private readonly listedInfos = new ListedInfos();
 
   constructor(
     private readonly client: ObjectStore,
@@ -131,12 +141,7 @@ export class BucketDatastore implements Datastore {
     return this.withLockRetry(wait, async (assertHeld) => {
       if (!(await this.get(`${name}/${startedMarkerFile}`))) {
         if (isWritten) await this.delete(`${name}/${manifestFile}`);
-        throw new RyokanError(
-          'failed',
-          msg(
-            'backup.discarded',
-          )`The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
-        );
+        throw discardedBackup(name);
       }
       await this.put(`${name}/${manifestFile}`, manifest);
       isWritten = true;
@@ -222,7 +227,7 @@ export class BucketDatastore implements Datastore {
   }
 
   async writeLog(name: string, text: string): Promise<void> {
-    await this.put(`${name}/client.log.blob`, await encodeBlob(Buffer.from(text), this.options.key));
+    await this.put(`${name}/${logFile}`, await encodeBlob(Buffer.from(text), this.options.key));
   }
 
   keepFile(name: string, data: Buffer): Promise<void> {
@@ -250,6 +255,26 @@ export class BucketDatastore implements Datastore {
     return result;
   }
 
+  findLostData(options: LostDataOptions = {}): Promise<LostData> {
+    const { prefix, indexCache } = this.options;
+    const contents = bucketContents(
+      {
+        client: this.client,
+        prefix,
+        indexCache,
+        quarantined: () => this.quarantined(),
+        changeManifest: (name, changes) => this.updateManifest(name, changes),
+      },
+      options.signal,
+    );
+    return findLostData(contents, options);
+  }
+
+  async risks(): Promise<StorageRisk[]> {
+    const { queryClient, prefix } = this.options;
+    return queryClient ? findBucketRisks(queryClient, prefix) : [];
+  }
+
   /** Returns the backups, oldest first, including unreadable ones. */
   async list(vmid?: number): Promise<SnapshotInfo[]> {
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
@@ -257,9 +282,9 @@ export class BucketDatastore implements Datastore {
     const found: (SnapshotInfo | undefined)[] = [];
     await mapConcurrent(backups.length, maxConcurrentRequests, async (number) => {
       const [name, files] = backups[number] as (typeof backups)[number];
-      found[number] = await this.readInfo(name, files, this.queryClient).catch((error: unknown) =>
-        unreadableSnapshot(name, error),
-      );
+      found[number] = await this.listedInfos
+        .get(files, () => this.readInfo(name, files, this.queryClient))
+        .catch((error: unknown) => unreadableSnapshot(name, error));
     });
     return found.filter((info) => info !== undefined).sort((a, b) => a.time - b.time);
   }
@@ -285,7 +310,7 @@ export class BucketDatastore implements Datastore {
       const facts = {
         hasHeartbeat: files.has(heartbeatFile),
         isProtected: files.has(protectedFile),
-        modifiedMs,
+        modifiedMs: files.has(logFile) ? 0 : modifiedMs,
       };
       return withoutManifest(name, facts);
     }
@@ -347,9 +372,12 @@ export class BucketDatastore implements Datastore {
     return this.client.get(this.options.prefix + path);
   }
 
-  /** Returns false for a chunk that is missing or too short to have any content. */
+  chunkLookup(signal?: AbortSignal): ChunkLookup {
+    return new ChunkLookup({ client: this.client, prefix: this.options.prefix }, signal);
+  }
+
   hasChunk(digest: string): Promise<boolean> {
-    return this.client.has(this.options.prefix + chunkKey(digest), minBlobBytes + 1);
+    return this.chunkLookup().has(digest);
   }
 
   mayLackChunks(): Promise<boolean> {

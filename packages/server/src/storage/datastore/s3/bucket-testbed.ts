@@ -15,7 +15,8 @@ export class MemoryObjects implements ObjectStore {
     return this.objects.get(key)?.data.subarray(0, firstBytes);
   }
   async has(key: string, minBytes = 0) {
-    return (this.objects.get(key)?.size ?? -1) >= minBytes;
+    const object = this.objects.get(key);
+    return object !== undefined && !object.archiveClass && object.size >= minBytes;
   }
   async put(key: string, data: Buffer) {
     const etag = createHash('md5').update(data).digest('hex');
@@ -30,6 +31,10 @@ export class MemoryObjects implements ObjectStore {
   }
   async *listPages(prefix: string) {
     yield await this.list(prefix);
+  }
+  archive(key: string): void {
+    const object = this.objects.get(key);
+    if (object) this.objects.set(key, { ...object, archiveClass: 'GLACIER' });
   }
 }
 

@@ -13,7 +13,7 @@ import { CertificateError } from '../../../host/net/connection-error.ts';
 import { Connector, targetOf } from '../../../host/net/connector.ts';
 import { retryAfterMs } from '../../../host/net/retry-after.ts';
 import { Backoff, type RetryPolicy, transferRetries } from '../backoff.ts';
-import { parseError, parseListPage, type StoredObject } from './responses.ts';
+import { archiveClassOf, parseError, parseListPage, type StoredObject } from './responses.ts';
 
 export interface Bucket {
   /** URL such as `https://s3.example.com`, including the port if it is not the default. */
@@ -34,7 +34,7 @@ export interface Bucket {
 export interface ObjectStore {
   /** Returns undefined if the object does not exist. With `firstBytes`, the rest of the object may be left out. */
   get(key: string, firstBytes?: number): Promise<Buffer | undefined>;
-  /** Returns false if the object does not exist or is shorter than `minBytes`. */
+  /** Returns false if the object does not exist, is archived or is shorter than `minBytes`. */
   has(key: string, minBytes?: number): Promise<boolean>;
   put(key: string, data: Buffer): Promise<void>;
   /** `beforeAttempt` runs before the request and each of its retries, and throws to cancel them. */
@@ -116,8 +116,20 @@ export class S3Client implements ObjectStore {
   }
 
   async has(key: string, minBytes = 0): Promise<boolean> {
+    const headers = await this.headers(key);
+    if (!headers || archiveClassOf(headers) !== undefined) return false;
+    return Number(headers['content-length'] ?? minBytes) >= minBytes;
+  }
+
+  /** Returns undefined if the object does not exist. */
+  async headers(key: string): Promise<IncomingHttpHeaders | undefined> {
     const { status, headers } = await this.send({ method: 'HEAD', key }, [200, 404]);
-    return status === 200 && Number(headers['content-length'] ?? minBytes) >= minBytes;
+    return status === 200 ? headers : undefined;
+  }
+
+  /** Returns a configuration of the bucket, or the error document if it has none. */
+  async configuration(name: 'lifecycle' | 'versioning'): Promise<Buffer> {
+    return (await this.send({ method: 'GET', key: '', query: { [name]: '' } }, [200, 404])).body;
   }
 
   async put(key: string, data: Buffer): Promise<void> {

@@ -6,7 +6,7 @@ import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
 import type { DigestSet } from '../digest-set.ts';
 import { activityOf, heartbeatFile } from '../heartbeat.ts';
-import { parseSnapshotName } from '../snapshots.ts';
+import { logFile, parseSnapshotName } from '../snapshots.ts';
 import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
 import { chunkKey, isIndex, isUnfinished } from './layout.ts';
@@ -107,6 +107,7 @@ async function readActivity(
   files: ReadonlyMap<string, StoredObject>,
 ): Promise<ReturnType<typeof activityOf>> {
   const heartbeat = files.get(heartbeatFile);
+  if (!heartbeat && files.has(logFile)) return 'inactive';
   const startMs = (parseSnapshotName(name)?.time ?? 0) * 1000;
   const modifiedMs = Math.max(...[...files.values()].map((file) => file.modifiedMs ?? startMs));
   return activityOf(heartbeat && (await client.get(heartbeat.key)), modifiedMs);

@@ -1,9 +1,12 @@
 /** Writes a new backup to a bucket. */
 import { randomBytes } from 'node:crypto';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { encodeBlob } from '../blob.ts';
+import { vanishedChunk } from '../damage.ts';
 import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
 import { Heartbeat, heartbeatFile } from '../heartbeat.ts';
-import { type DynamicIndex, digestsIn, type FixedIndex, sha256, uuidOf } from '../index-file.ts';
+import { type DynamicIndex, type FixedIndex, sha256, uniqueDigests, uuidOf } from '../index-file.ts';
 import {
   addMasterBlob,
   encodeManifest,
@@ -13,25 +16,38 @@ import {
   newManifest,
   requireValidIndex,
 } from '../manifest.ts';
-import { assertNoChunkLost, findLostChunk } from '../quarantine.ts';
+import { assertNoChunkLost } from '../quarantine.ts';
 import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
 import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
-import { chunkKey } from './layout.ts';
+import type { ChunkLookup } from './chunk-lookup.ts';
+import { chunkKey, startedMarkerFile } from './layout.ts';
+
+export const discardedBackup = (name: string): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'backup.discarded',
+    )`The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
+  );
 
 export class NewBucketBackup implements NewBackup {
+  hasFoundLoss = false;
   readonly heartbeat = new Heartbeat((content) => this.store.put(`${this.name}/${heartbeatFile}`, content));
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
   private readonly indexes: Buffer[] = [];
   /** Digests of the chunks that are known to exist in the bucket. */
   private readonly known = new Set<string>();
+  private readonly lookup: ChunkLookup;
 
   constructor(
     private readonly store: BucketDatastore,
     private readonly request: NewBackupRequest,
     readonly lastName: string | undefined,
     private readonly options: BucketOptions,
-  ) {}
+  ) {
+    this.lookup = store.chunkLookup(request.signal);
+  }
 
   get name(): string {
     return `${this.request.type}/${this.request.vmid}/${snapshotTime(this.request.time)}`;
@@ -53,9 +69,13 @@ export class NewBucketBackup implements NewBackup {
     const file = await this.store.get(`${this.lastName}/${filename}`);
     if (!file) return undefined;
     requireValidIndex(manifest.files, filename, file);
-    if (await findLostChunk(this.store, [file])) return undefined;
-    for (const digest of digestsIn(file)) this.known.add(digest.toString('hex'));
-    return { file, uuid: uuidOf(file) };
+    const digests = uniqueDigests(file);
+    const missing = new Set(await this.lookup.findMissing(digests));
+    for (const digest of digests) if (!missing.has(digest)) this.known.add(digest);
+    if (missing.size === 0) return { file, uuid: uuidOf(file) };
+    for (const digest of await this.store.quarantined()) missing.delete(digest);
+    this.hasFoundLoss ||= missing.size > 0;
+    return undefined;
   }
 
   async addBlob(name: string, data: Buffer): Promise<void> {
@@ -86,6 +106,7 @@ export class NewBucketBackup implements NewBackup {
     const { immutableDays, key } = this.options;
     await addMasterBlob(this, key);
     await assertNoChunkLost(this.store, this.indexes);
+    await this.assertChunksPresent();
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
     const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
     await this.store.complete(this.name, await encodeManifest(manifest), this.request);
@@ -96,6 +117,14 @@ export class NewBucketBackup implements NewBackup {
 
   close(): void {
     this.heartbeat.stop();
+  }
+
+  private async assertChunksPresent(): Promise<void> {
+    for (const digest of await this.lookup.findMissing(uniqueDigests(...this.indexes))) {
+      if (await this.lookup.has(digest)) continue;
+      const isDiscarded = !(await this.store.get(`${this.name}/${startedMarkerFile}`));
+      throw isDiscarded ? discardedBackup(this.name) : vanishedChunk(digest);
+    }
   }
 
   private async addIndex(name: string, index: FixedIndex | DynamicIndex): Promise<void> {

@@ -32,13 +32,45 @@ export async function referencedChunks(
   indexes: readonly StoredObject[],
   signal: AbortSignal | undefined,
 ): Promise<DigestSet> {
+  const used = new DigestSet();
+  await forEachReference(source, indexes, signal, (digestStart) => used.add(digestStart));
+  return used;
+}
+
+/** Returns the keys of the indexes that may reference a chunk outside `chunks`. Rejects like `referencedChunks`. */
+export async function indexesNeedingOthers(
+  source: IndexSource,
+  indexes: readonly StoredObject[],
+  chunks: DigestSet,
+  signal: AbortSignal | undefined,
+): Promise<Set<string>> {
+  const affected = new Set<readonly StoredObject[]>();
+  await forEachReference(source, indexes, signal, (digestStart, series) => {
+    if (!chunks.has(digestStart)) affected.add(series);
+  });
+  return new Set([...affected].flat().map(({ key }) => key));
+}
+
+/** `digestStart` is valid only during the call. At least one index of `series` references the chunk. */
+async function forEachReference(
+  source: IndexSource,
+  indexes: readonly StoredObject[],
+  signal: AbortSignal | undefined,
+  visit: (digestStart: Buffer, series: readonly StoredObject[]) => void,
+): Promise<void> {
   const { client, indexCache } = source;
+  const digestStart = Buffer.alloc(prefixBytes);
+  const visitAll = (prefixes: Float64Array, series: readonly StoredObject[]) => {
+    for (const prefix of prefixes) {
+      digestStart.writeUIntBE(prefix, 0, prefixBytes);
+      visit(digestStart, series);
+    }
+  };
   const allSeries = groupBySeries(indexes);
   const cache = indexCache && (await IndexCacheFiles.open(indexCache, allSeries.keys()));
   const confirmed = cache ? await confirmCached(client, cache, allSeries, signal) : new Map<string, string>();
   const unknown = [...allSeries.values()].flat().filter(({ key }) => !confirmed.has(key));
   const downloads = readAhead(client, unknown);
-  const used = new DigestSet();
   try {
     for (const [name, objects] of allSeries) {
       const stored = (await cache?.load(name)) ?? IndexSeries.empty;
@@ -58,15 +90,14 @@ export async function referencedChunks(
         const prefixes = prefixesIn(key, file);
         const longer = cache && series.append(cachedIndexOf(object, file), prefixes);
         if (longer) series = longer;
-        else addPrefixes(used, prefixes);
+        else visitAll(prefixes, objects);
       }
-      addPrefixes(used, series.prefixes);
+      visitAll(series.prefixes, objects);
       await cache?.update(name, series === stored ? undefined : series);
     }
   } finally {
     await downloads.return(undefined);
   }
-  return used;
 }
 
 /** The keys of a series differ only in the time of the backup. */
@@ -151,14 +182,6 @@ function prefixesIn(key: string, file: Buffer): Float64Array {
     return prefixes;
   } catch (error) {
     throw error instanceof DamageError ? unusableIndex(key) : error;
-  }
-}
-
-function addPrefixes(used: DigestSet, prefixes: Float64Array): void {
-  const digestStart = Buffer.alloc(prefixBytes);
-  for (const prefix of prefixes) {
-    digestStart.writeUIntBE(prefix, 0, prefixBytes);
-    used.add(digestStart);
   }
 }
 

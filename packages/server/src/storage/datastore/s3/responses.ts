@@ -1,4 +1,5 @@
 /** Parses the XML bodies and the headers of S3 responses. */
+import type { IncomingHttpHeaders } from 'node:http';
 import { SaxesParser } from 'saxes';
 
 export interface StoredObject {
@@ -8,6 +9,8 @@ export interface StoredObject {
   readonly modifiedMs?: number;
   /** Without the quotes. It may be the MD5 of the content, but it may also be the same for different contents. */
   readonly etag?: string;
+  /** The storage class, if it is one from which the object cannot be read at once. */
+  readonly archiveClass?: string;
 }
 
 /** Returns a string that changes when the object is replaced, if the service reports an ETag or a time. */
@@ -70,11 +73,13 @@ export function parseListPage(body: Buffer): ListPage | undefined {
   const objects = rows.map((entry) => {
     const modifiedMs = Date.parse(entry.get('LastModified') ?? '');
     const etag = entry.get('ETag')?.replaceAll('"', '').toLowerCase();
+    const storageClass = entry.get('StorageClass')?.trim() ?? '';
     return {
       key: decodeKey(entry.get('Key') ?? ''),
       size: Number(entry.get('Size')),
       ...(Number.isNaN(modifiedMs) ? {} : { modifiedMs }),
       ...(etag === undefined ? {} : { etag }),
+      ...(isArchiveClass(storageClass) ? { archiveClass: storageClass } : {}),
     };
   });
   return { objects, next };
@@ -97,4 +102,71 @@ export function parseError(body: Buffer): { readonly code: string; readonly mess
     if (/(^|\/)Message$/.test(path)) error.message = text.trim().slice(0, 300);
   });
   return error;
+}
+
+/** Objects in these classes must be restored before they can be read. GLACIER_IR has instant access. */
+export const isArchiveClass = (name: string): boolean => name === 'GLACIER' || name === 'DEEP_ARCHIVE';
+
+/** Returns the archive class, or the archive tier of Intelligent-Tiering, from the response to a HEAD request. */
+export function archiveClassOf(headers: IncomingHttpHeaders): string | undefined {
+  const storageClass = String(headers['x-amz-storage-class']);
+  return isArchiveClass(storageClass) ? storageClass : headers['x-amz-archive-status']?.toString();
+}
+
+export interface LifecycleRule {
+  id: string;
+  isEnabled: boolean;
+  prefix: string;
+  needsTag: boolean;
+  expiresCurrent: boolean;
+  expiresNoncurrent: boolean;
+  /** The storage classes to which current objects move. */
+  transitions: string[];
+}
+
+const emptyRule = (): LifecycleRule => ({
+  id: '',
+  isEnabled: false,
+  prefix: '',
+  needsTag: false,
+  expiresCurrent: false,
+  expiresNoncurrent: false,
+  transitions: [],
+});
+
+/** Parses a response to GetBucketLifecycleConfiguration. Returns undefined if it does not show which rules exist. */
+export function parseLifecycle(body: Buffer): LifecycleRule[] | undefined {
+  if (parseError(body).code === 'NoSuchLifecycleConfiguration') return [];
+  const rules: LifecycleRule[] = [];
+  let rule = emptyRule();
+  let isConfiguration = false;
+  const isWellFormed = scanXml(body, (path, text) => {
+    const [root = '', name, ...rest] = path.split('/');
+    isConfiguration = root.endsWith('LifecycleConfiguration');
+    if (name !== 'Rule') return;
+    const field = rest.join('/').replace(/^Filter\/(And\/)?/, '');
+    if (field === 'ID') rule.id = text.trim();
+    else if (field === 'Status') rule.isEnabled = text.trim() === 'Enabled';
+    else if (field === 'Prefix') rule.prefix ||= text;
+    else if (field === 'Tag/Key') rule.needsTag ||= text !== '';
+    else if (field === 'Expiration/Days') rule.expiresCurrent ||= Number(text) > 0;
+    else if (field === 'Expiration/Date') rule.expiresCurrent ||= Date.parse(text.trim()) > 0;
+    else if (field.startsWith('NoncurrentVersionExpiration/')) rule.expiresNoncurrent ||= Number(text) > 0;
+    else if (field === 'Transition/StorageClass') rule.transitions.push(text.trim());
+    else if (rest.length === 0) {
+      rules.push(rule);
+      rule = emptyRule();
+    }
+  });
+  return isWellFormed && isConfiguration ? rules : undefined;
+}
+
+/** Parses a response to GetBucketVersioning. Returns undefined if it does not show whether versioning is enabled. */
+export function parseVersioning(body: Buffer): boolean | undefined {
+  let isEnabled: boolean | undefined;
+  const isWellFormed = scanXml(body, (path, text) => {
+    if (path === 'VersioningConfiguration/Status') isEnabled = text.trim() === 'Enabled';
+    if (path === 'VersioningConfiguration') isEnabled ??= false;
+  });
+  return isWellFormed ? isEnabled : undefined;
 }

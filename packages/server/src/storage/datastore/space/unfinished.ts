@@ -9,6 +9,7 @@ import {
   dropUnfinished,
   groupEntries,
   isUnfinished,
+  logFile,
   parseSnapshotName,
   snapshotFolders,
 } from '../snapshots.ts';
@@ -29,6 +30,7 @@ async function readActivity(folder: string): Promise<ReturnType<typeof activityO
   const path = join(folder, heartbeatFile);
   const heartbeat = await readFile(path).catch(ignoreMissing);
   const [writtenMs, modifiedMs] = [await modifiedMsOf(path), await modifiedMsOf(folder)];
+  if (!heartbeat && (await modifiedMsOf(join(folder, logFile))) !== undefined) return 'inactive';
   return modifiedMs === undefined ? undefined : activityOf(heartbeat, modifiedMs, writtenMs);
 }
 

@@ -47,6 +47,7 @@ const checksByImpact = [
   ],
   ...[
     'backups',
+    'bucket-settings',
     'boot-tests',
     'replicas',
     'jobs',

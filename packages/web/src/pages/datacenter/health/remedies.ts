@@ -29,6 +29,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   replicas: ['remedy.replication', '/datacenter/replication'],
   'storage-usage': storages,
   'storage-availability': storages,
+  'bucket-settings': storages,
   ceph: ['remedy.ceph', '/datacenter/ceph'],
   'disk-space': ['remedy.disks', 'disks'],
   smart: ['remedy.disks', 'disks'],
