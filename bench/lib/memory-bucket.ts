@@ -13,7 +13,8 @@ const maxHashedBytes = 16 * 1024;
 
 type Metadata = Record<string, string>;
 
-interface MemoryObject extends Required<StoredObject> {
+interface MemoryObject extends StoredObject {
+  readonly modifiedMs: number;
   readonly etag: string;
   readonly pieces: readonly Buffer[];
   readonly metadata: Metadata;

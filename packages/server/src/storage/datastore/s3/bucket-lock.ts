@@ -19,7 +19,7 @@ export interface BucketLockOptions {
   readonly prefix: string;
   /**
    * Names the object of this contender. The caller must prevent concurrent use of one ID. In return, the next use
-   * replaces the object that a killed process has left, without waiting.
+   * removes the object that a killed process has left, without waiting.
    */
   readonly holderId: string;
   /** Client with fewer retries, for renewing and releasing the lock. */
@@ -43,7 +43,8 @@ const noticeableWaitMs = 1000;
 
 export class BucketLock {
   private readonly folder: string;
-  private readonly key: string;
+  private readonly keyStart: string;
+  private key = '';
   private readonly expiryMs: number;
   private readonly queryClient: ObjectStore;
   /** The content of each other lock, and when this process first saw that content. */
@@ -54,13 +55,15 @@ export class BucketLock {
     { prefix, holderId, queryClient = client, expiryMs = defaultExpiryMs }: BucketLockOptions,
   ) {
     this.folder = prefix + locksFolder;
-    this.key = this.folder + holderId;
+    this.keyStart = `${this.folder}${holderId}-`;
     this.expiryMs = expiryMs;
     this.queryClient = queryClient;
   }
 
   /** Waits for as long as another holder renews its lock. `assertHeld` throws 'locked' once the lock has lapsed. */
   async run<T>(work: (assertHeld: () => void) => Promise<T>, wait: LockWait = {}): Promise<T> {
+    // A bucket with versioning keeps each write, and some services limit the versions of one key.
+    this.key = this.keyStart + new Date().toISOString().slice(0, 10);
     try {
       let renewedMs = await this.acquire(wait);
       const isHeld = () => performance.now() - renewedMs < this.expiryMs * usableShare;
@@ -121,7 +124,8 @@ export class BucketLock {
     const newestMs = Math.max(0, ...locks.map(({ modifiedMs = 0 }) => modifiedMs));
     let isAlive = false;
     for (const { key, modifiedMs = newestMs } of this.othersIn(locks)) {
-      if (newestMs - modifiedMs > this.expiryMs * longExpiredFactor) continue;
+      if (key.startsWith(this.keyStart) || newestMs - modifiedMs > this.expiryMs * longExpiredFactor)
+        continue;
       const readMs = performance.now();
       // A lock that was released since the listing counts as alive too, because its holder may be acquiring it again.
       const content = String((await this.client.get(key)) ?? '') || randomUUID();

@@ -77,7 +77,7 @@ test('takes over the lock of a lost site once it has stopped changing', async ()
 test('does not wait for a lock that expired long ago, or that this node has left behind', async () => {
   await bucket.put('.locks/lost', Buffer.from('held'));
   bucket.clockMs += 3_600_000;
-  await bucket.put('.locks/own', Buffer.from('held'));
+  await bucket.put('.locks/own-2020-01-01', Buffer.from('held'));
   await backUp(siteOn(bucket, undefined, { holderId: 'own' }), ['one']);
   expect(await bucket.list('.locks/')).toEqual([]);
 });
