@@ -11,6 +11,9 @@ import { isQuick, quickFiles, safetyFiles, tierOf } from './tiers.ts';
 
 export const tierNames = ['quick', 'ci', 'gate', 'labs', 'exploration'];
 
+/** A single one of these files would take much of the time that CI has left after its fixed files. */
+const tooSlowForCi = ['test/cluster/', 'test/integration/cluster/format4-upgrade.test.ts'];
+
 export const allTestFiles = (): string[] => sourceFiles().filter((file) => isTestFile(file) && suiteOf(file));
 
 /**
@@ -61,9 +64,8 @@ async function jobsNamed(name: string | undefined, files: string[], since?: stri
         (file) => tierOf(file) === 'gate' && !fixed.includes(file),
       );
       const affected = affectedFiles(others, await (since ? changedSince(since) : recentlyChanged()));
-      // A single file of test/cluster would take much of the remaining time.
       const optional = short(
-        affected.filter((file) => !file.startsWith('test/cluster/') && !hasPrerequisites(file)),
+        affected.filter((file) => !isInPaths(file, tooSlowForCi) && !hasPrerequisites(file)),
       );
       return [
         ...short([...inSuite('unit'), ...fixed]),
