@@ -3,7 +3,7 @@
  * each step, an oracle that shares no code with the product reads every volume and every backup and compares them
  * with a model. "OK" must mean that the data is there, and a failed step must lose nothing.
  *
- * The integration suite takes one minute, and `./ryokan test exploration` runs six seeds of ten minutes. Set
+ * The short form takes 45 s of random steps, and `./ryokan test exploration` runs six seeds of ten minutes. Set
  * RYOKAN_MODEL_SECONDS to set the duration and RYOKAN_SEED to repeat the same random decisions. A repeated run can
  * diverge where the effect of a fault depends on timing. RYOKAN_MODEL_FS selects the file system of the backup
  * storages: ext4, xfs or btrfs.
@@ -16,13 +16,15 @@ import { type Environment, openEnvironment } from './environment.ts';
 import { faultKinds } from './faults/injector.ts';
 import { Simulation } from './simulation.ts';
 import { actionKinds, chooseStep } from './steps/choose.ts';
+import { loseObjects, loseObjectsOfEachType } from './steps/loss.ts';
 import { restart, restartWithEachWriter } from './steps/restart.ts';
 import { snapshotJob } from './steps/snapshot-jobs.ts';
 import { runOutOfSpace } from './steps/space.ts';
+import { shareDatastores } from './steps/two-sites.ts';
 
 /** The short run guards against regressions, so it always takes the same steps. Long runs explore. */
 const seed = Number(process.env.RYOKAN_SEED ?? (process.env.RYOKAN_MODEL_SECONDS ? Date.now() % 1e6 : 20812));
-const seconds = Number(process.env.RYOKAN_MODEL_SECONDS ?? 60);
+const seconds = Number(process.env.RYOKAN_MODEL_SECONDS ?? 45);
 const fileSystem = process.env.RYOKAN_MODEL_FS ?? 'ext4';
 /** A run of this length must cover every kind of step and fault, and may take the extra time to do so. */
 const longRunSeconds = 600;
@@ -61,11 +63,16 @@ test.skipIf(!weed)(
         if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.1)) await restart(simulation);
         if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.02))
           await runOutOfSpace(simulation);
+        if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.06)) await loseObjects(simulation);
+        if (process.env.RYOKAN_MODEL_SECONDS && simulation.random.chance(0.01))
+          await shareDatastores(simulation);
       }
       await snapshotJob(simulation);
       simulation.faultProbability = 0;
       await runOutOfSpace(simulation);
       await restartWithEachWriter(simulation);
+      await loseObjectsOfEachType(simulation);
+      await shareDatastores(simulation);
     } catch (cause) {
       console.error(history.join('\n'));
       throw new Error(`RYOKAN_SEED=${seed} fails at step ${history.at(-1)}\n${String(cause)}`, { cause });

@@ -1,6 +1,10 @@
-/** Starts the node of the model test with its five storages, an S3 server and the fault injection. */
+/**
+ * Starts the node of the model test with its five storages, an S3 server and the fault injection. A second node, which is
+ * not in a cluster with the first, uses the same two datastores.
+ */
 import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { S3Client } from '../../../packages/server/src/storage/datastore/s3/client.ts';
 import { mountBtrfs } from '../../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 import type { Parameters } from '../../support/node/http-client.ts';
@@ -50,6 +54,10 @@ export async function openEnvironment(weed: string, fileSystem: string, cleanups
   const client = new NodeClient(node);
   cleanups.push(() => killContainers(client));
 
+  const otherNode = await startNode({ name: 'model2' });
+  cleanups.push(() => otherNode.stop());
+  const otherSite = { node: otherNode, client: new NodeClient(otherNode) };
+
   const server = await starting;
   const proxy = await S3Proxy.start(server.bucket.endpoint, server.bucket.bucket);
   cleanups.push(() => proxy.close());
@@ -63,13 +71,17 @@ export async function openEnvironment(weed: string, fileSystem: string, cleanups
     { storage: 'bucket', type: 's3', endpoint: proxy.endpoint, bucket, username, password, ...retention },
   ];
   for (const definition of definitions) await client.call('POST', '/storage', definition);
+  for (const definition of definitions.filter(({ storage }) => storage === 'store' || storage === 'bucket'))
+    await otherSite.client.call('POST', '/storage', definition);
   const local = join(node.dataDir, 'storage');
   for (const name of ['template/cache', 'snippets']) await mkdir(join(local, name), { recursive: true });
   await writeBusyboxTemplate(join(local, 'template/cache/busybox.tar.gz'));
   // The VMs have no operating system that could report a boot. The delay lets a container run its rc.local.
   await writeFile(join(local, 'snippets/booted.sh'), '#!/bin/sh\nsleep 0.2\n', { mode: 0o755 });
   const injector = new FaultInjector(node, proxy, workerFaults, backupDisk);
-  return { node, client, paths, proxy, injector, backupDisk };
+  // The requests go through the proxy, so that the oracle sees their effect.
+  const bucketClient = new S3Client({ ...server.bucket, endpoint: proxy.endpoint });
+  return { node, client, otherSite, paths, proxy, bucketClient, injector, backupDisk };
 }
 
 /** Containers outlive their node. After a failure they may be locked, so the API may refuse to stop them. */

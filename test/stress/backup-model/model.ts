@@ -71,6 +71,8 @@ export class Model {
   readonly backups = new Map<string, Backup>();
   /** Volume IDs of the backups whose verification has ever failed. Retention and copies do not count them. */
   readonly failedVerifications = new Set<string>();
+  /** Volume IDs of the backups that needed an object which the storage has lost. They may have been repaired since. */
+  readonly exposedToLoss = new Set<string>();
   /** Every encryption key that was ever offered to the node, including refused ones. */
   readonly keys: Buffer[] = [];
   readonly currentKeys = new Map<BackupStorage, Buffer>();

@@ -26,6 +26,7 @@ export class S3Proxy {
   private readonly pending = new Set<Promise<unknown>>();
   private fault: S3Fault | undefined;
   private matched = 0;
+  private held: { readonly pattern: RegExp; readonly released: Promise<void>; count: number } | undefined;
   private firstFailed: string | undefined;
 
   private readonly server = createServer((incoming, response) => {
@@ -60,6 +61,23 @@ export class S3Proxy {
     return this.firstFailed;
   }
 
+  /** Delays the next `count` requests that match, such as `DELETE /bucket/key`, until `release` is called. */
+  hold(pattern: RegExp, count: number): { isReached(): boolean; release(): void } {
+    let resume = () => {};
+    const released = new Promise<void>((resolve) => {
+      resume = resolve;
+    });
+    const held = { pattern, released, count };
+    this.held = held;
+    return {
+      isReached: () => held.count < count,
+      release: () => {
+        this.held = undefined;
+        resume();
+      },
+    };
+  }
+
   /** Waits for the requests that a killed process has left behind. */
   async drain(): Promise<void> {
     await Promise.all(this.pending);
@@ -72,6 +90,7 @@ export class S3Proxy {
   private async handle(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const { method = '', url = '', headers } = incoming;
     const body = await buffer(incoming);
+    if (this.held?.pattern.test(`${method} ${url}`) && this.held.count-- > 0) await this.held.released;
     const fault = this.faultFor(method, url);
     if (!fault || fault.isApplied) {
       const outgoing = request(this.upstream, { method, path: url, headers }).end(body);

@@ -79,24 +79,37 @@ export class BackupChecker {
         ...(hasWrongKey ? [`${volid} is not encrypted with the current key of its storage`] : []),
       ];
     } catch (error) {
+      // `checkListings` demands that the node reports this damage.
+      if (this.model.exposedToLoss.has(volid)) return [];
       return [`the backup ${volid} is damaged: ${String(error)}`];
     }
   }
 
-  /** A backup is of no use if the user cannot see it, or is told that it is damaged. */
+  isRestorable(backup: Backup): boolean {
+    try {
+      this.readers[backup.storage].read(nameOf(backup));
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** A backup is of no use if the user cannot see it, or is told that it is damaged. A damaged one must be marked. */
   private async checkListings(): Promise<string[]> {
-    type Entry = { volid: string; protected?: number; unreadable?: string };
+    type Entry = { volid: string; protected?: number; unreadable?: string; verification?: { state: string } };
     const lists = backupStorages.map((name) =>
       this.environment.client.get<Entry[]>(`storage/${name}/content`),
     );
     const listed = new Map((await Promise.all(lists)).flat().map((entry) => [entry.volid, entry]));
-    const { backups } = this.model;
+    const { backups, exposedToLoss, failedVerifications } = this.model;
+    const isDamaged = (backup: Backup) => exposedToLoss.has(backup.volid) && !this.isRestorable(backup);
     return [...new Set([...backups.keys(), ...listed.keys()])].flatMap((volid) => {
       const [backup, entry] = [backups.get(volid), listed.get(volid)];
       const isCorrect =
         backup &&
         entry &&
         !entry.unreadable &&
+        (failedVerifications.has(volid) || (entry.verification?.state === 'failed') === isDamaged(backup)) &&
         Boolean(entry.protected) === (backup.exemption === 'protected');
       return isCorrect ? [] : [`the backup ${volid} is listed incorrectly: ${JSON.stringify(entry)}`];
     });

@@ -140,12 +140,12 @@ export const copy: Step = async (simulation) => {
   });
 };
 
-export function plainBackup(simulation: Simulation, guest: Guest): Action {
-  const parameters = { vmid: guest.vmid, storage: 'store', 'prune-backups': 'keep-all=1' };
+export function plainBackup(simulation: Simulation, guest: Guest, storage: BackupStorage = 'store'): Action {
+  const parameters = { vmid: guest.vmid, storage, 'prune-backups': 'keep-all=1' };
   return {
-    kind: 'back up (store)',
+    kind: `back up (${storage})`,
     ...apiCall(simulation, 'POST', 'vzdump', parameters),
-    backups: backupChange(guest, 'store'),
+    backups: backupChange(guest, storage),
   };
 }
 

@@ -3,12 +3,14 @@ import { backupStorages } from '../model.ts';
 import type { Simulation } from '../simulation.ts';
 import { backUp, copy, repairChunk } from './back-up.ts';
 import { create, destroy, move, resize, start } from './guests.ts';
+import { loseObjects } from './loss.ts';
 import { changeKey, collect, protect, prune, removeBackup, renameArchive, verify } from './maintenance.ts';
 import { bootTest, restore } from './restore.ts';
 import { snapshotJob } from './snapshot-jobs.ts';
 import { deleteSnapshot, rollBack, snapshot } from './snapshots.ts';
 import { runOutOfSpace } from './space.ts';
 import type { Step } from './step.ts';
+import { shareDatastores } from './two-sites.ts';
 import { write } from './write.ts';
 
 const steps: readonly (readonly [step: Step, weight: number, ...actionKinds: string[]])[] = [
@@ -35,6 +37,8 @@ const steps: readonly (readonly [step: Step, weight: number, ...actionKinds: str
   [restore, 7, 'restore', 'restore over guest'],
   [bootTest, 2, 'boot test'],
   [runOutOfSpace, 0, 'back up after full'],
+  [loseObjects, 0, 'back up after loss'],
+  [shareDatastores, 0, 'collect at one site', 'back up at two sites'],
 ];
 
 const weighted = steps.flatMap(([step, weight]) => Array.from({ length: weight }, () => step));

@@ -16,6 +16,15 @@ const pickBackup = (simulation: Simulation, isSuitable = (_: Backup) => true): B
 export const contentPath = ({ storage, volid }: Backup) =>
   `storage/${storage}/content/${encodeURIComponent(volid)}`;
 
+/** Removes a backup without a fault. */
+export async function removeNow(simulation: Simulation, backup: Backup): Promise<void> {
+  await simulation.perform({
+    kind: 'remove backup',
+    ...apiCall(simulation, 'DELETE', contentPath(backup)),
+    backups: { removes: backup.volid },
+  });
+}
+
 export const verify: Step = async (simulation) => {
   const backup = pickBackup(simulation, ({ storage }) => storage !== 'archives');
   if (backup) await verifyBackup(simulation, backup);

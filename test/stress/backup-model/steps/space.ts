@@ -10,7 +10,7 @@ import { diskContent, emptyDisk } from '../oracle/disk-content.ts';
 import { assertOnlyNeededSpace } from '../oracle/used-space.ts';
 import type { Simulation } from '../simulation.ts';
 import { plainBackup } from './back-up.ts';
-import { contentPath } from './maintenance.ts';
+import { removeNow } from './maintenance.ts';
 import { apiCall, type Step } from './step.ts';
 
 /** The other guests hold data that compresses to almost nothing, so this step brings its own VM. */
@@ -64,9 +64,5 @@ function writeNoise(simulation: Simulation, guest: Guest, noiseMib: number): Pro
 
 async function removeOwnBackups(simulation: Simulation): Promise<void> {
   for (const backup of simulation.model.backupsOn('store').filter((candidate) => candidate.vmid === vmid))
-    await simulation.perform({
-      kind: 'remove backup',
-      ...apiCall(simulation, 'DELETE', contentPath(backup)),
-      backups: { removes: backup.volid },
-    });
+    await removeNow(simulation, backup);
 }
