@@ -25,7 +25,6 @@ export const knownTypeCycles: readonly string[] = [
   'guests/lxc/setup/step.ts -> guests/lxc/setup/setup.ts',
   'guests/qemu/command-line/cpu-models.ts -> guests/qemu/lifecycle/start-host.ts',
   'guests/qemu/resources/device-ownership.ts -> guests/qemu/lifecycle/start-host.ts',
-  'guests/qemu/resources/helper-start.ts -> guests/qemu/lifecycle/start-host.ts',
   'guests/qemu/resources/host-devices.ts -> guests/qemu/lifecycle/start-host.ts',
   'guests/qemu/resources/hugepages.ts -> guests/qemu/lifecycle/start-host.ts',
   'guests/qemu/resources/resource-locks.ts -> guests/qemu/lifecycle/start-host.ts',

@@ -144,7 +144,7 @@ describe('import from a stand-in for Proxmox VE', { timeout: 400_000 }, () => {
       vmid: 101,
       bios: 'ovmf',
       efidisk0: 'local:1,efitype=4m',
-      tpmstate0: 'local:1,version=v2.0',
+      tpmstate0: 'local:1,version=v2.0,format=raw',
       scsi0: 'local:0.125,format=raw',
       ide2: 'local:cloudinit',
       cicustom: 'user=local:snippets/user.yml',

@@ -228,7 +228,7 @@ test('clones the EFI disk of a running VM, then moves the EFI disk and clones TP
   await admin.run('POST', qemu(332, '/status/stop'));
   await admin.run('POST', qemu(332, '/clone'), { newid: 333 });
   const states = await Promise.all([332, 333].map(async (vmid) => pathOf((await config(vmid)).tpmstate0)));
-  await run('cmp', states);
+  await run('qemu-img', ['compare', ...states]);
 });
 
 test('creates 20 linked clones of a template concurrently', async () => {

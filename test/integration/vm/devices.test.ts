@@ -145,7 +145,7 @@ describe('TPM', () => {
     await admin.run('POST', `${node.path}/qemu`, {
       vmid: 110,
       memory: 64,
-      tpmstate0: 'local:1,version=v2.0',
+      tpmstate0: 'local:1,version=v2.0,format=raw',
       // Keep the guest paused, because QEMU exits if a guest is reset while its TPM does not respond.
       freeze: 1,
       start: 1,

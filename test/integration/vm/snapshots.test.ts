@@ -255,7 +255,10 @@ test('removes the chain snapshots of a running guest from oldest to newest', asy
 });
 
 test('names the disk that prevents snapshots and reports the feature as unavailable', async () => {
-  const disks: Record<string, string> = { scsi0: 'local:1,format=raw', tpmstate0: 'chain:4,version=v2.0' };
+  const disks: Record<string, string> = {
+    scsi0: 'local:1,format=raw',
+    tpmstate0: 'chain:4,version=v2.0,format=raw',
+  };
   for (const [number, key] of Object.keys(disks).entries()) {
     const vmid = 302 + number;
     await admin.run('POST', `${node.path}/qemu`, { vmid, memory: 32, [key]: disks[key] });

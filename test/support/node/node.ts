@@ -2,12 +2,15 @@
  * Runs a node from this checkout for tests. The node is started with `./ryokan up` and keeps all its state in
  * its own directory. Stopping it also kills everything that it left running.
  */
+
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { stopTpm } from '../../../packages/server/src/guests/qemu/resources/tpm-process.ts';
+import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { ExecError, type RunResult, run } from '../../../packages/server/src/host/process/exec.ts';
 import { onlyCgroup2 } from '../containers/only-cgroup2.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
@@ -226,6 +229,9 @@ export class TestNode {
       const command = await readFile(`/proc/${pid}/cmdline`, 'latin1').catch(() => '');
       if (command.includes(this.dataDir)) process.kill(pid, 'SIGKILL');
     }
+    // The export of a TPM state is a mount inside the data directory.
+    for (const file of files.filter((name) => name.endsWith('.tpm-nbd')))
+      await stopTpm(dataPaths(this.dataDir), Number.parseInt(file, 10));
   }
 
   /**

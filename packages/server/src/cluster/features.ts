@@ -19,6 +19,7 @@ import type { Member, Members } from './members-document.ts';
  * - `ceph`: the node copies the configuration of the managed Ceph cluster to /etc/ceph, and asks Ceph before it reboots.
  * - `selftest`: the node builds and removes the temporary files of a self-test.
  * - `ha-freeze`: the node acknowledges pings, and can take over a guest whose frozen instance still holds image locks.
+ * - `tpm-qcow2`: the node starts a VM whose TPM state is a qcow2 image.
  */
 export const ownFeatures = [
   'news',
@@ -32,6 +33,7 @@ export const ownFeatures = [
   'ceph',
   'selftest',
   'ha-freeze',
+  'tpm-qcow2',
 ] as const;
 
 /**

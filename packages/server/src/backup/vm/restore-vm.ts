@@ -71,7 +71,7 @@ interface Target extends MappedDisk {
   readonly size: number;
 }
 
-/** These small disks cannot be overlays: swtpm needs a raw file, and the EFI variables are not an ordinary drive. */
+/** These small disks cannot be overlays: QEMU does not open the TPM state, and the EFI variables are not an ordinary drive. */
 export const stateDiskKeys: readonly string[] = ['tpmstate0', 'efidisk0'];
 
 /** Implements `restoreVolumes` for VMs. */
@@ -219,7 +219,11 @@ async function planDisk(
       )`Storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
     );
   const format: VolumeFormat =
-    disk.key === 'tpmstate0' ? 'raw' : layOver ? 'qcow2' : preferredFormat(capabilities, disk.format);
+    disk.key === 'tpmstate0'
+      ? preferredFormat(capabilities, disk.format === 'qcow2' ? 'qcow2' : 'raw')
+      : layOver
+        ? 'qcow2'
+        : preferredFormat(capabilities, disk.format);
   return { device: disk.device, storage, format, size };
 }
 

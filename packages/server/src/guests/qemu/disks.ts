@@ -29,9 +29,7 @@ import {
 import { updateCertificates } from './firmware/certificate-update.ts';
 import { createEfiDisk, withSupportedEfiType } from './firmware/efi-disk.ts';
 import { importVolume } from './import-disk.ts';
-
-/** Minimum size of the state volume for a software TPM. */
-const tpmBytes = 4 * 1024 * 1024;
+import { defaultTpmFormat, tpmStateBytes } from './tpm-volume.ts';
 
 /**
  * Converts a drive value from a request into the value to store. Allocates the requested volume and registers
@@ -101,7 +99,9 @@ async function createVolume(
   storage.assertContentAllowed(request.storage, 'images');
   const { capabilities } = await storage.driver(request.storage);
   const format = (drive.format ??
-    (key === 'tpmstate0' ? 'raw' : capabilities.imageFormats[0])) as VolumeFormat;
+    (key === 'tpmstate0'
+      ? defaultTpmFormat(services.store, capabilities)
+      : capabilities.imageFormats[0])) as VolumeFormat;
   const onPlaced = (volid: string) => {
     context.undo('volume.remove', { volid });
     context.log(msg('storage.volumeCreated')`created volume '${volid}'`);
@@ -138,7 +138,7 @@ async function createVolume(
     const getsCertificates = disk['pre-enrolled-keys'] && disk['ms-cert'] !== '2011';
     return getsCertificates ? (await updateCertificates(services, disk, context)).drive : disk;
   }
-  const size = key === 'tpmstate0' ? tpmBytes : Math.round(request.gib * 1024 ** 3);
+  const size = key === 'tpmstate0' ? tpmStateBytes : Math.round(request.gib * 1024 ** 3);
   if (size <= 0)
     throw new RyokanError(
       'parameter',

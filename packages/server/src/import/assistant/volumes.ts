@@ -1,4 +1,5 @@
 /** Creates the volumes of an imported guest and fills them from a source. */
+
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,6 +8,7 @@ import { formatSize } from '../../guests/core/config/disk-size.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { prepareDrive } from '../../guests/qemu/disks.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
+import { defaultTpmFormat } from '../../guests/qemu/tpm-volume.ts';
 import { dropPageCache } from '../../host/native/page-cache.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { withNewImage } from '../../storage/images/image-writer.ts';
@@ -58,7 +60,10 @@ export async function allocateDisk(
   const { capabilities } = await services.storage.driver(storage);
   const volid = await services.storage.allocate(storage, {
     vmid,
-    format: key === 'tpmstate0' ? 'raw' : preferredFormat(capabilities, undefined),
+    format:
+      key === 'tpmstate0'
+        ? defaultTpmFormat(services.store, capabilities)
+        : preferredFormat(capabilities, undefined),
     size: Math.ceil(bytes / 512) * 512,
     onStaged: (path) => task.undo(stagedFileUndo, { path }),
     onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),

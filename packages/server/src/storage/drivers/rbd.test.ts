@@ -84,7 +84,7 @@ it('maps only the state of a TPM without krbd, and unmaps it with the guest', as
     blockSource: async () => driver.blockSource(disk),
   };
   const path = await tpmStatePath({ services: testServices({ storage }) }, `ceph:${disk},version=v2.0`);
-  expect(basename(await readlink(path))).toBe('rbd0');
+  expect(basename(await readlink(path ?? ''))).toBe('rbd0');
   expect(await readFile(join(root, 'calls'), 'utf8')).toContain(`map guests/${disk} --options noshare`);
   expect(driver.blockSource(disk).driver).toBe('rbd');
   await createDriver('0').release?.(100);

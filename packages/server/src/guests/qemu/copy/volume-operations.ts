@@ -20,12 +20,13 @@ export const vmVolumes: VolumeOperations = {
   formats: vmFormats,
   isLinkable: ({ linkedClone, snapshotClone }, format, of) =>
     (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
-  // Clients may request a format that the storage does not support, so fall back to a supported format. TPM
-  // state is always raw.
+  // Clients may request a format that the storage does not support, so fall back to a supported format. A TPM
+  // state is never encrypted or converted to vmdk.
   copyFormat({ key, format }, capabilities, wanted) {
     const { imageFormats } = capabilities;
     const inherited = prefersRaw(capabilities, format) ? 'raw' : format;
-    const preferred = key === 'tpmstate0' ? 'raw' : (wanted ?? inherited);
+    const isIgnored = key === 'tpmstate0' && wanted !== 'raw' && wanted !== 'qcow2';
+    const preferred = isIgnored ? inherited : (wanted ?? inherited);
     // An encrypted disk never falls back to an unencrypted format.
     if (preferred === 'luks') return imageFormats.find((candidate) => candidate === preferred);
     return (

@@ -13,7 +13,7 @@ import { removeTap } from '../../../network/tap.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { releaseHostResources } from '../resources/resource-locks.ts';
-import { stopTpm, swtpmProgram } from '../resources/tpm-process.ts';
+import { stopTpm, storageDaemonProgram, swtpmProgram, tpmFiles } from '../resources/tpm-process.ts';
 import { olderVirtiofsdProgram, stopVirtiofs, virtiofsdProgram } from '../resources/virtiofs-process.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
@@ -87,12 +87,13 @@ export async function killOrphanedProcesses(paths: DataPaths, vmid: number): Pro
   const known = vmProcess(paths, vmid)?.pid;
   const { qmp, tpm, virtiofs } = qemuRunPaths(paths, vmid);
   const shares = qemuVirtiofsKeys.map(virtiofs);
-  // swtpm and virtiofsd count as orphans only if the VM is not running.
+  // The helpers count as orphans only if the VM is not running.
   const socketsOf = new Map<string, readonly string[]>([
     [qemuProgram, [qmp]],
     ...(known === undefined
       ? ([
           [swtpmProgram, [tpm]],
+          [storageDaemonProgram, [tpmFiles(paths, vmid).server.socket]],
           [virtiofsdProgram, shares],
           [olderVirtiofsdProgram, shares],
         ] as const)

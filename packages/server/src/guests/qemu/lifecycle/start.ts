@@ -47,6 +47,7 @@ import { qemuProgram } from '../qemu-facts.ts';
 import { connectQmp, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
 import { activateDisks } from '../qmp/migration-job.ts';
 import { withHugepagesLock } from '../resources/resource-locks.ts';
+import { adoptIncomingTpmState } from '../resources/tpm-export.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { dropBitmaps, restoreBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { loadState, savedStateOf, withStateAdvice } from '../saved-state/load.ts';
@@ -161,6 +162,7 @@ export async function startVm(
       if (resumes) await qmp.execute('cont');
       // This QEMU holds the only copy of the memory by now, so a failure must not roll back the start.
       else await activateDisks(qmp).catch((error: unknown) => context.warn(textOf(error)));
+      await adoptIncomingTpmState(services, vmid).catch((error: unknown) => context.warn(textOf(error)));
       await incoming.finish?.(qmp).catch((error: unknown) => context.warn(textOf(error)));
       await scheduleStopHook(services, vmRuntime, vmid);
       if (resumes) await syncGuestClock(services, vmid, context);

@@ -5,13 +5,20 @@ import { whileWorking } from '../../../host/process/activity.ts';
 import { run } from '../../../host/process/exec.ts';
 import { type Launched, launch } from '../../../host/process/launch.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { qemuLogTail } from '../lifecycle/process.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { type HelperFiles, livenessFifoPath } from './helper-process.ts';
 
 /** Timeout for a helper to start listening on its socket. */
 const listenTimeoutMs = 5000;
+
+interface HelperOwner {
+  readonly services: GuestServices;
+  readonly vmid: number;
+  /** Without it, the start cannot be aborted. */
+  readonly context?: Pick<ChangeContext, 'signal'>;
+}
 
 export interface HelperProgram extends HelperFiles {
   readonly program: string;
@@ -24,7 +31,7 @@ export interface HelperProgram extends HelperFiles {
 
 /** Starts the helper with its output appended to the VM's log, and waits until it is listening. */
 export async function startHelper(
-  { services, vmid, context }: Pick<VmStartContext, 'services' | 'vmid' | 'context'>,
+  { services, vmid, context }: HelperOwner,
   { program, args, socket, pidFile, account, failure }: HelperProgram,
 ): Promise<void> {
   const { log } = qemuRunPaths(services.paths, vmid);
@@ -46,7 +53,7 @@ export async function startHelper(
     await helper.waitUntilReady(isListening, {
       timeoutMs: listenTimeoutMs,
       keepsWaiting,
-      signal: context.signal,
+      ...(context ? { signal: context.signal } : {}),
     })
   )
     return;

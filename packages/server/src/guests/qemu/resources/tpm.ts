@@ -4,22 +4,13 @@
  * through a socket in the run directory.
  */
 
-import {
-  chownSync,
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  statSync,
-  truncateSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, readSync, rmSync } from 'node:fs';
+import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { tpmstateFields } from '@ryokan/api/schema/qemu-drive.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { writeFileAtomic } from '../../../host/files.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
@@ -28,7 +19,8 @@ import { parseDrive } from '../drive-value.ts';
 import type { VmStartContext } from '../lifecycle/start-host.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { startHelper } from './helper-start.ts';
-import { swtpmProgram } from './tpm-process.ts';
+import { exportTpmState, tpmError } from './tpm-export.ts';
+import { stopTpm, swtpmProgram, tpmFiles } from './tpm-process.ts';
 
 const setupProgram = '/usr/bin/swtpm_setup';
 /** Timeout for initializing a new TPM state, which takes 1.5 s on an idle machine. */
@@ -48,7 +40,13 @@ export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
   const { services, vmid, config } = start;
   if (config.tpmstate0 === undefined) return {};
   assertTpmInstalled();
-  const state = await tpmStatePath(start, config.tpmstate0);
+  // Files that a crash of the node has left must not be mistaken for the state.
+  await stopTpm(services.paths, vmid);
+  await ensureDir(tpmFiles(services.paths, vmid).folder, { mode: 0o711, owner: { uid: 0, gid: 0 } });
+  const volid = parseDrive('tpmstate0', config.tpmstate0).file;
+  const state =
+    (await tpmStatePath(start, config.tpmstate0)) ??
+    (await exportTpmState({ services, vmid, volid }, start.isIncoming === true));
   const version = optionOf(config, 'tpmstate0', tpmstateFields)?.version ?? 'v1.2';
   // An incoming migration brings its own TPM state.
   if (!start.isIncoming && isNew(state)) await manufacture(start, state, version);
@@ -56,22 +54,22 @@ export async function tpm(start: VmStartContext): Promise<Partial<QemuHost>> {
   return { tpmSocket: qemuRunPaths(services.paths, vmid).tpm };
 }
 
-/** Returns the file or block device with the state. swtpm cannot use the network protocols of QEMU. */
+/** Returns the file or block device with the state, or undefined if swtpm cannot use the volume directly. */
 export async function tpmStatePath(
   { services }: Pick<VmStartContext, 'services'>,
   text: string,
-): Promise<string> {
+): Promise<string | undefined> {
   const { file } = parseDrive('tpmstate0', text);
   const { format } = await services.storage.info(file);
-  if (format !== 'raw') throw tpmError(`'${file}' has the format ${format}; a TPM's state has to be raw`);
+  if (format === 'luks')
+    throw tpmError(msg('qemu.tpmEncrypted')`'${file}' is encrypted. Use the format raw or qcow2`);
+  if (format !== 'raw') return undefined;
   const { storage, name } = parseVolumeId(file);
   const device = await (await services.storage.driver(storage)).mapDevice?.(name);
   const { driver, filename } = device ?? (await services.storage.blockSource(file));
-  if ((driver !== 'file' && driver !== 'host_device') || typeof filename !== 'string')
-    throw tpmError(`'${file}' is on a storage without local paths; move it to another storage`);
+  if ((driver !== 'file' && driver !== 'host_device') || typeof filename !== 'string') return undefined;
   // swtpm separates options with commas and has no way to escape them.
-  if (filename.includes(',')) throw tpmError(`its path '${filename}' holds a comma, which swtpm cannot take`);
-  return filename;
+  return filename.includes(',') ? undefined : filename;
 }
 
 function isNew(path: string): boolean {
@@ -90,14 +88,15 @@ function isNew(path: string): boolean {
  * signs the certificates.
  */
 async function manufacture(start: VmStartContext, state: string, version: string): Promise<void> {
-  const { services, user, context } = start;
+  const { services, vmid, context } = start;
   const config = await writeSetupConfig(services.paths);
-  const volume = statSync(state);
+  // swtpm_setup deletes and recreates a regular file, so it must not work on the volume.
+  const { fresh } = tpmFiles(services.paths, vmid);
   context.log(msg('qemu.tpmNew')`tpmstate0: initializing a new TPM state with its own keys`);
   await run(
     setupProgram,
     [
-      ...['--tpmstate', `file://${state}`, '--config', config, '--runas', 'root', '--not-overwrite'],
+      ...['--tpmstate', `file://${fresh}`, '--config', config, '--runas', 'root', '--not-overwrite'],
       ...['--createek', '--create-ek-cert', '--create-platform-cert', '--lock-nvram'],
       ...(version === 'v2.0' ? ['--tpm2', '--ecc'] : []),
     ],
@@ -105,10 +104,18 @@ async function manufacture(start: VmStartContext, state: string, version: string
   ).catch((cause: Error) => {
     throw tpmError(`its state could not be made: ${cause.message}`, cause);
   });
-  if (volume.isBlockDevice()) return;
-  // swtpm truncates the file to the size it needs, but a volume must keep its size.
-  truncateSync(state, volume.size);
-  chownSync(state, user.uid, user.gid);
+  const content = await readFile(fresh);
+  const volume = await open(state, 'r+');
+  try {
+    // The magic comes last, so that an interrupted write leaves a state that is still new.
+    await volume.writeFile(Buffer.from(content).fill(0, 0, stateMagic.length));
+    await volume.datasync();
+    await volume.write(content, 0, stateMagic.length, 0);
+    await volume.datasync();
+  } finally {
+    await volume.close();
+  }
+  rmSync(fresh);
 }
 
 /**
@@ -157,12 +164,5 @@ async function launch(start: VmStartContext, state: string, version: string): Pr
       // Exit when QEMU closes its connection.
       ...['--terminate', '--log', 'fd=1,level=1,prefix=swtpm'],
     ],
-  });
-}
-
-function tpmError(problem: AnyText, cause?: unknown): RyokanError {
-  return new RyokanError('failed', msg('guest.ofOption')`${'tpmstate0'}: ${problem}`, {
-    context: { key: 'tpmstate0' },
-    cause,
   });
 }

@@ -2,6 +2,7 @@
  * Takes and removes disk snapshots of a running or stopped VM. Depending on the storage, the work is done by
  * QEMU, by the storage driver or by both.
  */
+
 import type { LayeredSnapshots, StorageDriver } from '../../../storage/driver.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -10,6 +11,7 @@ import { driverOf, hasSnapshot } from '../../core/snapshots/operations.ts';
 import { whilePaused } from '../lifecycle/pause.ts';
 import { driveGraph, rootNode } from '../qmp/block-graph.ts';
 import type { JsonObject, QmpClient } from '../qmp/client.ts';
+import { withTpmImageClosed } from '../resources/tpm-export.ts';
 import { closeUnused, liveLayers, openFiles, openOverlay, type RunningDisk, settleMerge } from './layers.ts';
 import { runningDisk } from './running-disk.ts';
 
@@ -74,12 +76,17 @@ export async function prepareSnapshot(
   disks: readonly GuestDisk[],
   snapshot: string,
 ): Promise<PreparedSnapshot> {
-  const { qmp } = guest;
+  const { services, vmid, qmp } = guest;
   const actions: JsonObject[] = [];
   const below: (() => Promise<void>)[] = [];
   for (const disk of disks) {
     const backend = await snapshotBackendOf(guest, disk);
-    if (backend.by === 'storage') below.push(() => backend.driver.snapshotCreate(backend.name, snapshot));
+    if (backend.by === 'storage')
+      below.push(() =>
+        withTpmImageClosed(services, vmid, disk.key, () =>
+          backend.driver.snapshotCreate(backend.name, snapshot),
+        ),
+      );
     else if (backend.by === 'layers') actions.push(await prepareOverlay(backend, snapshot));
     else {
       const data = { device: await rootNode(backend.qmp, disk.key), name: snapshot };

@@ -154,6 +154,11 @@ export const qemu = {
     'QEMU ゲストエージェントが動作していません: {0} ミリ秒以内に応答がありませんでした。処理中か、停止している可能性があります',
   'qemu.agentAsked': 'ゲストエージェントにシャットダウンを要求しました',
   'qemu.powerButton': '{0} ACPI でシャットダウンを要求します',
+  'qemu.tpmEncrypted': '「{0}」は暗号化されています。raw 形式か qcow2 形式を使用してください',
+  'qemu.tpmNeedsFuse':
+    '「{0}」には /dev/fuse が必要ですが、このノードにはありません。カーネルモジュール fuse を読み込むか、TPM ステートをローカルストレージに raw 形式で移動してください',
+  'qemu.tpmNotAdopted':
+    'マイグレーション後にボリュームを開けなかったため、TPM への変更が保存されません: {0}。ストレージを確認してから、VM をシャットダウンして起動し直してください',
   'qemu.tpmNew': 'tpmstate0: 新しい TPM ステートを専用の鍵で初期化しています',
   'qemu.savingMemory': 'メモリを保存中',
   'qemu.pausedFor': 'ゲストは {0} ミリ秒間一時停止していました',
