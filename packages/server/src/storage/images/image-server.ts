@@ -2,20 +2,27 @@
  * Exposes images on the node's storages as raw disks over NBD, which gives uniform access to every format and
  * protocol that QEMU supports.
  */
+
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isNoSpace } from '../../host/files.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { ioniceCommand } from '../../host/process/ionice.ts';
 import type { ImageSource } from '../driver.ts';
 import { waitForNbdServer } from '../import/foreign-image.ts';
 import { NbdClient } from '../nbd/client.ts';
+import { NbdRequestError } from '../nbd/errors.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';
 import { imageOptions, keyObjects } from './qemu-img.ts';
 import { snapshotViewOptions } from './snapshot-view.ts';
+
+/** Time between the end of a connection and the report that qemu-nbd has exited. */
+const exitDelayMs = 2000;
 
 export interface ServeOptions {
   /** Display name of the image, used in messages. */
@@ -75,9 +82,10 @@ export async function withImage<T>(
     () => undefined,
     (error: unknown) => error,
   );
+  let disk: NbdClient | undefined;
   try {
     await waitForNbdServer(socket, ended, options.signal);
-    const disk = await NbdClient.connect(socket, '', { readsOnThreads: !options.writable });
+    disk = await NbdClient.connect(socket, '', { readsOnThreads: !options.writable });
     try {
       const result = await work(disk);
       if (options.writable) await disk.flush();
@@ -87,8 +95,12 @@ export async function withImage<T>(
     }
   } catch (error) {
     if (options.signal.aborted || error instanceof RyokanError) throw error;
-    done.abort();
-    throw imageFailure(options.name, error, await ended);
+    // `work` also uses other files, images and connections.
+    if (disk && !disk.hasRaised(error)) throw error;
+    // The output of a server that keeps running is not the cause. It complains about every client that disconnects.
+    const end =
+      error instanceof NbdRequestError ? undefined : await Promise.race([ended, sleep(exitDelayMs)]);
+    throw imageFailure(options.name, error, end);
   } finally {
     done.abort();
     await ended;
@@ -96,21 +108,26 @@ export async function withImage<T>(
   }
 }
 
-/** Describes an I/O error on an image. `end` is the error with which qemu-nbd has exited, if any. */
-export function imageFailure(name: string, error: unknown, end?: unknown): RyokanError {
-  const lines = end instanceof ExecError ? end.stderr.trim().split('\n') : [];
-  // The connection that checks whether qemu-nbd is ready makes it print this.
-  const stderrLine = lines.findLast((line) => !line.includes('option negotiation failed'));
-  const reason = stderrLine || messageOf(error);
-  if (/No space left on device|ENOSPC/.test(`${reason} ${messageOf(error)}`))
+/** Describes an error that this image has caused. `end` is the error with which qemu-nbd has exited by itself, if any. */
+export function imageFailure(name: string, cause: unknown, end?: unknown): RyokanError {
+  if (isNoSpace(cause))
     return new RyokanError('no-space', msg('storage.imageFull')`The storage of '${name}' is full.`, {
-      cause: error,
+      cause,
     });
+  const reason = end === undefined ? messageOf(cause) : `${messageOf(cause)} (${exitReason(end)})`;
   return new RyokanError(
     'failed',
     msg('storage.imageAccess')`'${name}' could not be read or written: ${reason}`,
-    {
-      cause: error,
-    },
+    { cause },
   );
+}
+
+function exitReason(end: unknown): string {
+  if (!(end instanceof ExecError)) return messageOf(end);
+  // The connection that checks whether qemu-nbd is ready makes it print this.
+  const lines = end.stderr
+    .trim()
+    .split('\n')
+    .filter((line) => !line.includes('option negotiation failed'));
+  return lines.slice(-3).join('; ') || end.message;
 }

@@ -48,6 +48,50 @@ test('names the image that is full when several are open', async () => {
   ).rejects.toThrow("The storage of '/dev/full' is full");
 });
 
+test.each([
+  ['directly', 'raw'],
+  ['through qemu-nbd', 'vmdk'],
+] as const)(
+  'does not blame an image that is written %s for another full file system',
+  async (_title, format) => {
+    const folder = await newFolder();
+    const filename = join(folder, 'disk');
+    await run('qemu-img', ['create', '-f', format, filename, '1M']);
+    const image = { source: { driver: 'file', filename }, format } as const;
+    await expect(
+      withNewImage(image, true, optionsIn(folder), () => writeFile('/dev/full', 'x')),
+    ).rejects.toMatchObject({ code: 'ENOSPC' });
+  },
+);
+
+test('names a full image that is written through qemu-nbd, and keeps the cause', async () => {
+  const source = {
+    driver: 'blkdebug',
+    'inject-error.0.event': 'none',
+    'inject-error.0.iotype': 'write',
+    'inject-error.0.errno': 28,
+    'image.driver': 'null-co',
+  };
+  await expect(
+    // @ts-expect-error No storage uses the driver that injects errors.
+    withNewImage({ source, format: 'raw' }, true, optionsIn(await newFolder()), (disk) =>
+      disk.write(0, Buffer.alloc(512, 1)),
+    ),
+  ).rejects.toMatchObject({
+    code: 'no-space',
+    message: "The storage of 'disk' is full.",
+    cause: { code: 'ENOSPC' },
+  });
+});
+
+test('reports why qemu-nbd cannot open an image', async () => {
+  const folder = await newFolder();
+  const image = { source: { driver: 'file', filename: join(folder, 'gone') }, format: 'vmdk' } as const;
+  await expect(withNewImage(image, true, optionsIn(folder), async () => {})).rejects.toThrow(
+    /'disk' could not .*No such file/,
+  );
+});
+
 async function newFolder() {
   const folder = await mkdtemp('/var/tmp/ryokan-image-');
   onTestFinished(() => rm(folder, { recursive: true }));

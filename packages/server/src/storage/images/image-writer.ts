@@ -38,45 +38,35 @@ export async function withNewImage<T>(
   options: NewImageOptions,
   fill: (disk: NewImage) => Promise<T>,
 ): Promise<T> {
-  // Calls are nested for a guest with several disks, and the innermost one would report the error as its own.
-  const nameIfFull = (error: unknown): never => {
-    const named = imageFailure(options.name, error);
-    throw named.code === 'no-space' ? named : error;
+  // `fill` also reads a source and may write other images, so only the errors of this image get its name.
+  const fail = (error: unknown): never => {
+    throw options.signal.aborted || error instanceof RyokanError ? error : imageFailure(options.name, error);
   };
-  const work = (disk: NewImage) =>
-    fill({
-      write: (...args) => disk.write(...args).catch(nameIfFull),
-      writeZeroes: (...args) => disk.writeZeroes(...args).catch(nameIfFull),
-      flush: () => disk.flush().catch(nameIfFull),
-    });
   let file: VolumeFile | undefined;
   try {
     if (canWriteDirectly(image, isZeroed))
-      file = await VolumeFile.open(String(image.source.filename), options.bypassesCache === true);
-    const disk = file && image.format === 'qcow2' ? await Qcow2Writer.open(file) : file;
-    if (!disk) return await throughQemu(image, options, work);
+      file = await VolumeFile.open(String(image.source.filename), options.bypassesCache === true).catch(fail);
+    const disk = file && image.format === 'qcow2' ? await Qcow2Writer.open(file).catch(fail) : file;
+    if (!disk) return await throughQemu(image, options, fill);
     const waitForSpace = image.mustWait && spaceWaiter(image.mustWait, options.signal);
     const zeroing = new ConcurrencyLimit(maxZeroingSteps, Number.POSITIVE_INFINITY);
-    const result = await work({
+    const result = await fill({
       async write(offset, data) {
         await waitForSpace?.();
-        await disk.write(offset, data);
+        await disk.write(offset, data).catch(fail);
       },
       async writeZeroes(offset, length) {
         for (let done = 0; !isZeroed && done < length; done += zeroingStepBytes)
           await zeroing.run(async () => {
             options.signal.throwIfAborted();
             await waitForSpace?.();
-            await file?.writeZeroes(offset + done, Math.min(zeroingStepBytes, length - done));
+            await file?.writeZeroes(offset + done, Math.min(zeroingStepBytes, length - done)).catch(fail);
           });
       },
-      flush: () => disk.flush(),
+      flush: () => disk.flush().catch(fail),
     });
-    await disk.flush();
+    await disk.flush().catch(fail);
     return result;
-  } catch (error) {
-    if (options.signal.aborted || error instanceof RyokanError) throw error;
-    throw imageFailure(options.name, error);
   } finally {
     await file?.close();
   }

@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { connectInChunks } from '../../util/socket-chunks.ts';
-import { errorChunkText, errorText } from './errors.ts';
+import { errorInChunk, NbdRequestError } from './errors.ts';
 import { ThreadReader } from './thread-reader.ts';
 
 const magics = { server: 'NBDMAGIC', option: 'IHAVEOPT' };
@@ -63,7 +63,7 @@ interface Pending {
   readonly target?: Buffer;
   readonly offset: number;
   readonly extents: Extent[];
-  problem?: string;
+  problem?: NbdRequestError;
   resolve(): void;
   reject(error: Error): void;
 }
@@ -77,6 +77,7 @@ export class NbdClient {
   private supportsBlockStatus = false;
   private hasStructuredReplies = false;
   private threadReader: ThreadReader | undefined;
+  private readonly errors = new WeakSet<Error>();
 
   private constructor(
     private readonly socket: Socket,
@@ -113,7 +114,10 @@ export class NbdClient {
   }
 
   async read(offset: number, target: Buffer): Promise<void> {
-    if (this.threadReader && target.length > readSize) return this.threadReader.read(offset, target);
+    if (this.threadReader && target.length > readSize)
+      return this.threadReader
+        .read(offset, target)
+        .catch((error: unknown) => Promise.reject(this.own(error)));
     const parts: Promise<Pending>[] = [];
     for (let done = 0; done < target.length; done += readSize) {
       const part = target.subarray(done, done + readSize);
@@ -141,14 +145,25 @@ export class NbdClient {
   async extents(offset: number, length: number): Promise<readonly Extent[]> {
     if (!this.supportsBlockStatus) return [{ length, zero: false }];
     const { extents } = await this.request(commands.blockStatus, offset, length, {});
-    if (extents.length === 0) throw new Error('the NBD server said nothing about a part of the image');
+    if (extents.length === 0)
+      throw this.own(new Error('the NBD server said nothing about a part of the image'));
     return extents;
+  }
+
+  /** Returns true if a request of this client has failed with the error. */
+  hasRaised(error: unknown): boolean {
+    return error instanceof Error && this.errors.has(error);
   }
 
   close(): void {
     this.threadReader?.close();
     if (!this.ended) this.socket.end(encodeRequest(commands.disconnect, 0n, 0, 0));
     this.socket.destroySoon();
+  }
+
+  private own<Failure>(error: Failure): Failure {
+    if (error instanceof Error) this.errors.add(error);
+    return error;
   }
 
   private async negotiate(name: string): Promise<void> {
@@ -228,7 +243,7 @@ export class NbdClient {
     } catch (error) {
       end = new Error(`the connection to the NBD server broke: ${messageOf(error)}`, { cause: error });
     }
-    this.ended = end;
+    this.ended = this.own(end);
     this.socket.destroy();
     for (const pending of this.pending.values()) pending.reject(end);
     this.pending.clear();
@@ -238,7 +253,7 @@ export class NbdClient {
     const head = await this.bytes.readExactly(12, truncatedReply);
     const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
     const pending = this.pendingRequest(cookie);
-    if (error !== 0) pending.problem = errorText(error);
+    if (error !== 0) pending.problem = new NbdRequestError(error);
     else if (pending.target) await this.bytes.fillExactly(pending.target, truncatedReply);
     this.settle(cookie);
   }
@@ -265,7 +280,7 @@ export class NbdClient {
             zero: this.isUnset(data.readUInt32BE(place + 4)),
           });
       } else if (type >= chunkTypes.error) {
-        pending.problem = errorChunkText(data);
+        pending.problem = errorInChunk(data);
       }
     }
     if (flags & lastChunk) this.settle(cookie);
@@ -291,7 +306,7 @@ export class NbdClient {
     const pending = this.pendingRequest(cookie);
     this.pending.delete(cookie);
     if (pending.problem === undefined) pending.resolve();
-    else pending.reject(new Error(pending.problem));
+    else pending.reject(this.own(pending.problem));
   }
 }
 

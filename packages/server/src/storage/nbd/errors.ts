@@ -9,8 +9,17 @@ const errorTexts: Readonly<Record<number, string>> = {
   108: 'the server is shutting down',
 };
 
-export const errorText = (error: number): string => errorTexts[error] ?? `error ${error}`;
+/** The server has refused or failed a request. The connection is intact. */
+export class NbdRequestError extends Error {
+  /** QEMU also reports an exceeded quota as ENOSPC. */
+  readonly code: 'ENOSPC' | undefined;
 
-/** Returns the message in the payload of an error chunk, or else the description of its error number. */
-export const errorChunkText = (payload: Buffer): string =>
-  payload.toString('utf8', 6, 6 + payload.readUInt16BE(4)) || errorText(payload.readUInt32BE(0));
+  constructor(errno: number, message = '') {
+    super(message || (errorTexts[errno] ?? `error ${errno}`));
+    this.code = errno === 28 ? 'ENOSPC' : undefined;
+  }
+}
+
+/** Parses the payload of an error chunk. */
+export const errorInChunk = (payload: Buffer): NbdRequestError =>
+  new NbdRequestError(payload.readUInt32BE(0), payload.toString('utf8', 6, 6 + payload.readUInt16BE(4)));

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { callOnThreadPool, ownLibrary } from '../../host/native/ffi.ts';
 import { descriptorOf, socketCalls } from '../../host/native/socket-descriptor.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
-import { errorChunkText } from './errors.ts';
+import { errorInChunk } from './errors.ts';
 
 /** Each read occupies a thread of the pool while it waits for the server. */
 const maxConnections = 8;
@@ -51,7 +51,7 @@ export class ThreadReader {
         if (result === completed && !this.isClosed) this.idle.push(socket);
         else socket.destroy();
       }
-      if (result === serverError) throw new Error(errorChunkText(error));
+      if (result === serverError) throw errorInChunk(error);
       if (result === disconnected) throw closedError();
       if (result !== completed) throw new Error('the NBD server does not keep to the protocol');
     });
