@@ -43,8 +43,7 @@ export async function estimateDataBytes(backup: StoredBackup): Promise<Map<strin
     const index = await indexIn(backup, device);
     const zeros = index.zeroDigests(backup);
     let sum = 0;
-    for (let chunk = 0; chunk < index.count; chunk++)
-      if (!zeros.has(index.digest(chunk).toString('hex'))) sum += index.lengthOf(chunk);
+    for (const { digest, length } of index.runs()) if (!zeros.has(digest.toString('hex'))) sum += length;
     bytes.set(device, sum);
   }
   return bytes;

@@ -11,6 +11,8 @@ export interface ReadChunksOptions extends ReadLimits {
   /** Number of chunks that are being read or processed at a time. Defaults to `workers`. */
   readonly depth?: number;
   readonly order?: ChunkOrder | undefined;
+  /** The numbers of the chunks to process, in ascending order. Defaults to all chunks. */
+  readonly only?: Uint32Array;
   readonly signal: AbortSignal;
 }
 
@@ -28,14 +30,20 @@ export interface Chunk {
 export function readChunks(
   disk: Pick<NbdClient, 'size' | 'read'>,
   dataBytes: (chunk: number) => number,
-  { limit, workers, depth = workers, order, signal }: ReadChunksOptions,
+  { limit, workers, depth = workers, order, only, signal }: ReadChunksOptions,
   process: (chunk: Chunk) => Promise<void>,
 ): Promise<void> {
+  const count = Math.ceil(disk.size / chunkSize);
+  if (order && only)
+    for (let chunk = 0, next = 0; chunk < count; chunk++) {
+      if (only[next] === chunk) next++;
+      else order.release(chunk);
+    }
   const reads = new ConcurrencyLimit(workers, Number.POSITIVE_INFINITY);
   const read = async (position: number, memory: Buffer): Promise<Chunk> => {
     signal.throwIfAborted();
     // Choose the chunk as late as possible, so that one that a guest write is waiting for comes next.
-    const number = order?.next() ?? position;
+    const number = order?.next() ?? only?.[position] ?? position;
     const length = Math.min(chunkSize, disk.size - number * chunkSize);
     const data = dataBytes(number) > 0 ? memory.subarray(0, length) : undefined;
     if (data) {
@@ -45,9 +53,16 @@ export function readChunks(
     order?.release(number);
     return { number, length, data };
   };
-  return mapConcurrent(Math.ceil(disk.size / chunkSize), Math.max(depth, workers), (position) =>
+  return mapConcurrent(only?.length ?? count, Math.max(depth, workers), (position) =>
     withPooledBuffer(async (memory) => process(await reads.run(() => read(position, memory)))),
   );
+}
+
+/** Returns the numbers below `count` that pass the test. */
+export function chunksWhere(count: number, test: (chunk: number) => boolean): Uint32Array {
+  const found: number[] = [];
+  for (let chunk = 0; chunk < count; chunk++) if (test(chunk)) found.push(chunk);
+  return Uint32Array.from(found);
 }
 
 /** Returns the number of bytes in each chunk that belong to non-zero extents. */

@@ -1,9 +1,11 @@
 /** Tests reading a disk image directly, bypassing QEMU, while the guest keeps writing. */
+
 import { existsSync } from 'node:fs';
 import { mkdtemp, open, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { OverwriteBuffer } from '../../guests/qemu/point-in-time/overwrite-buffer.ts';
 import { run } from '../../host/process/exec.ts';
 import { chunkSize, sha256 } from '../../storage/datastore/index-file.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -39,6 +41,37 @@ test.each([1, 3])('limits concurrent reads to %i with that many workers', async 
   await storeDisk(disk, sink, { limit, workers, depth: 8, signal, onBytes() {} });
   expect(peakReads).toBe(workers);
 });
+
+test('stores a nearly empty disk of 16 TiB in a number of steps that follows its data', async () => {
+  const hugeSize = 2 ** 44 + 512;
+  const dataOffset = 2 ** 43;
+  const disk = {
+    size: hugeSize,
+    extents: async (offset: number, length: number) => [
+      offset === dataOffset
+        ? { length: 1, zero: false }
+        : { length: offset < dataOffset ? Math.min(length, dataOffset - offset) : length, zero: true },
+    ],
+    read: async (_offset: number, target: Buffer) => void target.fill(1),
+  };
+  const steps: number[] = [];
+  const order = new OverwriteBuffer(hugeSize, { maxBytes: chunkSize, maxWaitMs: 1000, onStall() {} });
+  const { index } = await storeDisk(disk, sink, {
+    limit,
+    workers: 2,
+    signal,
+    order,
+    onBytes: (bytes) => steps.push(bytes),
+  });
+  expect(steps.length).toBe(1);
+  const zeros = sha256(Buffer.alloc(chunkSize));
+  expect([...index.runs()].map(({ offset, digest }) => [offset, digest])).toEqual([
+    [0, zeros],
+    [dataOffset, sha256(Buffer.alloc(chunkSize, 1))],
+    [dataOffset + chunkSize, zeros],
+    [2 ** 44, sha256(Buffer.alloc(512))],
+  ]);
+}, 60_000);
 
 test('stores the point-in-time content and rereads only the chunks that the guest has written since', async () => {
   const folder = await mkdtemp('/tmp/ryokan-store-disk-');

@@ -5,14 +5,20 @@ import { dropPageCache } from '../../host/native/page-cache.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
-import { type Chunk, dataBytesByChunk, type ReadChunksOptions, readChunks } from './read-chunks.ts';
+import {
+  type Chunk,
+  chunksWhere,
+  dataBytesByChunk,
+  type ReadChunksOptions,
+  readChunks,
+} from './read-chunks.ts';
 
 export interface StoreDiskOptions extends ReadChunksOptions {
   /** The disk's chunk index from the last backup, and the ranges that have changed since then. */
   readonly base?: { readonly index: FixedIndex; readonly changes: Pick<NbdClient, 'extents'> };
   /** Cannot be combined with `order`, because some chunks are read twice. */
   readonly direct?: DirectImage;
-  /** Called with the number of bytes just processed. */
+  /** Reports progress, which follows the chunks that are read. The calls add up to the size of the disk. */
   readonly onBytes: (bytes: number) => void;
 }
 
@@ -34,29 +40,47 @@ export async function storeDisk(
   const withData = await dataBytesByChunk(disk, size);
   const changed = last ? await dataBytesByChunk(last.changes, size) : undefined;
   let [read, written] = [0, 0];
-  const store = async ({ number, length, data }: Chunk) => {
-    const added = await (data ? addChunk(sink, data) : addZeros(sink, length));
+  const hasChanged = (chunk: number) => changed?.[chunk] !== 0;
+  const isEmpty = (chunk: number) => withData[chunk] === 0 && hasChanged(chunk);
+  // Empty chunks are entered in runs. There can be millions, and none of them would yield to the event loop.
+  for (let first = 0; first < index.count; first++) {
+    if (!isEmpty(first)) continue;
+    const length = index.lengthOf(first);
+    let count = 1;
+    while (isEmpty(first + count) && index.lengthOf(first + count) === length) count++;
+    const added = await addZeros(sink, length);
+    index.set(first, added.digest, count);
+    written += added.stored;
+    first += count - 1;
+  }
+  const store = async ({ number, data }: Chunk) => {
+    if (!data) return;
+    const added = await addChunk(sink, data);
     index.set(number, added.digest);
     written += added.stored;
   };
-  const bytesToRead = (chunk: number) =>
-    withData[chunk] && changed?.[chunk] !== 0 ? index.lengthOf(chunk) : 0;
+  const only = chunksWhere(index.count, (chunk) => withData[chunk] !== 0 && hasChanged(chunk));
+  if (only.length === 0) onBytes(size);
+  const lengthOf = (chunk: number) => index.lengthOf(chunk);
   const pass = (source: Pick<NbdClient, 'read'>) =>
-    readChunks({ size, read: (...args) => source.read(...args) }, bytesToRead, options, async (chunk) => {
-      if (changed?.[chunk.number] !== 0) await store(chunk);
-      if (chunk.data) read += chunk.length;
-      onBytes(chunk.length);
-    });
+    readChunks(
+      { size, read: (...args) => source.read(...args) },
+      lengthOf,
+      { ...options, only },
+      async (chunk) => {
+        await store(chunk);
+        read += chunk.length;
+        onBytes(size / only.length);
+      },
+    );
   if (!direct) await pass(disk);
   else {
     await withFile(direct.path, pass);
     const later = await direct.later();
     try {
       const rewritten = await dataBytesByChunk(later, size);
-      const staleBytes = (chunk: number) => (rewritten[chunk] ? bytesToRead(chunk) : 0);
-      await readChunks(disk, staleBytes, options, async (chunk) => {
-        if (chunk.data) await store(chunk);
-      });
+      const stale = only.filter((chunk) => rewritten[chunk] !== 0);
+      await readChunks(disk, lengthOf, { ...options, only: stale }, store);
     } finally {
       later.close();
     }

@@ -2,7 +2,8 @@
 
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/datastore.ts';
-import type { FixedIndex } from '../../storage/datastore/index-file.ts';
+import { chunkSize, type FixedIndex } from '../../storage/datastore/index-file.ts';
+import { maxNbdRangeBytes } from '../../storage/nbd/client.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../core/decompress.ts';
 import { type BackupSource, noConfig } from '../core/source.ts';
@@ -120,19 +121,31 @@ async function fillDisk(
   signal: AbortSignal,
   onBytes: (length: number, isData: boolean) => Promise<void>,
 ): Promise<void> {
-  const zeros = index.zeroDigests(backup);
-  await mapConcurrent(index.count, await chunkConcurrency(backup, maxDownloads), async (chunk) => {
-    signal.throwIfAborted();
-    const [offset, length] = [index.offsetOf(chunk), index.lengthOf(chunk)];
-    const digest = index.digest(chunk).toString('hex');
-    const isData = !zeros.has(digest);
-    await onBytes(length, isData);
-    if (isData)
-      await withPooledBuffer(async (memory) =>
-        writeParts(target, offset, await backup.chunk(digest, memory)),
-      );
-    else await target.nothing(offset, length);
+  const pieces = piecesOf(index, index.zeroDigests(backup));
+  const workers = await chunkConcurrency(backup, maxDownloads);
+  // The workers share the generator, so the failure of one ends the loops of all.
+  await mapConcurrent(workers, workers, async () => {
+    for (const { offset, length, digest } of pieces) {
+      signal.throwIfAborted();
+      await onBytes(length, digest !== undefined);
+      if (digest === undefined) await target.nothing(offset, length);
+      else
+        await withPooledBuffer(async (memory) =>
+          writeParts(target, offset, await backup.chunk(digest, memory)),
+        );
+    }
   });
+}
+
+/** Yields each chunk with data, and the zeros between them in large ranges without a digest. */
+function* piecesOf(index: FixedIndex, zeros: ReadonlySet<string>) {
+  for (const run of index.runs()) {
+    const hex = run.digest.toString('hex');
+    const digest = zeros.has(hex) ? undefined : hex;
+    const step = digest === undefined ? maxNbdRangeBytes : chunkSize;
+    for (let done = 0; done < run.length; done += step)
+      yield { offset: run.offset + done, length: Math.min(step, run.length - done), digest };
+  }
 }
 
 /**

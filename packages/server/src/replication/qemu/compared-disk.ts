@@ -5,16 +5,22 @@
 
 import { sha256OnThread } from '../../host/native/sha256.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { streamTruncatedError } from '../../storage/streams/format.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 import { maxRecordBytes } from '../increment.ts';
 
-export const digestSize = 32;
+const digestSize = 32;
 /** Number of parts that are read and hashed concurrently. */
 const readAheadParts = 4;
+const maxZeroParts = maxNbdRangeBytes / maxRecordBytes;
 
+/** One part, or several consecutive parts that are all zeros. */
 export interface DiskPart {
   readonly offset: number;
   readonly length: number;
+  /** The digest of each of the `count` parts. */
   readonly digest: Buffer;
+  readonly count: number;
   /** Absent if the part is all zeros. */
   readonly data?: Buffer;
 }
@@ -42,10 +48,16 @@ export function withSize(disk: ReadDisk, size: number): ReadDisk {
 export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): AsyncGenerator<DiskPart> {
   const parts: Promise<DiskPart>[] = [];
   const hasData = await partsWithData(disk);
-  for (const [index, isData] of hasData.entries()) {
+  const wholeParts = Math.floor(disk.size / maxRecordBytes);
+  for (let index = 0, count = 1; index < hasData.length; index += count) {
     signal.throwIfAborted();
+    const isData = hasData[index] === 1;
+    const maxCount = isData ? 1 : Math.min(maxZeroParts, wholeParts - index);
+    count = 1;
+    while (count < maxCount && hasData[index + count] === 0) count++;
     const offset = index * maxRecordBytes;
-    const part = partOf(disk, offset, Math.min(maxRecordBytes, disk.size - offset), isData === 1);
+    const length = Math.min(count * maxRecordBytes, disk.size - offset);
+    const part = isData ? readPart(disk, offset, length) : zeroParts(offset, length, count);
     // Avoid an unhandled rejection. The error surfaces when the part is awaited.
     part.catch(() => {});
     parts.push(part);
@@ -54,16 +66,34 @@ export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): Async
   for (const part of parts) yield await part;
 }
 
-async function partOf(
-  disk: Pick<NbdClient, 'read'>,
-  offset: number,
-  length: number,
-  isData: boolean,
-): Promise<DiskPart> {
-  if (!isData) return { offset, length, digest: await digestOfZeros(length) };
+/** Encodes the digest with its count, or repeats it for a node of an earlier release. */
+export function encodeDigests({ digest, count }: DiskPart, hasCounts: boolean): Buffer {
+  if (!hasCounts) return Buffer.alloc(count * digestSize, digest);
+  const bytes = Buffer.concat([digest], digestSize + 4);
+  bytes.writeUInt32BE(count, digestSize);
+  return bytes;
+}
+
+/** Reads the next digest that `encodeDigests` has written. */
+export async function readDigests(
+  input: ByteReader,
+  hasCounts: boolean,
+): Promise<Pick<DiskPart, 'digest' | 'count'>> {
+  const bytes = await input.readExactly(digestSize + (hasCounts ? 4 : 0), streamTruncatedError);
+  return {
+    digest: Buffer.from(bytes.subarray(0, digestSize)),
+    count: hasCounts ? bytes.readUInt32BE(digestSize) : 1,
+  };
+}
+
+async function zeroParts(offset: number, length: number, count: number): Promise<DiskPart> {
+  return { offset, length, count, digest: await digestOfZeros(length / count) };
+}
+
+async function readPart(disk: Pick<NbdClient, 'read'>, offset: number, length: number): Promise<DiskPart> {
   const data = Buffer.allocUnsafe(length);
   await disk.read(offset, data);
-  return { offset, length, digest: await sha256OnThread(data), data };
+  return { offset, length, count: 1, digest: await sha256OnThread(data), data };
 }
 
 const zeros = new Map<number, Promise<Buffer>>();

@@ -129,7 +129,7 @@ async function partsOf(
       }
   })();
   const input = partial<ConstructorParameters<typeof IncrementWriter>[1]>({
-    read: async () => (await digests.next()).value as Buffer,
+    readExactly: async () => (await digests.next()).value as Buffer,
   });
   const connection = partial<ConstructorParameters<typeof IncrementWriter>[0]>({
     write: () => true,

@@ -1,7 +1,6 @@
 /** Sends the parts of a disk that the target does not have yet. */
 import type { Writable } from 'node:stream';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
-import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { DataConnections } from '../../transfer/data-connections.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
@@ -17,7 +16,7 @@ import {
   withData,
 } from '../increment.ts';
 import { releaseRecordBuffer } from '../record-buffers.ts';
-import { digestedParts, digestSize, type ReadDisk } from './compared-disk.ts';
+import { digestedParts, type ReadDisk, readDigests } from './compared-disk.ts';
 import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
 import type { SendMode } from './protocol.ts';
 
@@ -53,6 +52,8 @@ export class IncrementWriter {
     private readonly signal: AbortSignal,
     /** Absent if the target runs an older release, which expects the data on the main connection. */
     private readonly dataConnections?: DataConnections,
+    /** See `ReplicaHead`. */
+    private readonly digestCounts = false,
   ) {}
 
   /** Sends a disk and returns the number of data bytes sent. */
@@ -112,10 +113,22 @@ export class IncrementWriter {
   }
 
   private async *differing(number: number, disk: SentDisk['disk']): AsyncGenerator<IncrementRecord> {
-    for await (const { offset, length, digest, data } of digestedParts(disk, this.signal)) {
-      const other = await this.input.read(digestSize);
-      if (other.length < digestSize) throw streamTruncatedError();
-      if (!other.equals(digest)) yield { disk: number, offset, length, ...(data ? { data } : {}) };
+    let other: Awaited<ReturnType<typeof readDigests>> = { digest: Buffer.alloc(0), count: 0 };
+    for await (const { offset, length, digest, count, data } of digestedParts(disk, this.signal)) {
+      const partBytes = length / count;
+      for (let done = 0; done < count; ) {
+        if (other.count === 0) other = await readDigests(this.input, this.digestCounts);
+        const common = Math.min(count - done, other.count);
+        if (!other.digest.equals(digest))
+          yield {
+            disk: number,
+            offset: offset + done * partBytes,
+            length: common * partBytes,
+            ...(data ? { data } : {}),
+          };
+        other = { ...other, count: other.count - common };
+        done += common;
+      }
     }
   }
 

@@ -17,6 +17,8 @@ export interface ReplicaGreeting {
   readonly snapshots?: readonly ReplicaSnapshot[];
   /** The port that takes the data of the records, if the offer has `connections`. Older nodes omit this. */
   readonly data?: DataAddress;
+  /** True if the target understands `ReplicaHead.digestCounts`. Older nodes omit this. */
+  readonly digestCounts?: boolean;
 }
 
 /**
@@ -35,4 +37,6 @@ export interface ReplicaHead {
   readonly modes: readonly SendMode[];
   /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
   readonly sizes?: readonly number[];
+  /** Asks the target to send each digest with a count, so that a long range of zeros needs only one. */
+  readonly digestCounts?: boolean;
 }

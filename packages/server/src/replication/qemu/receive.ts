@@ -17,7 +17,7 @@ import {
   writeReplica,
 } from '../target/replica.ts';
 import { withSource } from '../target/source-connection.ts';
-import { digestedParts, withSize } from './compared-disk.ts';
+import { digestedParts, encodeDigests, withSize } from './compared-disk.ts';
 import { IncrementFile } from './increment-file.ts';
 import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
@@ -47,6 +47,7 @@ async function receiveIncrement(
     snapshots,
     unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
     ...(data && { data: data.address }),
+    digestCounts: true,
   };
   connection.write(`${JSON.stringify(greeting)}\n`);
   const input = new ByteReader(connection);
@@ -109,14 +110,14 @@ export async function* directParts(
 async function sendDigests(
   connection: TLSSocket,
   disks: readonly ReplicaDisk[],
-  { modes, sizes = [] }: ReplicaHead,
+  { modes, sizes = [], digestCounts = false }: ReplicaHead,
   signal: AbortSignal,
 ): Promise<void> {
   for (const [index, disk] of disks.entries()) {
     if (modes[index] !== 'compare') continue;
     if (!('read' in disk)) throw new Error('the source compares a volume that has just been created');
-    for await (const { digest } of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
-      if (!connection.write(digest))
+    for await (const part of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
+      if (!connection.write(encodeDigests(part, digestCounts)))
         await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
   }
 }

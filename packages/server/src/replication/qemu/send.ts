@@ -53,7 +53,14 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     const { data } = greeting;
     dataConnections = data && DataConnections.connect(data);
     dataConnections?.closeWith(connection);
-    const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
+    const writer = new IncrementWriter(
+      connection,
+      input,
+      limit,
+      task.signal,
+      dataConnections,
+      greeting.digestCounts,
+    );
     const isCurrent =
       unchanged !== undefined &&
       unchanged === previous.unchanged &&
@@ -123,6 +130,7 @@ async function sendIncrement(
     moment,
     modes: volumes.map((volume) => modeOf(volume, since, greeting)),
     sizes: sizesFrom(states, 0),
+    digestCounts: greeting.digestCounts === true,
   };
   const options = {
     ...({ mode: 'snapshot', restart: false, disks } as const),

@@ -55,10 +55,10 @@ async function copyIndex(
   if (filename.endsWith('.fidx')) {
     const index = FixedIndex.decode(file);
     const sink = await target.beginIndex(name, size);
-    const { names, stored } = await copyChunks(source, sink, entry, [...index.places()], options);
+    const { names, stored } = await copyChunks(source, sink, entry, [...index.runs()], options);
     const copy = new FixedIndex(size);
-    for (let chunk = 0; chunk < index.count; chunk++)
-      copy.set(chunk, names.get(index.digest(chunk).toString('hex')) ?? index.digest(chunk));
+    for (const { digest, first, count } of index.runs())
+      copy.set(first, names.get(digest.toString('hex')) ?? digest, count);
     await sink.finish(copy);
     return stored;
   }

@@ -18,6 +18,16 @@ const headerSize = 4096;
 const headerOffsets = { uuid: 8, created: 24, checksum: 32, size: 64, chunkSize: 72 } as const;
 const dynamicEntrySize = 8 + digestSize;
 
+export interface ChunkRun {
+  readonly digest: Buffer;
+  /** Number of the first chunk, and the number of chunks. */
+  readonly first: number;
+  readonly count: number;
+  /** The same range in bytes. */
+  readonly offset: number;
+  readonly length: number;
+}
+
 /** Ordered list of the chunks of a disk. The last chunk may be shorter than the others. */
 export class FixedIndex {
   readonly count: number;
@@ -39,8 +49,31 @@ export class FixedIndex {
     return this.digests.subarray(chunk * digestSize, (chunk + 1) * digestSize);
   }
 
-  set(chunk: number, digest: Buffer): void {
-    digest.copy(this.digests, chunk * digestSize);
+  /** Sets the digest of `count` consecutive chunks. */
+  set(chunk: number, digest: Buffer, count = 1): void {
+    this.digests.fill(digest, chunk * digestSize, (chunk + count) * digestSize);
+  }
+
+  /** Yields each run of consecutive equal chunks between two chunk numbers. A sparse disk has few of them. */
+  *runs(from = 0, to = this.count): Generator<ChunkRun> {
+    const { digests } = this;
+    // Each digest of a run equals the one before it, so a range is compared with itself, shifted by one digest.
+    const continuesRun = (chunk: number, count: number) => {
+      const [start, end] = [chunk * digestSize, (chunk + count) * digestSize];
+      return digests.compare(digests, start - digestSize, end - digestSize, start, end) === 0;
+    };
+    for (let first = from; first < to; ) {
+      let next = first + 1;
+      for (let step = 1; step > 0 && next < to; ) {
+        step = Math.min(step, to - next);
+        if (continuesRun(next, step)) [next, step] = [next + step, step * 2];
+        else step >>= 1;
+      }
+      const offset = this.offsetOf(first);
+      const length = Math.min(this.size, this.offsetOf(next)) - offset;
+      yield { digest: this.digest(first), first, count: next - first, offset, length };
+      first = next;
+    }
   }
 
   /** Returns the length of a chunk in bytes. */
@@ -158,15 +191,12 @@ export const sizeInHeader = (file: Buffer): number | undefined =>
 
 /**
  * Yields the chunk digests of a fixed or dynamic index file, for callers that only need to know which chunks
- * are in use.
+ * are in use. Consecutive equal chunks of a disk are yielded once.
  */
 export function* digestsIn(file: Buffer): Generator<Buffer> {
   const isDynamic = file.subarray(0, 8).equals(dynamicMagic);
   if (isDynamic) for (const { digest } of DynamicIndex.decode(file)) yield digest;
-  else {
-    const index = FixedIndex.decode(file);
-    for (let chunk = 0; chunk < index.count; chunk++) yield index.digest(chunk);
-  }
+  else for (const { digest } of FixedIndex.decode(file).runs()) yield digest;
 }
 
 /** Returns each digest of the index files once, in hex. */

@@ -36,15 +36,13 @@ export class StoredDisk implements ServedDisk {
 
   extents(offset: number, length: number): readonly Extent[] {
     const extents: { length: number; zero: boolean }[] = [];
-    for (let done = 0; done < length; ) {
-      const chunk = Math.floor((offset + done) / chunkSize);
-      const end = this.index.offsetOf(chunk) + this.index.lengthOf(chunk);
-      const part = Math.min(length - done, end - offset - done);
-      const zero = this.zeros.has(this.digest(chunk));
+    const end = offset + length;
+    for (const run of this.index.runs(Math.floor(offset / chunkSize), Math.ceil(end / chunkSize))) {
+      const part = Math.min(end, run.offset + run.length) - Math.max(offset, run.offset);
+      const zero = this.zeros.has(run.digest.toString('hex'));
       const last = extents.at(-1);
       if (last?.zero === zero) last.length += part;
       else extents.push({ length: part, zero });
-      done += part;
     }
     return extents;
   }

@@ -11,7 +11,7 @@ import type { ServedDisk } from '../../../storage/nbd/server.ts';
 export interface ChunkOrder {
   /** Aborted once the disk can no longer be read. */
   readonly signal: AbortSignal;
-  /** Returns the number of a chunk that has not been returned before. Call it once per chunk. */
+  /** Returns the number of a chunk that has been neither returned nor released. Call it once per such chunk. */
   next(): number;
   /** Frees the old data of a chunk, which must not be read afterward. */
   release(chunk: number): void;
