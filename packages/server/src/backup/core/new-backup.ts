@@ -35,6 +35,7 @@ export function beginSnapshot(
   return datastore
     .begin({ ...request, ...options }, (name) => task.undo(snapshotUndo, { storage, name }))
     .catch((error: unknown) => {
-      throw isServerFull(error) || isNoSpace(error) ? storageFull(storage, error) : error;
+      // With a bucket or a server, ENOSPC is about a file on this node.
+      throw isServerFull(error) || (space && isNoSpace(error)) ? storageFull(storage, error) : error;
     });
 }
