@@ -140,8 +140,11 @@ export async function withFleecing<T>(
       // If the guest shuts down during the backup, keep QEMU alive until the backup ends.
       await qmp.execute('set-action', { shutdown: 'pause' });
       // Switch all disks atomically. QEMU blocks guest writes while it reopens the nodes.
-      const begin = async () =>
-        void (await qmp.execute('blockdev-reopen', { options: filters }, graphChangeOptions));
+      const begin = async () => {
+        // QEMU aborts on an empty list, which a VM with nothing but a TPM state or excluded disks has.
+        if (filters.length > 0)
+          await qmp.execute('blockdev-reopen', { options: filters }, graphChangeOptions);
+      };
       if (options.hold) await options.hold(qmp, begin);
       else if (!(await whileFrozen(services, vmid, qmp, task, begin))) await begin();
       await disableDirtyBitmaps(qmp, changes.values());
