@@ -1,7 +1,7 @@
 /** Tests writing a new image. */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
@@ -82,6 +82,16 @@ test('names a full image that is written through qemu-nbd, and keeps the cause',
     message: "The storage of 'disk' is full.",
     cause: { code: 'ENOSPC' },
   });
+});
+
+test('allocates nothing for the zeros of a new image that is too large to be written directly', async () => {
+  const folder = await newFolder();
+  const filename = join(folder, 'disk');
+  await run('qemu-img', ['create', '-f', 'qcow2', filename, '16T']);
+  const { size } = await stat(filename);
+  const image = { source: { driver: 'file', filename }, format: 'qcow2' } as const;
+  await withNewImage(image, true, optionsIn(folder), (disk) => disk.writeZeroes(0, 1024 ** 3));
+  expect((await stat(filename)).size).toBe(size);
 });
 
 test('reports why qemu-nbd cannot open an image', async () => {

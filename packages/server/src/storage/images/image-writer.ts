@@ -47,7 +47,15 @@ export async function withNewImage<T>(
     if (canWriteDirectly(image, isZeroed))
       file = await VolumeFile.open(String(image.source.filename), options.bypassesCache === true).catch(fail);
     const disk = file && image.format === 'qcow2' ? await Qcow2Writer.open(file).catch(fail) : file;
-    if (!disk) return await throughQemu(image, options, fill);
+    if (!disk)
+      return await throughQemu(image, options, (client) =>
+        fill({
+          write: (offset, data) => client.write(offset, data),
+          // QEMU would allocate the tables for the range, which is 2 GiB for an empty qcow2 image of 16 TiB.
+          writeZeroes: async (offset, length) => (isZeroed ? undefined : client.writeZeroes(offset, length)),
+          flush: () => client.flush(),
+        }),
+      );
     const waitForSpace = image.mustWait && spaceWaiter(image.mustWait, options.signal);
     const zeroing = new ConcurrencyLimit(maxZeroingSteps, Number.POSITIVE_INFINITY);
     const result = await fill({
