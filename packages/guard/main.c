@@ -56,7 +56,7 @@
 /*
  * WAITING: no heartbeat has succeeded yet, and the watchdog is not armed.
  * ALIVE: heartbeats are succeeding, and HA guests may run.
- * FROZEN: the deadline has passed. The next heartbeat decides whether the HA guests continue or are killed.
+ * FROZEN: the deadline has passed. The next heartbeat decides for each HA guest whether it continues or is killed.
  * KILLING: an HA guest may still have processes.
  * IDLE: no HA guest has processes, and none may start until the next successful heartbeat.
  */
@@ -72,6 +72,8 @@ struct guest {
   /* Whether it ran at the last heartbeat. If it has exited since, its writes may still be queued. */
   bool may_have_writes;
   bool frozen;
+  /* In phase FROZEN: its processes or held writes may continue only if no other node has owned it since the freeze. */
+  bool needs_proof;
   bool listed;
   /* The next list may have been computed before the announcement, so it does not change this guest. */
   bool announced;
@@ -162,11 +164,13 @@ __attribute__((format(printf, 1, 2))) static void log_line(const char *format, .
   send_to_heartbeat(line, (size_t)length + 5);
 }
 
+/* Sends all guests or, in phase FROZEN, those that need a proof. */
 static void send_guest_list(void) {
   static char line[LINE];
-  size_t length = (size_t)sprintf(line, "guests");
+  size_t length = (size_t)sprintf(line, "%s", phase == FROZEN ? "frozen" : "guests");
   for (size_t at = 0; at < guest_count && length < sizeof line - 16; at++)
-    length += (size_t)sprintf(line + length, " %u", guests[at].vmid);
+    if (phase != FROZEN || guests[at].needs_proof)
+      length += (size_t)sprintf(line + length, " %u", guests[at].vmid);
   line[length++] = '\n';
   send_to_heartbeat(line, length);
 }
@@ -204,7 +208,7 @@ static void start_heartbeat(void) {
   to_heartbeat = in[1];
   from_heartbeat.fd = out[0];
   from_heartbeat.length = 0;
-  if (phase == ALIVE)
+  if (phase == ALIVE || phase == FROZEN)
     send_guest_list();
 }
 
@@ -357,6 +361,7 @@ static void freeze_guests(void) {
     struct guest *guest = &guests[at];
     if (guest->kill_pending || !guest_has_processes(guest->vmid))
       continue;
+    guest->needs_proof = guest->needs_proof || (!guest->frozen && can_freeze(guest));
     guest->frozen = can_freeze(guest);
     guest->kill_pending = !guest->frozen || !freeze_guest(guest->vmid);
   }
@@ -367,8 +372,10 @@ static void expire(const char *reason, int64_t latest) {
   size_t freezable = 0;
   bool needs_reset = false;
   for (size_t at = 0; at < guest_count; at++) {
+    guests[at].needs_proof = false;
     if (!is_active(&guests[at]))
       continue;
+    guests[at].needs_proof = can_freeze(&guests[at]);
     freezable += can_freeze(&guests[at]);
     needs_reset = needs_reset || guests[at].method == RESET;
     must_hold = must_hold || guests[at].method == HOLD;
@@ -382,12 +389,16 @@ static void expire(const char *reason, int64_t latest) {
   reset_at = latest;
   is_contained = false;
   freeze_guests();
+  send_guest_list();
   log_line("%s: freezing %zu HA guests%s%s", reason, freezable, must_hold ? ", blocking NFS" : "",
            any_kill_pending() ? ", killing those that cannot be frozen" : "");
 }
 
 /* Takes over the frozen guests of a guard that has died. Its watchdog keeps running until they are contained. */
 static void adopt_frozen_guests(void) {
+  /* The writes behind an inherited hold may be those of any guest on NFS. */
+  for (size_t at = 0; must_hold && at < guest_count; at++)
+    guests[at].may_have_writes = guests[at].method == HOLD;
   for (size_t at = 0; at < guest_count; at++) {
     if (!guest_is_frozen(guests[at].vmid))
       continue;
@@ -435,7 +446,8 @@ static void become_alive(void) {
   last_fed = 0;
   must_hold = false;
   for (size_t at = 0; at < guest_count; at++)
-    thaw(&guests[at]);
+    if (!guests[at].kill_pending)
+      thaw(&guests[at]);
   send_guest_list();
   log_line("heartbeats succeed: HA guests may run here");
 }
@@ -443,58 +455,137 @@ static void become_alive(void) {
 struct lease {
   int64_t sent;
   int64_t end;
+  /* The etcd revision of the heartbeat, or 0 for a ping. */
+  long long revision;
+  /* The rest of the line. */
+  char *vmids;
 };
 
-/* Parses `SENT [DEADLINE-MS]`. SENT is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
+/* Parses `SENT [DEADLINE-MS [REVISION [VMID...]]]`. SENT is in nanoseconds on CLOCK_MONOTONIC, the clock that Node.js uses. */
 static struct lease parse_lease(char *text) {
   int64_t sent = strtoll(text, &text, 10);
-  int64_t deadline_ms = strtoll(text, NULL, 10);
+  int64_t deadline_ms = strtoll(text, &text, 10);
+  long long revision = strtoll(text, &text, 10);
   /* Numbers that would overflow count as a lease that has expired. */
   if (sent < 0 || sent > INT64_MAX / 4 || deadline_ms > INT64_MAX / 4 / MILLISECOND)
-    return (struct lease){0, 0};
+    return (struct lease){0, 0, 0, text};
   sent += time_asleep();
-  return (struct lease){sent, sent + (deadline_ms > 0 ? deadline_ms * MILLISECOND : default_deadline)};
+  return (struct lease){sent, sent + (deadline_ms > 0 ? deadline_ms * MILLISECOND : default_deadline), revision, text};
 }
 
-static void handle_heartbeat(struct lease lease) {
+static void accept_proof(unsigned vmid, enum method method) {
+  (void)method;
+  struct guest *guest = find_guest(vmid);
+  if (guest)
+    guest->needs_proof = false;
+}
+
+/* Thaws the guests in `proven` and kills the other frozen ones, which may have run on another node. */
+static void end_freeze(char *proven) {
+  for_each_vmid(proven, accept_proof);
+  for (size_t at = 0; at < guest_count; at++) {
+    if (!guests[at].needs_proof)
+      continue;
+    log_line("guest %u may have had another owner since it was frozen, and is killed", guests[at].vmid);
+    guests[at].kill_pending = true;
+    /* The hold cannot release the writes of some guests and discard those of others. */
+    if (guests[at].method == HOLD) {
+      kill_all("the held writes cannot be released");
+      return;
+    }
+  }
+  become_alive();
+}
+
+/* `has_proof` is set if the heartbeat has checked the owners of the frozen guests. */
+static void handle_heartbeat(struct lease lease, bool has_proof) {
   int64_t time = now();
   if (lease.sent > time || lease.sent <= not_before || time >= lease.end)
+    return;
+  if (phase == FROZEN && (!has_proof || !arm_watchdog()))
     return;
   if (lease.sent > last_sent)
     last_sent = lease.sent;
   if (lease.end > expires_at)
     expires_at = lease.end;
-  if (phase != ALIVE && phase != KILLING && has_guest_list && !any_kill_pending())
+  if (phase == FROZEN && !any_kill_pending())
+    end_freeze(lease.vmids);
+  else if ((phase == WAITING || phase == IDLE) && has_guest_list && !any_kill_pending())
     become_alive();
+  if (phase == ALIVE && lease.revision > 0) {
+    char line[32];
+    send_to_heartbeat(line, (size_t)snprintf(line, sizeof line, "running %lld\n", lease.revision));
+  }
   for (size_t at = 0; phase == ALIVE && at < guest_count; at++)
     guests[at].may_have_writes = queues_writes(&guests[at]) && guest_has_processes(guests[at].vmid);
+}
+
+/* Other nodes may already have taken over the guests in `list`. */
+static void handle_fence(char *list) {
+  for_each_vmid(list, mark_for_kill);
+  if (phase == ALIVE || phase == FROZEN)
+    kill_all("this node was fenced");
+  else if (!any_kill_pending())
+    send_to_heartbeat("gone\n", 5);
+}
+
+static void mark_if_active(unsigned vmid, enum method method) {
+  struct guest *guest = find_guest(vmid);
+  if ((guest && guest->needs_proof) || guest_has_processes(vmid))
+    mark_for_kill(vmid, method);
+}
+
+/* Handles `REVISION VMID...`: like `handle_fence`, but the frozen guests that are not listed stay frozen. */
+static void handle_release(char *text) {
+  long long revision = strtoll(text, &text, 10);
+  if (phase != FROZEN) {
+    handle_fence(text);
+    return;
+  }
+  for_each_vmid(text, mark_if_active);
+  for (size_t at = 0; at < guest_count; at++) {
+    if (!guests[at].kill_pending)
+      continue;
+    if (guests[at].needs_proof && guests[at].method == HOLD) {
+      kill_all("this node was fenced");
+      return;
+    }
+    guests[at].needs_proof = false;
+  }
+  continue_killing();
+  send_guest_list();
+  if (!any_kill_pending()) {
+    char line[32];
+    send_to_heartbeat(line, (size_t)snprintf(line, sizeof line, "released %lld\n", revision));
+  } else if (is_contained) {
+    is_contained = false;
+    reset_at = now() + watchdog_timeout * SECOND;
+    log_line("this node was fenced: killing the HA guests that were taken over");
+  }
 }
 
 /* See `GuardMessages` in packages/server/src/cluster/fencing/heartbeat.ts. */
 static void handle_heartbeat_line(char *line) {
   if (strncmp(line, "sent ", 5) == 0)
-    handle_heartbeat(parse_lease(line + 5));
+    handle_heartbeat(parse_lease(line + 5), false);
+  else if (strncmp(line, "thaw ", 5) == 0)
+    handle_heartbeat(parse_lease(line + 5), true);
   else if (strncmp(line, "acknowledged ", 13) == 0) {
     if (phase == ALIVE)
-      handle_heartbeat(parse_lease(line + 13));
+      handle_heartbeat(parse_lease(line + 13), false);
     else
       send_to_heartbeat("expired\n", 8);
   } else if (strncmp(line, "limit ", 6) == 0) {
     int64_t end = parse_lease(line + 6).end;
     if (end < expires_at)
       expires_at = end;
-  } else if (strcmp(line, "abandon") == 0)
-    abandon();
-  else if (strncmp(line, "kill ", 5) == 0)
+  } else if (strncmp(line, "kill ", 5) == 0)
     for_each_vmid(line + 5, mark_for_kill);
-  else if (strncmp(line, "fenced", 6) == 0) {
-    /* Other nodes may already have taken over these guests. */
-    for_each_vmid(line + 6, mark_for_kill);
-    if (phase == ALIVE || phase == FROZEN)
-      kill_all("this node was fenced");
-    else if (!any_kill_pending())
-      send_to_heartbeat("gone\n", 5);
-  } else if (strcmp(line, "ended") == 0)
+  else if (strncmp(line, "fenced", 6) == 0)
+    handle_fence(line + 6);
+  else if (strncmp(line, "release ", 8) == 0)
+    handle_release(line + 8);
+  else if (strcmp(line, "ended") == 0)
     ending_until = 0;
   advance_reset();
 }
@@ -676,8 +767,10 @@ static void check_timers(void) {
       return;
     }
     /* Catches a network device that a task has added in the meantime. */
-    if (phase == FROZEN)
+    if (phase == FROZEN) {
       freeze_guests();
+      send_guest_list();
+    }
     feed_watchdog(&watchdog);
     last_fed = time;
   }

@@ -2,8 +2,8 @@
  * Fails the node that runs an HA guest. The guest must run on another node within 20 s, never run on two
  * nodes at once, and keep every record that it reported as written.
  *
- * A normal test run covers one power loss. `./ryokan test exploration` runs 20 failovers across all kinds of
- * faults. RYOKAN_FAILOVERS sets the number of failovers.
+ * A normal test run covers a power loss, and a partition just after that node has returned. `./ryokan test exploration`
+ * runs 20 failovers across all kinds of faults. RYOKAN_FAILOVERS sets the number of failovers.
  *
  * @module-tag safety
  */
@@ -29,7 +29,7 @@ import {
 import { canRun } from './can-run.ts';
 import { Victim } from './faults.ts';
 
-const count = Number(process.env.RYOKAN_FAILOVERS ?? 1);
+const count = Number(process.env.RYOKAN_FAILOVERS ?? 2);
 const vmid = 1300;
 /** Maximum time from the fault until the guest's process exists on another node. */
 const failoverLimitSeconds = 20;
@@ -89,26 +89,6 @@ async function waitForGuard(node: LabNode): Promise<void> {
     every: 250,
     what: `${node.name} under its guard`,
   });
-}
-
-/**
- * Waits until the node's daemon sees the whole cluster again, which can take longer than for its guard. A fault
- * before that overlaps the previous one, and HA then waits as after an outage of the cluster.
- */
-async function waitForReturn(node: LabNode): Promise<void> {
-  await waitForGuard(node);
-  const seesCluster = async () => {
-    const output = await node.cli(['pvesh', 'get', '/cluster/status', '--output-format', 'json']);
-    const entries: { quorate?: number; online?: number }[] = JSON.parse(output);
-    return entries.every(({ quorate, online }) => (quorate ?? online) === 1);
-  };
-  await waitFor(() => seesCluster().catch(() => false), {
-    timeout: 60,
-    every: 500,
-    what: `the return of ${node.name}`,
-  });
-  // The node's HA manager notices the return in its next round.
-  await sleep(2000);
 }
 
 beforeAll(async () => {
@@ -222,7 +202,8 @@ async function fail({ name, inject, heal }: Failure): Promise<number> {
   await waitForNewRecords();
   await heal(victim);
   for (const other of others) await other.restoreTraffic().catch(() => {});
-  await waitForReturn(from);
+  // The next fault follows at once, and must not be mistaken for an outage of the cluster.
+  await waitForGuard(from);
   note('healed');
   return seconds;
 }
@@ -236,7 +217,7 @@ async function disturb({ name, inject, heal }: Failure): Promise<void> {
   await heal(victim);
   await waitForNewRecords();
   expect(hosts()).toEqual([at]);
-  await waitForReturn(victim.node);
+  await waitForGuard(victim.node);
 }
 
 test(

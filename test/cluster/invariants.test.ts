@@ -78,9 +78,11 @@ class Game {
     await this.#play(name, name ? stepKinds[name]?.(this.site, this.random) : undefined, mix !== 'step');
   }
 
-  /** Sets the deadline of the node that runs the container on the shared storage. */
+  /** Sets the deadline of the node that runs the container on the shared storage. Replicas start without a wait. */
   async setResetDeadline(seconds: number): Promise<void> {
-    await this.site.host('pve1').cli('pvesh', 'set', '/cluster/options', '--ha', `reset-deadline=${seconds}`);
+    await this.site
+      .host('pve1')
+      .cli('pvesh', 'set', '/cluster/options', '--ha', `reset-deadline=${seconds},replica-wait=0`);
     await sleep(5000);
   }
 

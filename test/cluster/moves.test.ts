@@ -249,7 +249,7 @@ test('recovers a VM and a container from their replicas when their node fails', 
   };
   await waitFor(isManaged, { timeout: 60, every: 500, what: () => `HA looks after both: ${status}` });
   await node('pve1').cutPower();
-  await waitForGuestsOn({ 1420: 'pve2', 1421: 'pve2' }, 'pve3', 90);
+  await waitForGuestsOn({ 1420: 'pve2', 1421: 'pve2' }, 'pve3', 150);
   const jobs = await node('pve2').cli(['pvesr', 'list']);
   expect(jobs).toMatch(/1420-0 +local\/pve[12]/);
   expect(jobs).toMatch(/1421-0 +local\/pve[12]/);

@@ -293,8 +293,8 @@ const shell = async (script: string) => (await run('nsenter', inGuardNetwork('sh
 const counting = () => `while :; do echo >> ${folder}/count; sleep 0.02; done`;
 
 /** A long deadline keeps a busy machine from freezing the guests before the test does. */
-async function renew(): Promise<void> {
-  say('sent NOW 600000');
+async function renew(proven = '100'): Promise<void> {
+  say(`thaw NOW 600000 7 ${proven}`);
   await waitForPhase('alive');
 }
 
@@ -321,7 +321,7 @@ test.each(hierarchies)(
     const [guest, unfreezable] = [await runGuest(100, '100', counting()), await runGuest(101)];
     let count = await freeze();
     await until('the end of the other guest', () => !isRunning(unfreezable));
-    say(`sent ${process.hrtime.bigint() - 2_000_000n} 1\nacknowledged NOW 600000`);
+    say(`thaw ${process.hrtime.bigint() - 2_000_000n} 1 7 100\nsent NOW 600000 7\nacknowledged NOW 600000`);
     await until('the refusal', () => heartbeatInput().includes('expired\n'));
     expect(await queryGuard('end open')).toBe('an HA guest runs on this node');
     await replaceGuard();
@@ -340,6 +340,33 @@ test.each(hierarchies)(
     await runGuest(100);
   },
 );
+
+test.each([
+  ['has no proof of ownership', async () => {}],
+  [
+    'was taken over under a fence',
+    async () => {
+      const release = () => say('release 5 100 102');
+      await until('the release', () => heartbeatInput().includes('released 5\n') || Boolean(release()));
+      expect(await phase()).toBe('frozen');
+    },
+  ],
+])('kills a frozen guest that %s, and thaws the other', async (_title, prepare) => {
+  await replaceGuard();
+  await queryGuard('guests 100* 101* 102*');
+  await renew();
+  const lost = await runGuest(100, '100', `while :; do echo >> ${folder}/lost; sleep 0.02; done`);
+  await runGuest(101, '101', counting());
+  const count = await freeze();
+  const lostCount = readLog('lost').length;
+  expect(heartbeatInput()).toMatch(/running 7\n.*frozen 100 101\n/s);
+  await prepare();
+  await renew('101');
+  await until('the end of the guest', () => !isRunning(lost));
+  await until('progress', () => readLog('count').length > count);
+  expect(readLog('lost').length).toBe(lostCount);
+  expect(watchdogLog).not.toContain('R');
+});
 
 test('keeps a container frozen and off the network when a backup thaws it', async () => {
   await replaceGuard();
@@ -372,32 +399,42 @@ const record = (data) => require('node:fs').appendFileSync(process.argv[1], data
 net.createServer((socket) => socket.on('data', record))
   .listen(2049, '127.0.0.1', () => process.stdin.pipe(net.connect(2049, '127.0.0.1')));`;
 
-test('holds back NFS traffic until the thaw, and resets a fenced node without releasing it', async () => {
-  await replaceGuard();
-  await shell('ip link set lo up');
-  const client = spawn('nsenter', inGuardNetwork(process.execPath, '-e', nfsConnection, join(folder, 'nas')));
-  guests.push(client);
-  client.stdin.write('a');
-  await until('the first write', () => readLog('nas') === 'a');
-  await queryGuard('guests 100~');
-  await renew();
-  await runGuest(100);
-  await freeze();
-  client.stdin.write('b');
-  await until('the protected table', async () => (await shell('nft list tables')).includes('owned'));
-  await shell('nft flush ruleset');
-  await sleep(700);
-  expect(readLog('nas')).toBe('a');
-  await renew();
-  await until('the held write', () => readLog('nas') === 'ab');
+test.each([
+  ['a fence', 'fenced 100'],
+  ['a takeover', 'release 5 100'],
+  ['a change of owner', 'thaw NOW 600000 7'],
+])(
+  'holds back NFS traffic until the thaw, and resets without releasing it after %s',
+  async (_title, loss) => {
+    await replaceGuard();
+    await shell('ip link set lo up');
+    const client = spawn(
+      'nsenter',
+      inGuardNetwork(process.execPath, '-e', nfsConnection, join(folder, 'nas')),
+    );
+    guests.push(client);
+    client.stdin.write('a');
+    await until('the first write', () => readLog('nas') === 'a');
+    await queryGuard('guests 100~');
+    await renew();
+    await runGuest(100);
+    await freeze();
+    client.stdin.write('b');
+    await until('the protected table', async () => (await shell('nft list tables')).includes('owned'));
+    await shell('nft flush ruleset');
+    await sleep(700);
+    expect(readLog('nas')).toBe('a');
+    await renew();
+    await until('the held write', () => readLog('nas') === 'ab');
 
-  await freeze();
-  client.stdin.write('c');
-  say('fenced 100');
-  await until('the reset', () => watchdogLog.endsWith('R'));
-  expect(await queryGuard('end fenced')).not.toBe('ended');
-  expect([readLog('nas'), heartbeatInput().includes('gone\n')]).toEqual(['ab', false]);
-});
+    await freeze();
+    client.stdin.write('c');
+    say(loss);
+    await until('the reset', () => watchdogLog.endsWith('R'));
+    expect(await queryGuard('end fenced')).not.toBe('ended');
+    expect([readLog('nas'), heartbeatInput().includes('gone\n')]).toEqual(['ab', false]);
+  },
+);
 
 /** Kills the guard while it holds the writes of a guest that has exited, and starts another in the same network. */
 async function inheritHold(): Promise<void> {

@@ -22,7 +22,7 @@ void reset_now(const struct watchdog *device) { (void)device; }
 int enter(int argc, char **argv) { return (void)argv, argc; }
 
 static void fuzz_once(void) {
-  static const char *const words[] = {"guests", "announce ", "abandon", "enter ", "status", "end open", "end fenced", "sent ",
+  static const char *const words[] = {"guests", "announce ", "abandon", "enter ", "status", "end open", "end fenced", "sent ", "thaw ", "release ",
                                       "acknowledged ", "limit ", "kill ", "fenced", "ended", " 100", " 101!", " 102*", " 103~", " "};
   static char line[LINE];
   /* A heartbeat process that seems to run keeps the guard from starting one. */

@@ -204,6 +204,15 @@ export const clusterOptionFields = {
               'Seconds without contact with the cluster after which a node resets itself, if it cannot hold back the writes of an HA guest. A failover from that node waits as long.',
           }),
         ),
+        'replica-wait': Optional(
+          Type.Integer({
+            minimum: 0,
+            maximum: 86_400,
+            default: 60,
+            description:
+              'Seconds for which a replicated guest waits for its failed node. A start from the replica loses the writes since the last replication.',
+          }),
+        ),
         'cold-start-wait': Optional(
           Type.Integer({
             minimum: 120,

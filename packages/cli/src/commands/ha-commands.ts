@@ -17,6 +17,7 @@ const statusLine = ({ type, status }: Row): string => `${text(type)} ${text(stat
 /** The warning has a line of its own, because scripts parse the service lines. */
 function warningLine(row: Row): string {
   const warning = (problem: string) => `warning ${text(row.sid)} ${problem}\n`;
+  if (row.advice !== undefined) return `warning ${text(row.type)} ${text(row.advice)}\n`;
   if (row['recovery-in'] !== undefined)
     return warning(
       `waits another ${text(row['recovery-in'])} s for node ${text(row.node)}; 'ha-manager recover-now' ends the wait`,

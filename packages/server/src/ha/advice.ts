@@ -2,7 +2,7 @@
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { limits } from '../cluster/fencing/keys.ts';
-import { readMembers } from '../cluster/members-document.ts';
+import { type Members, readMembers, votersOf } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { readMounts } from '../host/mount-table.ts';
@@ -30,7 +30,9 @@ export async function adviceFor(
   const others = Object.keys(members.nodes).filter((node) => node !== guestOwner(services.store, vmid)?.node);
   const blockingReasons = others.map((node) => services.ha.env.recoveryBlockingReason(sid, node));
   const hasNoTarget = others.length > 0 && blockingReasons.every((reason) => reason !== undefined);
+  const noWitness = missingWitnessAdvice(members);
   return [
+    ...(noWitness ? [noWitness] : []),
     ...(others.length === 0
       ? [msg('ha.adviceOnlyNode')`The cluster has no other node that could run the guest`]
       : []),
@@ -40,4 +42,14 @@ export async function adviceFor(
     ...(reset ? [reset] : []),
     ...singleLinkAdvice(services.store, { isLab: isLabNode(services.settings) }),
   ];
+}
+
+/** Warns of HA in a cluster of two nodes, of which only one has a vote. */
+export function missingWitnessAdvice(members: Members | undefined): AnyText | undefined {
+  if (!members || Object.keys(members.nodes).length < 2) return undefined;
+  const [voter, ...others] = votersOf(members);
+  if (voter === undefined || others.length > 0) return undefined;
+  return msg(
+    'ha.adviceNoWitness',
+  )`The cluster has no witness, so only node '${voter}' has a vote. If that node fails, no guest fails over, and the HA guests of the other node stop working too. Add a witness with 'pvecm qdevice setup', or a third node`;
 }

@@ -236,6 +236,9 @@ export class Agent {
 
   private stop(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
     const { env } = this;
+    // A guest whose config has been moved away is stopped by runtime/stray-guests.ts. Its start may still be running.
+    const { node: owner = env.node } = env.configuration().services.get(sid) ?? {};
+    if (owner !== env.node && (env.isRunning(sid) || order.work !== undefined)) return;
     if (!env.isRunning(sid)) {
       if (status.state === 'request_stop') this.finish(sid, status, exit.done);
       return;

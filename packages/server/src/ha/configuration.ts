@@ -72,7 +72,11 @@ export interface Configuration {
   readonly shutdownPolicy: ShutdownPolicy;
   /** Seconds for which a replicated guest waits for its node after an outage, if configured. */
   readonly coldStartWait?: number;
+  /** Seconds for which a replicated guest waits for its failed node, if configured. */
+  readonly replicaWait?: number;
 }
+
+export const defaultReplicaWaitSeconds = 60;
 
 /** Contents of the config documents. A missing document is undefined. */
 export interface Documents {
@@ -100,7 +104,8 @@ export function readConfiguration(
     rules: [...parseRules(documents.rules ?? ''), ...groupsAsRules(groups, services)],
     scheduling: readScheduling(documents.crs),
     shutdownPolicy: readShutdownPolicy(documents.ha),
-    coldStartWait: readColdStartWait(documents.ha),
+    coldStartWait: readSeconds('cold-start-wait', documents.ha),
+    replicaWait: readSeconds('replica-wait', documents.ha),
   };
 }
 
@@ -166,8 +171,8 @@ export function schedulingOf(given: Readonly<Record<string, unknown>>): Scheduli
   };
 }
 
-function readColdStartWait(text = ''): number | undefined {
-  const seconds = /(?:^|[, ])cold-start-wait=(\d+)/.exec(text)?.[1];
+function readSeconds(key: string, text = ''): number | undefined {
+  const seconds = new RegExp(`(?:^|[, ])${key}=(\\d+)`).exec(text)?.[1];
   return seconds === undefined ? undefined : Number(seconds);
 }
 

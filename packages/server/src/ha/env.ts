@@ -79,6 +79,14 @@ export interface ManagerEnv extends CommonEnv {
    * is not proof. Calling this method may initiate a storage fence.
    */
   isFenced(node: string): boolean;
+  /** Returns whether the node was fenced by its own clean shutdown, which replicates its guests a last time. */
+  hasLeftCleanly(node: string): boolean;
+  /** Returns whether the guard of a node covers the guest. Otherwise `takeOver` refuses to recover it. */
+  isGuardedOn(sid: Sid, node: string): boolean;
+  /** Returns whether this node is the only voter and has no network. See cluster/fencing/uplinks.ts. */
+  isCutOff?(): boolean;
+  /** Returns whether the heartbeats show that the node took part after the last outage of the cluster. */
+  hasReturned?(node: string): boolean;
   /** Returns the seconds for which no node is fenced, after an outage of the cluster. */
   fenceGrace?(): number;
   endFenceGrace?(): void;

@@ -4,7 +4,8 @@
  */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Beat, deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
-import { type Configuration, vmidOf } from './configuration.ts';
+import { offlineAfterMs } from '../cluster/fencing/peer-liveness.ts';
+import { type Configuration, defaultReplicaWaitSeconds, vmidOf } from './configuration.ts';
 import type { NodeLiveness, Revised } from './env.ts';
 import { FailoverOutlook } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
@@ -52,7 +53,8 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   const proof = silenceLimit(present.beatOf?.(failing) ?? limits) / 1000;
   const simulation = new Simulation({
     documents: {
-      configuration,
+      // The wait is added below, because simulating an hour would take too long.
+      configuration: { ...configuration, replicaWait: 0 },
       load,
       agents,
       commands: [],
@@ -78,10 +80,17 @@ export async function forecast(present: HaClusterState, failing: string): Promis
   // In the worst case, all delayed starts queue on one node.
   const queueSeconds =
     Object.values(delays).reduce((sum, delay) => sum + delay, 0) / timings.ryokan.agent.maxWorkers;
+  const { replicaWait = defaultReplicaWaitSeconds } = configuration;
+  const replicaDelay = (sid: string, target: string) =>
+    load.guests.get(sid)?.node === failing && present.replicaAge?.(sid, target) !== undefined
+      ? Math.max(0, offlineAfterMs / 1000 + replicaWait - proof)
+      : 0;
   world.onRun = (sid, target) =>
     starts.set(sid, {
       target,
-      seconds: Math.ceil(world.time - failure + world.timing.start + world.startDelay(sid)),
+      seconds: Math.ceil(
+        world.time - failure + world.timing.start + world.startDelay(sid) + replicaDelay(sid, target),
+      ),
     });
   simulation.power(failing, false);
   await simulation.runUntil(settleSeconds + proof + reactionSeconds + queueSeconds);

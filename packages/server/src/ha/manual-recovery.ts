@@ -6,7 +6,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { revokeTerms } from '../cluster/fencing/terms.ts';
+import { revokeOlderTerms } from '../cluster/fencing/terms.ts';
 import type { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { assertPoweredOff } from '../cluster/powered-off.ts';
@@ -15,6 +15,7 @@ import { EtcdClient } from '../config-store/etcd/client.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
+import { configuredHaGuests } from '../guests/core/ha-start.ts';
 import { type Handover, handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../guests/drivers.ts';
@@ -22,6 +23,7 @@ import { disksToMove } from '../placement/shared-host-paths.ts';
 import { isOnThisNode } from '../placement/storages.ts';
 import { replicaAge } from '../replication/jobs.ts';
 import { promoteReplica } from '../replication/target/promote.ts';
+import { queueCommands } from './documents.ts';
 import { withoutSafeLock } from './failover-locks.ts';
 
 export interface Recovery {
@@ -48,7 +50,7 @@ export async function assertRecoverable(
   await assertPoweredOff(store, source, isAddressReused === true);
 }
 
-/** If the node is only cut off after all, it must kill its frozen guests when it returns, although it has no fence. */
+/** Keeps a node of release 0.2.0, which does not check the owners of its frozen guests, from thawing them. */
 export async function forbidThaw(
   {
     membership,
@@ -58,7 +60,7 @@ export async function forbidThaw(
 ): Promise<void> {
   if (!membership.members?.nodes[node]) return;
   const client = new EtcdClient(membership.link.endpoints, clusterTls(paths));
-  await revokeTerms(client, node).finally(() => client.close());
+  await revokeOlderTerms(client, node).finally(() => client.close());
 }
 
 /**
@@ -139,6 +141,12 @@ async function recoverGuest(
   }
   try {
     // The user has confirmed that the node is powered off.
+    if (configuredHaGuests(store).has(vmid))
+      await queueCommands(
+        store,
+        [{ kind: 'recovered', sid: `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}` }],
+        author,
+      );
     await fenceDisks(services, config, vmid).catch((error: unknown) => context.warn(textOf(error)));
     await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
     const { lock, vmstate } = readGuest(store, type, to, vmid).file.properties;

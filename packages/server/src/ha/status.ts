@@ -98,9 +98,9 @@ export interface ManagerStatus {
   /** Maintenance requests from users, by node. */
   readonly node_request?: Readonly<Record<string, { readonly maintenance?: 1 }>>;
   readonly disarm?: Disarm;
-  /** Ryokan extension. The date until which each service waits for its node after an outage of the cluster. */
+  /** Ryokan extension. The date until which each service waits for its node. See manager/outage-grace.ts. */
   readonly waiting_until?: Readonly<Record<string, number>>;
-  /** Ryokan extension. How long the managers have waited for each node that has been missing since such an outage. */
+  /** Ryokan extension. How long the managers have waited for each node that has been missing since an outage. */
   readonly waited_seconds?: Readonly<Record<string, number>>;
 }
 

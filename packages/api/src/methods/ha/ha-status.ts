@@ -38,6 +38,7 @@ export const haStatus = defineMethod({
       node: Type.String(),
       status: Type.String({ description: 'Status line as printed by ha-manager.' }),
       quorate: Optional(Bit()),
+      advice: Optional(Type.String({ description: 'Warning about the quorum, such as a missing witness.' })),
       timestamp: Optional(Type.Integer({ renderer: 'timestamp' })),
       sid: Optional(Type.String()),
       state: Optional(Type.String({ description: 'State of a resource, or of a node.' })),
@@ -57,7 +58,7 @@ export const haStatus = defineMethod({
       'recovery-in': Optional(
         Type.Integer({
           description:
-            'Seconds for which the resource still waits for its node after an outage of the cluster.',
+            'Seconds for which the resource still waits for its node, after an outage of the cluster or before it starts from a replica.',
         }),
       ),
       'maintenance-blocker': Optional(
@@ -117,7 +118,7 @@ export const haRecoverNow = defineMethod({
   dryRun: 'documents',
   path: '/cluster/ha/status/recover-now',
   description:
-    'Stops waiting for nodes that are still missing after an outage of the cluster, and recovers their resources. Replicated guests lose the writes since their last replication.',
+    'Stops waiting for missing nodes, and recovers their resources. Replicated guests lose the writes since their last replication.',
   params: Type.Object({}),
   returns: Null(),
   permission: changes,

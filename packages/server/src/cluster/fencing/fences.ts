@@ -13,10 +13,12 @@ import {
   type TransactionResponse,
   toNumber,
 } from '../../config-store/etcd/wire.ts';
-import { keys, put, read, remove, unchanged } from './keys.ts';
+import { type Fence, keys, put, read, remove, takenGuests, unchanged } from './keys.ts';
+import { claimKey, parseClaim } from './ownership-proof.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
 
 const responseTimeoutMs = 4000;
+const maxConfirmAttempts = 3;
 
 /** Compares the creation of a fence (0 for none), because each takeover changes its latest revision. */
 const sameFence = (node: string, created: number): Compare => ({
@@ -30,8 +32,6 @@ export interface TakeOver {
   readonly vmid: number;
   readonly from: string;
   readonly to: string;
-  /** The etcd key that is rewritten whenever the guest begins a new epoch. */
-  readonly epochKey: string;
   /**
    * True if the guest's epoch began with a migration by HA. The incoming guest started under the guard, so a fence
    * covers it even if the handover was committed later. The caller must make its move depend on that epoch.
@@ -49,28 +49,50 @@ export class Fences {
    * Proves with a write that the guest cannot be running on `from`. Returns undefined on success, or the
    * reason why the guest must not be taken over.
    */
-  async confirm({ vmid, from, to, epochKey, isArrival }: TakeOver): Promise<string | undefined> {
+  async confirm({ vmid, from, to, isArrival }: TakeOver): Promise<string | undefined> {
     const fence = this.liveness.fences.get(from);
     if (!fence) return `node '${from}' is not fenced`;
     if (!this.liveness.guarded(from).has(vmid))
       return `the guard of node '${from}' did not know of it, so it may still run there`;
     const { by, time, created } = fence;
-    const response = await this.transact({
-      compare: [
-        sameFence(from, created),
-        ...(isArrival
-          ? []
-          : [{ key: encode(epochKey), target: 'MOD', result: 'LESS', mod_revision: `${created}` } as const]),
-        // A fence of the target would be older than the new epoch, so the guest could not leave that node.
-        unchanged(keys.fence(to), 0),
-      ],
-      success: [put(keys.fence(from), JSON.stringify({ by, time }))],
-      failure: [],
-    });
-    if (!response) return 'the cluster does not respond';
-    return response.succeeded
-      ? undefined
-      : `a fence has changed, or it was started on or moved to node '${from}' after that node was fenced`;
+    // The returning node thaws the guests that the fence does not list, so the list must not lose an entry.
+    let known = { revision: fence.revision, taken: fence.revision === created ? [] : fence.taken };
+    for (let attempt = 0; attempt < maxConfirmAttempts; attempt++) {
+      const taken = known.taken && [...new Set([...known.taken, vmid])];
+      const response = await this.transact({
+        compare: [
+          sameFence(from, created),
+          unchanged(keys.fence(from), known.revision),
+          ...(isArrival
+            ? []
+            : [
+                {
+                  key: encode(claimKey(vmid)),
+                  target: 'MOD',
+                  result: 'LESS',
+                  mod_revision: `${created}`,
+                } as const,
+              ]),
+          // A fence of the target would be older than the new epoch, so the guest could not leave that node.
+          unchanged(keys.fence(to), 0),
+        ],
+        success: [put(keys.fence(from), JSON.stringify({ by, time, taken } satisfies Fence))],
+        failure: [read(keys.fence(from))],
+      });
+      if (!response) return 'the cluster does not respond';
+      if (response.succeeded) return undefined;
+      // The watch may not have delivered the previous takeover yet.
+      const stored = response.responses?.[0]?.response_range?.kvs?.[0];
+      if (!stored || toNumber(stored.mod_revision) === known.revision) break;
+      known = { revision: toNumber(stored.mod_revision), taken: takenGuests(stored) };
+    }
+    return `a fence has changed, or it was started on or moved to node '${from}' after that node was fenced`;
+  }
+
+  /** Reads the owner of a guest from etcd. Returns undefined if there is none, or no response. */
+  async ownerOf(vmid: number): Promise<string | undefined> {
+    const response = await this.transact({ compare: [], success: [read(claimKey(vmid))], failure: [] });
+    return parseClaim(response?.responses?.[0]?.response_range?.kvs?.[0]).node || undefined;
   }
 
   /** Returns whether etcd has a heartbeat, a fence or guarded guests of the node. */

@@ -3,12 +3,13 @@
  * outlives the daemon.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readTextIfPresent } from '../../host/files.ts';
+import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { installedPath } from '../../host/install-layout.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { cgroupMounts } from '../../host/process/cgroup.ts';
@@ -29,7 +30,7 @@ const revisionFile = (paths: DataPaths): string => join(paths.run, 'guard.revisi
  * Raise this if the daemon cannot work with an earlier guard or heartbeat process, or if a fix to them cannot wait for
  * the next reboot. The upgrade then replaces the guard, which leaves the guests unprotected for a moment.
  */
-const guardRevision = '3';
+const guardRevision = '4';
 
 /** What the guard does to a guest at the deadline. See docs/decisions/0022-riding-out-outages.md. */
 export type FenceMethod = 'freeze' | 'hold' | 'kill' | 'reset';
@@ -141,6 +142,21 @@ export async function announceMethod(paths: DataPaths, vmid: number, method: Fen
 /** Kills the HA guests if they are frozen, for a node that will not wait for its cluster. */
 export async function abandonFrozenGuests(paths: DataPaths): Promise<void> {
   await sendGuardRequest(paths, 'abandon');
+}
+
+const discardedFolder = (paths: DataPaths): string => join(paths.run, 'guard-discarded');
+
+/** Records that frozen guests could not continue, for the daemon to report. */
+export async function recordDiscardedGuests(paths: DataPaths, vmids: readonly number[]): Promise<void> {
+  await mkdir(discardedFolder(paths), { recursive: true });
+  for (const vmid of vmids) await writeFile(join(discardedFolder(paths), String(vmid)), '');
+}
+
+/** Returns and forgets the guests of `recordDiscardedGuests`. */
+export function takeDiscardedGuests(paths: DataPaths): number[] {
+  const names = readDirOrEmpty(discardedFolder(paths));
+  for (const name of names) rmSync(join(discardedFolder(paths), name), { force: true });
+  return names.map(Number);
 }
 
 /** Sends a one-line request and returns the one-line response, or undefined if there is none. */

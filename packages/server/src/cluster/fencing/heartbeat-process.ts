@@ -4,14 +4,17 @@ import { uptime } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
+import { every } from '../../host/every.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { keepServing, reportUnexpected } from '../../host/unexpected-errors.ts';
 import { etcdLeadership, SlowLeaderWatch } from '../etcd/slow-leader.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
+import { recordDiscardedGuests } from './guard.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { PeerLiveness } from './peer-liveness.ts';
 import { PingSockets } from './ping-sockets.ts';
 import { type HeartbeatSettings, heartbeatSettings } from './settings.ts';
+import { isCutOff } from './uplinks.ts';
 
 /** Size in bytes above which the log is truncated. */
 const maxLogBytes = 1024 * 1024;
@@ -35,6 +38,26 @@ function createGuardLog(logFile: string): (line: string) => void {
     lastLine = line;
     void write(`${new Date().toISOString()} ${line}\n`).catch(() => {});
   };
+}
+
+/** Returns a function that tells whether this node is the only voter, misses another node and has no network. */
+function watchUplinks(settings: () => HeartbeatSettings, liveness: PeerLiveness): () => boolean {
+  let verdict = false;
+  every('the check of the network links', 2 * intervalMs, async () => {
+    const { node, voters, addresses = {} } = settings();
+    const isOnlyVoter = voters?.length === 1 && voters[0] === node;
+    const missesNode = Object.keys(addresses).some(
+      (name) => name !== node && liveness.isOnline(name) === false,
+    );
+    try {
+      verdict = isOnlyVoter && missesNode && (await isCutOff(addresses[node] ?? []));
+    } catch (error) {
+      // A check that keeps failing must not prevent failovers.
+      verdict = false;
+      throw error;
+    }
+  });
+  return () => verdict;
 }
 
 /** Runs until the guard closes stdin, and then exits the process. */
@@ -89,15 +112,20 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
     sendPacket: (peer, packet) => sockets.send(peer, packet),
     client: () => clients?.beat,
     liveness,
+    isCutOff: watchUplinks(() => settings ?? initial, liveness),
     clock: () => process.hrtime.bigint(),
     uptime: () => uptime() * 1000,
     guard: {
-      sent: (at, deadlineMs) => sendToGuard(`sent ${at} ${deadlineMs}`),
+      sent: (at, deadlineMs, revision) => sendToGuard(`sent ${at} ${deadlineMs} ${revision}`),
+      thaw(at, deadlineMs, revision, { proven, lost }) {
+        sendToGuard(['thaw', at, deadlineMs, revision, ...proven].join(' '));
+        if (lost.length > 0) void recordDiscardedGuests(paths, lost).catch((error) => log(String(error)));
+      },
       acknowledged: (at, deadlineMs) => sendToGuard(`acknowledged ${at} ${deadlineMs}`),
       limit: (at, deadlineMs) => sendToGuard(`limit ${at} ${deadlineMs}`),
-      abandon: () => sendToGuard('abandon'),
       kill: (guests) => sendToGuard(['kill', ...guests].join(' ')),
       fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
+      release: (revision, guests) => sendToGuard(['release', revision, ...guests].join(' ')),
       log,
     },
   });
@@ -107,8 +135,11 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       const [command = '', rest = ''] = /^(\w+) ?(.*)$/.exec(line)?.slice(1) ?? [];
       if (command === 'log') log(rest);
       else if (command === 'guests') heartbeat.guard(rest);
+      else if (command === 'frozen') heartbeat.freeze(rest);
+      else if (command === 'running') heartbeat.running(Number(rest));
       else if (command === 'expired') heartbeat.expire();
       else if (command === 'gone') void heartbeat.rejoin();
+      else if (command === 'released') void heartbeat.released(Number(rest));
       else if (command === 'end')
         void heartbeat.end(rest === 'open' ? 'open' : 'fenced').then((isRecorded) => {
           if (isRecorded) sendToGuard('ended');

@@ -4,6 +4,7 @@ import { Fences } from './fences.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { keys, limits, put, silenceLimit } from './keys.ts';
 import { MemoryEtcd } from './memory-etcd.ts';
+import { claimKey } from './ownership-proof.ts';
 import { PeerLiveness } from './peer-liveness.ts';
 
 const ignore = () => {};
@@ -11,7 +12,8 @@ const silentGuard = {
   sent: ignore,
   acknowledged: ignore,
   limit: ignore,
-  abandon: ignore,
+  thaw: ignore,
+  release: ignore,
   kill: ignore,
   fenced: ignore,
   log: ignore,
@@ -223,17 +225,18 @@ test('stores the guarded guests again after a config restore has replaced etcd',
 
 test('a fence does not cover a guest whose epoch began after it', async () => {
   const [node1, node2] = nodes;
-  const beginEpoch = (key: string) => etcd.transact({ compare: [], success: [put(key, '')], failure: [] });
+  const beginEpoch = (vmid: number) =>
+    etcd.transact({ compare: [], success: [put(claimKey(vmid), '')], failure: [] });
   const request = async <Answer>(_path: string, body: object) =>
     etcd.transact(body as TransactionRequest) as Answer;
   const fences = new Fences(() => ({ request }), node1.liveness);
-  const confirm = (vmid: number) => fences.confirm({ vmid, from: 'pve2', to: 'pve1', epochKey: `${vmid}` });
+  const confirm = (vmid: number) => fences.confirm({ vmid, from: 'pve2', to: 'pve1' });
   node2.heartbeat.guard('100 101');
-  beginEpoch('100');
+  beginEpoch(100);
   await seconds(2);
   node2.isPartitioned = true;
   await seconds(limit + 2);
-  beginEpoch('101');
+  beginEpoch(101);
   expect(await confirm(100)).toBeUndefined();
   expect(await confirm(101)).toMatch(/after that node was fenced/);
   expect(await confirm(102)).toMatch(/did not know of it/);

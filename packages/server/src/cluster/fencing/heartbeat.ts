@@ -4,8 +4,14 @@
  * arrived. If the two race, only one succeeds. Pings (pings.ts) keep a node alive while etcd is slow.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { EtcdClient } from '../../config-store/etcd/client.ts';
-import { decode, type KeyValue, type TransactionResponse, toNumber } from '../../config-store/etcd/wire.ts';
+import { type EtcdClient, EtcdError } from '../../config-store/etcd/client.ts';
+import {
+  decode,
+  grpcCode,
+  type KeyValue,
+  type TransactionResponse,
+  toNumber,
+} from '../../config-store/etcd/wire.ts';
 import { FenceGrace } from './fence-grace.ts';
 import {
   deadlineOf,
@@ -17,24 +23,34 @@ import {
   read,
   readAll,
   remove,
+  takenGuests,
   unchanged,
   vmidsOf,
 } from './keys.ts';
+import { claimsPrefix, provenGuests } from './ownership-proof.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
 import { Acknowledger, Pinger } from './pings.ts';
 import type { HeartbeatRules } from './settings.ts';
 import { chooseTerms, type Terms } from './terms.ts';
 
+export interface FrozenGuests {
+  readonly proven: readonly number[];
+  readonly lost: readonly number[];
+}
+
 /** Messages to the guard. See packages/guard/main.c. */
 export interface GuardMessages {
-  /** Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. */
-  sent(at: bigint, deadlineMs: number): void;
-  /** Like `sent`, for a ping. It never thaws guests. The guard replies with `expired` if it comes too late. */
+  /**
+   * Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. It never thaws guests. The
+   * guard replies with `running` if its guests may run.
+   */
+  sent(at: bigint, deadlineMs: number, revision: number): void;
+  /** Like `sent`, but also thaws the guests in `proven` and kills the other frozen ones, which `lost` lists. */
+  thaw(at: bigint, deadlineMs: number, revision: number, guests: FrozenGuests): void;
+  /** Like `sent`, for a ping. The guard replies with `expired` if it comes too late. */
   acknowledged(at: bigint, deadlineMs: number): void;
   /** Shortens the running deadline, if it would end later than this one. */
   limit(at: bigint, deadlineMs: number): void;
-  /** Reports that nothing can prove anymore that frozen guests have not run elsewhere. */
-  abandon(): void;
   /** Kills guests that are no longer on the guard's list. */
   kill(guests: readonly number[]): void;
   /**
@@ -42,6 +58,11 @@ export interface GuardMessages {
    * with `gone` once none of the guests is running on this node.
    */
   fenced(guests: readonly number[]): void;
+  /**
+   * Like `fenced`, but spares the frozen guests that are not listed. The guard replies with `released` and the fence's
+   * revision once the listed guests are gone.
+   */
+  release(fenceRevision: number, guests: readonly number[]): void;
   log(line: string): void;
 }
 
@@ -53,6 +74,8 @@ export interface HeartbeatOptions {
   readonly client: () => Pick<EtcdClient, 'request'> | undefined;
   readonly liveness: Pick<PeerLiveness, 'beats' | 'fences' | 'silent' | 'see' | 'seeResponses'>;
   readonly guard: GuardMessages;
+  /** Returns whether this node has a quorum only because it is the sole voter, and has no network. */
+  readonly isCutOff?: () => boolean;
   /** Monotonic clock in ns. */
   readonly clock: () => bigint;
   /** Time since boot in ms, including time spent suspended. */
@@ -69,7 +92,7 @@ const responseTimeoutMs = 4000;
 const hedgeDelayMs = 1000;
 
 const backdate = (ns: bigint, ms: number): bigint => ns - BigInt(ms) * 1_000_000n;
-/** The last reads of a heartbeat. */
+/** The reads of a heartbeat that follow the `livenessPrefixes`. */
 const extraReads = (node: string) => [
   readAll(keys.terms('')),
   ...[keys.graceEnd, keys.fence(node), keys.guarded(node)].map(read),
@@ -82,6 +105,12 @@ export class Heartbeat {
   #guests: string | undefined;
   /** VMIDs that `guarded/NODE` may list. The key follows the guard's list only with the next heartbeat. */
   #published: readonly number[] = [];
+  /** The guests that wait for a proof of ownership. Undefined unless the guard has reported a freeze. */
+  #frozen: readonly number[] | undefined;
+  /** Revision of the last heartbeat under which the guests ran, or 0 if there is none in this database. */
+  #ranAt = 0;
+  /** The revision that becomes `#ranAt` if the guard confirms it. */
+  #reported = 0;
   #storing: Promise<TransactionResponse | undefined> | undefined;
   /** The latest acknowledged heartbeat. `sent` is in ms since boot. */
   #answered: { readonly sent: number; readonly revision: number } | undefined;
@@ -125,31 +154,32 @@ export class Heartbeat {
     });
     const deducted = deduction(unanswered);
     const compared = this.#storedTerms.revision;
+    const frozen = this.#frozen;
     // A late response still counts, because the guard measures from the send time.
     const response = await this.#transact(this.#request(terms, up, deducted), limits.deadline * 1000);
     if (!response || this.#isOver) return;
-    if (response.succeeded) {
-      this.#noteContact(up);
-      const deadline = Math.min(deadlineOf(terms.beat), deadlineOf(this.#terms?.beat ?? limits));
-      guard.sent(backdate(sent, deducted), deadline * 1000);
-    }
-    // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
-    if (serial < this.#storedTerms.serial) return;
+    const revision = toNumber(response.header?.revision);
     const [allTerms = [], ...others] = (response.responses ?? [])
       .flatMap(({ response_range }) => (response_range ? [response_range.kvs ?? []] : []))
       .slice(livenessPrefixes.length);
+    if (response.succeeded) {
+      this.#noteContact(up);
+      const deadline = Math.min(deadlineOf(terms.beat), deadlineOf(this.#terms?.beat ?? limits));
+      if (serial > this.#storedTerms.serial) this.#reported = revision;
+      const lease = [backdate(sent, deducted), deadline * 1000, revision] as const;
+      if (frozen) void this.#thaw(lease, frozen, others.at(-1) ?? []);
+      else guard.sent(...lease);
+    }
+    // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
+    if (serial < this.#storedTerms.serial) return;
     const [graceEnd, fence, guarded] = others.map(([found]) => found);
+    liveness.seeResponses(response.responses);
     this.#seeTerms(
       allTerms.find((found) => nodeOfTerms(found) === node),
       serial,
     );
-    liveness.seeResponses(response.responses);
-    if (fence) {
-      this.#fence = toNumber(fence.mod_revision);
-      return guard.fenced(vmidsOf(decode(guarded?.value)));
-    }
+    if (fence) return this.#reportFence(fence, vmidsOf(decode(guarded?.value)));
     if (!response.succeeded) return compared === this.#storedTerms.revision ? undefined : this.beat();
-    const revision = toNumber(response.header?.revision);
     this.#answered = { sent: up, revision };
     const ends = allTerms.filter(({ value }) => !value);
     this.#acknowledger.confirm(
@@ -157,7 +187,7 @@ export class Heartbeat {
       ends.map((end) => [nodeOfTerms(end), toNumber(end.mod_revision)] as const),
     );
     if (terms === this.#terms && terms.beat.pings) this.#pinger.confirm(terms.beat.pings, revision);
-    this.#grace.observe(revision, toNumber(graceEnd?.mod_revision), liveness.beats.values());
+    this.#grace.observe(revision, toNumber(graceEnd?.mod_revision), liveness.beats.values(), this.#isCutOff);
     if (!this.#storing) this.#published = vmidsOf(decode(guarded?.value));
     // Compare with etcd and not with the last write, because a config restore replaces the whole database.
     if (this.#guests !== undefined && this.#guests !== decode(guarded?.value)) await this.#storeGuests();
@@ -172,6 +202,17 @@ export class Heartbeat {
   /** Called when the guard's deadline has passed. Further pings would only delay the failover. */
   expire(): void {
     this.#pinger.stop();
+  }
+
+  /** Called while the guard keeps guests frozen. Heartbeats then read the owners of all guests. */
+  freeze(guests: string): void {
+    this.#frozen = vmidsOf(guests);
+  }
+
+  /** Called when the guard confirms that its guests ran under the heartbeat at this revision. */
+  running(revision: number): void {
+    this.#frozen = undefined;
+    if (revision === this.#reported) this.#ranAt = revision;
   }
 
   /** Updates the list of guests that the guard protects. */
@@ -193,6 +234,33 @@ export class Heartbeat {
     if (!response?.succeeded) return;
     guard.log('this node was fenced; none of its HA guests runs here, and it takes part again');
     await this.beat();
+  }
+
+  /**
+   * Removes the fence at this revision while guests are still frozen. Called when the guard confirms that the guests
+   * which others have begun to take over are gone. Another takeover changes the revision, and needs the fence.
+   */
+  async released(revision: number): Promise<void> {
+    const { node, guard } = this.#parts;
+    if (this.#isOver) return;
+    const compare = [unchanged(keys.fence(node), revision)];
+    const response = await this.#transact({ compare, success: [remove(keys.fence(node))], failure: [] });
+    if (!response?.succeeded) return;
+    this.#fence = 0;
+    guard.log('this node was fenced; it takes part again with the guests that were not taken over');
+    await this.beat();
+  }
+
+  #reportFence(fence: KeyValue, guarded: readonly number[]): void {
+    const { guard } = this.#parts;
+    const taken = takenGuests(fence);
+    const spared = (taken && this.#frozen?.filter((vmid) => !taken.includes(vmid))) ?? [];
+    this.#fence = toNumber(fence.mod_revision);
+    if (spared.length === 0) return guard.fenced(guarded);
+    guard.release(
+      this.#fence,
+      [...new Set([...guarded, ...(taken ?? [])])].filter((vmid) => !spared.includes(vmid)),
+    );
   }
 
   /** Fences the nodes that have been silent for too long. */
@@ -257,6 +325,39 @@ export class Heartbeat {
     return this.#isOver;
   }
 
+  async #thaw(
+    [at, deadlineMs, revision]: Readonly<Parameters<GuardMessages['sent']>>,
+    frozen: readonly number[],
+    claims: readonly KeyValue[],
+  ): Promise<void> {
+    const { node, guard } = this.#parts;
+    const readPast = (key: string, past: number) => this.#readPast(key, past);
+    const evidence = { node, ranAt: this.#ranAt, revision, claims, readPast };
+    const proven = await provenGuests(frozen, evidence).catch((error: unknown) =>
+      guard.log(`the owners of the frozen guests could not be read: ${messageOf(error)}`),
+    );
+    if (!proven || this.#isOver) return;
+    guard.thaw(at, deadlineMs, revision, { proven, lost: frozen.filter((vmid) => !proven.includes(vmid)) });
+  }
+
+  async #readPast(key: string, revision: number): Promise<KeyValue | undefined> {
+    const success = [{ request_range: { ...read(key).request_range, revision: `${revision}` } }];
+    const request = { compare: [], success, failure: [] };
+    try {
+      const response = await this.#parts
+        .client()
+        ?.request<TransactionResponse>('/v3/kv/txn', request, Date.now() + responseTimeoutMs, hedgeDelayMs);
+      return response?.responses?.[0]?.response_range?.kvs?.[0];
+    } catch (error) {
+      if (error instanceof EtcdError && error.code === grpcCode.outOfRange) return undefined;
+      throw error;
+    }
+  }
+
+  get #isCutOff(): boolean {
+    return this.#parts.isCutOff?.() ?? false;
+  }
+
   get #graceSeconds(): number {
     return this.#parts.rules().voters ? this.#grace.remainingSeconds : 0;
   }
@@ -289,9 +390,13 @@ export class Heartbeat {
     const before = this.#storedTerms;
     this.#storedTerms = { id: decode(stored?.value), revision: toNumber(stored?.mod_revision), serial };
     if (before.revision === unknownRevision && this.#storedTerms.id === '') this.#grace.startCleanly();
+    // The guests may have been frozen under an earlier process.
+    if (before.revision === unknownRevision)
+      this.#ranAt = this.#parts.liveness.beats.get(this.#parts.node)?.beat.ranAt ?? 0;
     if (stored || before.revision === 0) return;
     // A restore may have replaced the database, with its fences and its revisions.
-    this.#parts.guard.abandon();
+    this.#ranAt = 0;
+    this.#reported = 0;
     this.#acknowledger = this.#newAcknowledger();
     this.#pinger.stop();
     this.#terms = undefined;
@@ -304,15 +409,19 @@ export class Heartbeat {
     const value = {
       ...terms.beat,
       grace: this.#graceSeconds,
+      returnedAt: this.#grace.returnedAt,
+      ...(this.#ranAt === 0 ? {} : { ranAt: this.#ranAt }),
+      ...(this.#isCutOff ? { isCutOff: true } : {}),
       ...(deducted === 0 ? {} : { deducted }),
       ...(before ? { last: { revision: before.revision, ago: Math.ceil(up - before.sent) } } : {}),
       ...(gaveUp.size === 0 ? {} : { gaveUp: Object.fromEntries(gaveUp) }),
     };
     const newTerms = this.#storedTerms.id === terms.id ? [] : [put(keys.terms(node), terms.id)];
     const reads = [...livenessPrefixes.map(readAll), ...extraReads(node)];
+    const claims = this.#frozen ? [readAll(claimsPrefix)] : [];
     return {
       compare: [unchanged(keys.fence(node), 0), unchanged(keys.terms(node), this.#storedTerms.revision)],
-      success: [put(keys.beat(node), JSON.stringify(value)), ...newTerms, ...reads],
+      success: [put(keys.beat(node), JSON.stringify(value)), ...newTerms, ...reads, ...claims],
       failure: reads,
     };
   }

@@ -11,7 +11,9 @@
  */
 import {
   type Compare,
+  decode,
   encode,
+  type KeyValue,
   keysUnder,
   type Range,
   type RequestOperation,
@@ -50,6 +52,12 @@ export interface Beat {
   readonly gaveUp?: Readonly<Record<string, number>>;
   /** Remaining grace period of the sender, in seconds. Absent in releases that acknowledge no pings. */
   readonly grace?: number;
+  /** Revision of the last heartbeat under which the sender's guests ran. Absent in releases that thaw without a proof. */
+  readonly ranAt?: number;
+  /** Revision of the sender's first heartbeat after its last outage. */
+  readonly returnedAt?: number;
+  /** Set while the sender is the only voter and has no network. See uplinks.ts. */
+  readonly isCutOff?: true;
 }
 
 export interface PingTerms {
@@ -95,6 +103,17 @@ export interface Fence {
   readonly by: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
+  /** The guests whose takeover has begun. See `takenGuests`. */
+  readonly taken?: readonly number[] | undefined;
+}
+
+/** Returns undefined if any guest may have been taken, because a release that keeps no list has used the fence. */
+export function takenGuests({
+  value,
+  create_revision,
+  mod_revision,
+}: KeyValue): readonly number[] | undefined {
+  return create_revision === mod_revision ? [] : (JSON.parse(decode(value)) as Fence).taken;
 }
 
 export const limits: Beat = { deadline: 9, watchdog: 5 };

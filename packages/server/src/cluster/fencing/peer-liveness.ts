@@ -40,7 +40,7 @@ const watchIdleTimeoutMs = 3000;
  * Time without a heartbeat after which a node counts as offline. It allows for an etcd leader election, which
  * delays the heartbeats of all nodes.
  */
-const offlineAfterMs = 5000;
+export const offlineAfterMs = 5000;
 const retryDelayMs = 200;
 /** Number of heartbeat arrival times kept per node. */
 const maxArrivalsPerNode = 10;
@@ -112,6 +112,22 @@ export class PeerLiveness {
       this.isOnline(node) ? (beat.grace ?? 0) : [],
     );
     return all.length === 0 ? 0 : Math.min(...all);
+  }
+
+  /**
+   * Returns whether the node has had a heartbeat confirmed since the last outage of the cluster. Any node that is
+   * online can attest that, also for the time in which this node was away.
+   */
+  hasReturned(node: string): boolean {
+    const confirmed = this.#beats.get(node)?.beat.last?.revision ?? 0;
+    return [...this.#beats].some(
+      ([witness, { beat }]) =>
+        witness !== node &&
+        this.isOnline(witness) &&
+        // The first heartbeat that this process reads of a node may be of any age.
+        (this.#seen.get(witness)?.length ?? 0) > 1 &&
+        confirmed > (beat.returnedAt ?? Number.POSITIVE_INFINITY),
+    );
   }
 
   /**

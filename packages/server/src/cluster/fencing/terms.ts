@@ -1,7 +1,8 @@
 /** Chooses the terms under which other nodes may fence this node. */
 import { randomUUID } from 'node:crypto';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
-import { type Beat, keys, remove } from './keys.ts';
+import { decode, type TransactionResponse } from '../../config-store/etcd/wire.ts';
+import { type Beat, keys, read, remove } from './keys.ts';
 import type { PeerLiveness } from './peer-liveness.ts';
 import type { HeartbeatRules } from './settings.ts';
 
@@ -38,8 +39,18 @@ export function chooseTerms(
   return { id, summary, beat: { ...beat, deadline: endlessDeadlineSeconds, pings } };
 }
 
-/** Makes a node kill its frozen guests when it returns. Rejects if etcd does not respond. */
-export async function revokeTerms(client: Pick<EtcdClient, 'request'>, node: string): Promise<void> {
-  const request = { compare: [], success: [remove(keys.terms(node))], failure: [] };
-  await client.request('/v3/kv/txn', request, Date.now() + 10_000);
+/**
+ * Makes a node kill all of its frozen guests when it returns, if it runs a release that thaws them without checking
+ * their owners. Rejects if etcd does not respond.
+ */
+export async function revokeOlderTerms(client: Pick<EtcdClient, 'request'>, node: string): Promise<void> {
+  const transact = (operation: object) =>
+    client.request<TransactionResponse>(
+      '/v3/kv/txn',
+      { compare: [], success: [operation], failure: [] },
+      Date.now() + 10_000,
+    );
+  const stored = (await transact(read(keys.beat(node)))).responses?.[0]?.response_range?.kvs?.[0];
+  const beat = stored && (JSON.parse(decode(stored.value)) as Beat);
+  if (beat?.ranAt === undefined) await transact(remove(keys.terms(node)));
 }

@@ -3,6 +3,8 @@
 export type CrmCommand =
   | { readonly kind: 'migrate' | 'relocate'; readonly sid: string; readonly node: string }
   | { readonly kind: 'stop'; readonly sid: string; readonly timeout: number }
+  /** The user has moved the guest and confirmed that its former node is powered off. */
+  | { readonly kind: 'recovered'; readonly sid: string }
   | { readonly kind: 'maintenance'; readonly node: string; readonly on: boolean }
   | { readonly kind: 'disarm'; readonly mode: 'freeze' | 'ignore' }
   | { readonly kind: 'arm' }
@@ -17,6 +19,8 @@ export function parseCrmCommand(line: string): CrmCommand | undefined {
       return first && second ? { kind: word, sid: first, node: second } : undefined;
     case 'stop':
       return /^\d+$/.test(second) ? { kind: 'stop', sid: first, timeout: Number(second) } : undefined;
+    case 'recovered':
+      return first ? { kind: word, sid: first } : undefined;
     case 'enable-node-maintenance':
     case 'disable-node-maintenance':
       return first ? { kind: 'maintenance', node: first, on: word.startsWith('enable') } : undefined;
@@ -38,6 +42,8 @@ export function formatCrmCommand(command: CrmCommand): string {
       return `${command.kind} ${command.sid} ${command.node}`;
     case 'stop':
       return `stop ${command.sid} ${command.timeout}`;
+    case 'recovered':
+      return `recovered ${command.sid}`;
     case 'maintenance':
       return `${command.on ? 'enable' : 'disable'}-node-maintenance ${command.node}`;
     case 'disarm':

@@ -46,7 +46,31 @@ export class FailoverSteps {
     const until = this.view.grace.waitsUntil(sid, node);
     if (until === undefined) return false;
     this.waiting.set(sid, until);
-    this.orders.wait(sid, `waiting for node '${node}' after an outage of the cluster`);
+    this.orders.wait(sid, `waiting for node '${node}' to return`);
+    return true;
+  }
+
+  /**
+   * Keeps a guest whose config was moved past HA from starting on its new node while the former node may still run
+   * it. That node either confirms that the guest has stopped, or is fenced.
+   */
+  waitsForFormerNode(sid: string, status: ServiceStatus, owner: string): boolean {
+    const { env, nodes, grace } = this.view;
+    const { node, state, running } = status;
+    const isStopped =
+      ['stopped', 'error', 'recovery'].includes(state) || status.unstarted_epoch !== undefined;
+    if ((isStopped && !running) || ![node, owner].every((name) => nodes.members.includes(name))) return false;
+    if (nodes.isOnline(node)) {
+      if (state !== 'request_stop') this.orders.change(sid, 'request_stop', persistentDetails(status));
+      else if (this.orders.resultOf(sid, status)?.exit_code === 0) return false;
+    } else {
+      // A node without a guard is never fenced, so only the user can know that it is off.
+      if (env.isFenced(node) || !env.isGuardedOn(sid, node)) return false;
+      if (state !== 'fence') this.orders.change(sid, 'fence', inPlaceDetails(status));
+      const until = grace.fenceWaitsUntil(node);
+      if (until !== undefined) this.waiting.set(sid, until);
+    }
+    this.orders.wait(sid, `it belongs to node '${owner}' now, but may still run on node '${node}'`);
     return true;
   }
 

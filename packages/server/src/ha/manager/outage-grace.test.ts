@@ -12,6 +12,7 @@ it('waits before it uses a replica after an outage that only the heartbeats have
     nodes: () => [{ name: 'node3', online: state.online }],
     fenceGrace: () => state.fenceGrace,
     isFenced: () => true,
+    hasLeftCleanly: () => false,
     replicaAge: () => 600,
     configuration: () => partial<ReturnType<ManagerEnv['configuration']>>({}),
   });

@@ -1,12 +1,14 @@
 /**
  * Delays recoveries after an outage of the whole cluster. Nodes return from a power or switch failure at different
  * times, so a node that is still missing is more likely late than dead. Starting its guests from their replicas
- * would discard the writes since the last replication.
+ * would discard the writes since the last replication. For that reason, a replicated guest also waits for a node that
+ * has failed alone.
  *
  * Every node watches for outages, because any of them may become the manager. The manager stores how long it has
  * waited, so that its successor neither starts over nor forgets a "recover now". The wait only postpones recoveries,
  * so fencing does not depend on it. The fences themselves wait too (cluster/fencing/fence-grace.ts).
  */
+import { defaultReplicaWaitSeconds } from '../configuration.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { ManagerStatus } from '../status.ts';
 
@@ -17,14 +19,25 @@ const defaultColdStartWaitSeconds = 300;
 const maxHandoverSeconds = 45;
 /** The stored time is rounded down to this step, or the status would be written in every round. */
 const storedStepSeconds = 10;
+/** For this long after an outage, a heartbeat that was sent before it may still look current. */
+const staleBeatSeconds = 10;
 /** Longer than any wait. */
 const endedSeconds = 1e9;
+
+/** The start of a wait, in terms of `env.now()` and `env.date()`. */
+interface WaitStart {
+  readonly time: number;
+  readonly date: number;
+}
 
 export class OutageGrace {
   /** A daemon that starts cannot know how long the quorum has been lost. */
   private lostSince: number | undefined = Number.NEGATIVE_INFINITY;
   /** Nodes that have not responded since the quorum returned, each with the start of its wait. */
-  private readonly awaited = new Map<string, { readonly time: number; readonly date: number }>();
+  private readonly awaited = new Map<string, WaitStart>();
+  /** Nodes that are offline for any reason. */
+  private readonly offline = new Map<string, WaitStart>();
+  private outageEndedAt = Number.NEGATIVE_INFINITY;
   private hadFenceGrace = false;
 
   constructor(
@@ -39,14 +52,22 @@ export class OutageGrace {
       this.lostSince ??= env.now();
       return;
     }
+    const nodes = env.nodes();
+    const restartWaits = (applies: (node: string) => boolean) => {
+      this.outageEndedAt = env.now();
+      for (const { name } of nodes) if (applies(name)) this.setWaited(name, 0);
+    };
     if (this.lostSince !== undefined && env.now() - this.lostSince >= minOutageSeconds)
-      for (const { name } of env.nodes()) this.setWaited(name, 0);
+      restartWaits(() => true);
     this.lostSince = undefined;
+    if (env.isCutOff?.()) restartWaits((node) => !this.isEnded(node));
     // On a slow CPU, the quorum probe waits so long that it can miss an outage. The heartbeats have fixed timers.
     const hasFenceGrace = (env.fenceGrace?.() ?? 0) > 0;
-    if (hasFenceGrace && !this.hadFenceGrace)
-      for (const { name } of env.nodes()) if (!this.awaited.has(name)) this.setWaited(name, 0);
+    if (hasFenceGrace && !this.hadFenceGrace) restartWaits((node) => !this.awaited.has(node));
     this.hadFenceGrace = hasFenceGrace;
+    for (const { name, online } of nodes)
+      if (online) this.offline.delete(name);
+      else if (!this.offline.has(name)) this.offline.set(name, this.startedAgo(0));
     this.forgetReturnedNodes();
   }
 
@@ -68,37 +89,61 @@ export class OutageGrace {
   }
 
   private setWaited(node: string, seconds: number): void {
-    this.awaited.set(node, { time: this.env.now() - seconds, date: this.env.date() - seconds });
+    this.awaited.set(node, this.startedAgo(seconds));
+  }
+
+  private startedAgo(seconds: number): WaitStart {
+    return { time: this.env.now() - seconds, date: this.env.date() - seconds };
+  }
+
+  private waitedSeconds(start: WaitStart | undefined): number {
+    return start ? this.env.now() - start.time : 0;
   }
 
   private forgetReturnedNodes(): void {
     if (this.awaited.size === 0) return;
     // `online` is not enough: the last heartbeat before the outage looks new to a daemon that has just read it.
     const missing = this.env.nodes().filter(({ online, isConnected = true }) => !online || !isConnected);
+    // The outage may have been this node's alone, and the missing node may have failed just after it.
+    const trustsBeats = this.env.now() - this.outageEndedAt >= staleBeatSeconds;
     for (const node of this.awaited.keys())
-      if (!missing.some(({ name }) => name === node)) this.awaited.delete(node);
+      if (!missing.some(({ name }) => name === node) || (trustsBeats && this.env.hasReturned?.(node)))
+        this.awaited.delete(node);
   }
 
   /** Stops waiting, at the user's request. */
   end(): void {
     for (const node of this.awaited.keys()) this.setWaited(node, endedSeconds);
+    for (const node of this.offline.keys()) this.offline.set(node, this.startedAgo(endedSeconds));
     this.env.endFenceGrace?.();
   }
 
   /** Returns the date until which the service waits for `node`, or undefined if it may be recovered now. */
   waitsUntil(sid: string, node: string): number | undefined {
-    const { env } = this;
-    const fenceGrace = env.isFenced(node) ? 0 : (env.fenceGrace?.() ?? 0);
-    return this.awaitsUntil(sid, node) ?? (fenceGrace > 0 ? env.date() + fenceGrace : undefined);
+    const { env, graceSeconds } = this;
+    const isReplicated = env.nodes().some(({ name }) => env.replicaAge?.(sid, name) !== undefined);
+    const { coldStartWait = defaultColdStartWaitSeconds, replicaWait = defaultReplicaWaitSeconds } =
+      env.configuration();
+    const losesWrites = isReplicated && !env.hasLeftCleanly(node);
+    const ends = [
+      this.endOf(this.awaited.get(node), isReplicated ? Math.max(graceSeconds, coldStartWait) : graceSeconds),
+      losesWrites && !this.isEnded(node) ? this.endOf(this.offline.get(node), replicaWait) : undefined,
+    ].filter((date) => date !== undefined);
+    return ends.length > 0 ? Math.max(...ends) : this.fenceWaitsUntil(node);
   }
 
-  private awaitsUntil(sid: string, node: string): number | undefined {
-    const { env, graceSeconds } = this;
-    const returned = this.awaited.get(node);
-    if (!returned) return undefined;
-    const isReplicated = env.nodes().some(({ name }) => env.replicaAge?.(sid, name) !== undefined);
-    const { coldStartWait = defaultColdStartWaitSeconds } = env.configuration();
-    const seconds = isReplicated ? Math.max(graceSeconds, coldStartWait) : graceSeconds;
-    return env.now() - returned.time < seconds ? returned.date + seconds : undefined;
+  /** Returns the date until which the fence of `node` is postponed, or undefined if it is not. */
+  fenceWaitsUntil(node: string): number | undefined {
+    const { env } = this;
+    const seconds = env.isFenced(node) ? 0 : (env.fenceGrace?.() ?? 0);
+    return seconds > 0 ? env.date() + seconds : undefined;
+  }
+
+  private isEnded(node: string): boolean {
+    return this.waitedSeconds(this.awaited.get(node)) >= endedSeconds;
+  }
+
+  private endOf(start: WaitStart | undefined, seconds: number): number | undefined {
+    return start && this.waitedSeconds(start) < seconds ? start.date + seconds : undefined;
   }
 }

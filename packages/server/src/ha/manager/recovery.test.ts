@@ -89,11 +89,11 @@ it('waits five minutes before it starts a guest from its replica after a power f
   expect(await run(40)).toBe('started node1 [node1]');
 });
 
-it('starts the guest on its late node, and fails over without delay if that node fails after the grace', async () => {
+it('starts the guest on its late node, and waits only the usual time if that node fails after the grace', async () => {
   const { run } = await powerFailure(600);
   await run(60);
   expect(await run(90, 'power node3 on')).toBe('started node3 [node3]');
-  expect(await run(22, 'power node3 off')).toBe('started node1 [node1]');
+  expect(await run(72, 'power node3 off')).toBe('started node1 [node1]');
 });
 
 it('continues the wait for a replica when the managers restart', async () => {

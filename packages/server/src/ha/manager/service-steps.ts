@@ -29,6 +29,7 @@ export class ServiceSteps {
     const refuse = (reason: string) =>
       this.orders.log('error', `cannot ${command.kind} service '${command.sid}': ${reason}`);
     const status = services.get(command.sid);
+    if (command.kind === 'recovered') return status && this.acceptRecovery(command.sid, status);
     if (!status) return refuse('it is not managed');
     if (command.kind === 'stop') {
       const [timeout, target] = [String(command.timeout), pendingMove(status)?.[1]];
@@ -55,11 +56,14 @@ export class ServiceSteps {
 
   /** Advances each service by one step. Returns false if nothing changed. */
   advance(isDisarming: boolean): boolean {
-    const { services, configuration } = this.view;
+    const { services, configuration, env } = this.view;
     const before = services.changes;
+    const current = env.configuration().services;
     for (const [sid, status] of services.entries()) {
       const config = configuration.services.get(sid);
       if (!config || config.node === undefined) continue;
+      // An earlier step of this round has reassigned the guest.
+      if (current.get(sid)?.node !== config.node) continue;
       if (isDisarming && !moving.has(status.state) && status.state !== 'fence') continue;
       this.step(sid, status, config, config.node);
     }
@@ -68,7 +72,10 @@ export class ServiceSteps {
 
   private step(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
     if (moving.has(status.state) && owner === status.target) return this.completeMove(sid, status, config);
-    if (owner !== status.node) return this.adopt(sid, status, config, owner);
+    if (owner !== status.node)
+      return this.failover.waitsForFormerNode(sid, status, owner)
+        ? undefined
+        : this.adopt(sid, status, config, owner);
     if (this.failover.handleOfflineNode(sid, status) || this.failover.freeze(sid, status)) return;
     switch (status.state) {
       case 'request_start':
@@ -102,6 +109,14 @@ export class ServiceSteps {
     const state =
       status.state === 'stopped' || status.state === 'error' ? status.state : resumedState(config, {});
     this.orders.change(sid, state, { ...persistentDetails(status), node: owner });
+  }
+
+  private acceptRecovery(sid: string, status: ServiceStatus): void {
+    const config = this.view.configuration.services.get(sid);
+    if (config?.node === undefined || config.node === status.node) return;
+    if (status.state === 'freeze')
+      this.orders.change(sid, 'freeze', { ...persistentDetails(status), node: config.node });
+    else this.adopt(sid, status, config, config.node);
   }
 
   private requestStart(sid: string, status: ServiceStatus, config: ServiceConfig): void {

@@ -13,7 +13,6 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import { parseSections } from '../../config-store/documents/section-document.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
-import { prefix } from '../../config-store/etcd-connection.ts';
 import type { Write } from '../../config-store/store.ts';
 import {
   assertGuestUnlocked,
@@ -25,6 +24,7 @@ import {
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
+import { every } from '../../host/every.ts';
 import { notify } from '../../notifications/outbox.ts';
 import { markFinalRunsDue } from '../../replication/final-run.ts';
 import { replicaAge } from '../../replication/jobs.ts';
@@ -44,8 +44,11 @@ import { ReadinessProbe } from './readiness.ts';
 import { recordFailover } from './recoveries.ts';
 import type { HaRuntimeServices } from './services.ts';
 import { StatusReader } from './status-reader.ts';
+import { stopStrayGuests } from './stray-guests.ts';
 
 const author = 'ha';
+/** A change of ownership triggers the check at once. */
+const strayIntervalMs = 5000;
 
 export interface ClusterEnvParts {
   readonly services: HaRuntimeServices;
@@ -99,7 +102,17 @@ export class ClusterEnv implements Env {
     void this.liveness.follow(() => this.etcd());
     const { store } = this.services;
     const timer = setInterval(() => this.observeAgents(), 1000).unref();
+    const strays = every(
+      'the check for guests of other nodes',
+      strayIntervalMs,
+      () => this.stopStrayGuests(),
+      {
+        log: this.services.log,
+      },
+    );
     this.stopWatches = [
+      () => void strays.stop(),
+      store.watch('vmlist/', strays.trigger),
       () => clearInterval(timer),
       store.watch('ha/', () => this.parts.onChange()),
       // Watch the status reports of the agents.
@@ -107,6 +120,14 @@ export class ClusterEnv implements Env {
         if (changes.some(({ path }) => path.endsWith('/lrm_status'))) this.parts.onChange();
       }),
     ];
+  }
+
+  private stopStrayGuests(): Promise<void> {
+    return stopStrayGuests({
+      services: this.services,
+      mayStop: () => this.hasQuorum() && !['frozen', 'killing'].includes(this.protection.guard?.phase ?? ''),
+      confirmedOwner: (vmid) => this.fences.ownerOf(vmid),
+    });
   }
 
   close(): void {
@@ -203,6 +224,9 @@ export class ClusterEnv implements Env {
 
   isFenced = (node: string): boolean => this.liveness.fences.has(node);
 
+  hasLeftCleanly = (node: string): boolean => this.liveness.fences.get(node)?.by === node;
+  hasReturned = (node: string): boolean => this.liveness.hasReturned(node);
+  isCutOff = (): boolean => this.beatOf(this.node)?.isCutOff === true;
   fenceBlockers = (node: string): string[] => this.liveness.fenceBlockers(node);
   fenceGrace = (): number => this.liveness.graceSeconds();
   endFenceGrace = (): void => void this.fences.endGrace();
@@ -244,13 +268,7 @@ export class ClusterEnv implements Env {
     const vmid = vmidOf(sid);
     const owner = guestOwner(store, vmid);
     if (owner?.node !== from || epochOf(store, vmid) !== epoch) return false;
-    const refusal = await this.fences.confirm({
-      vmid,
-      from,
-      to,
-      isArrival,
-      epochKey: `${prefix}/doc/${claimPath(vmid)}`,
-    });
+    const refusal = await this.fences.confirm({ vmid, from, to, isArrival });
     if (refusal !== undefined) this.log('warning', `'${sid}' was not taken over: ${refusal}`);
     if (refusal !== undefined || epochOf(store, vmid) !== epoch) return false;
     try {
@@ -266,7 +284,7 @@ export class ClusterEnv implements Env {
 
   reportFailure(failure: NodeFailure): void {
     // Do not report a node that fenced itself, because that means it shut down cleanly.
-    if (this.liveness.fences.get(failure.node)?.by === failure.node) return;
+    if (this.hasLeftCleanly(failure.node)) return;
     recordFailover(this.services.store, failure).catch((error: unknown) =>
       this.log('warning', `the failover of node '${failure.node}' was not recorded: ${messageOf(error)}`),
     );
@@ -308,8 +326,7 @@ export class ClusterEnv implements Env {
     if (this.isOnline(owner) && !isUnstarted)
       return preflight(this.services, vmidOf(sid), this.target(node), 'migration');
     // Nothing is gained by giving up the newest writes of a guest that is not going to start.
-    const hasLeftCleanly = this.liveness.fences.get(owner)?.by === owner;
-    if (state !== 'started' && hasLeftCleanly && this.replicaAge(sid, node) !== undefined)
+    if (state !== 'started' && this.hasLeftCleanly(owner) && this.replicaAge(sid, node) !== undefined)
       return msg('ha.waitsForOwnDisks')`it is stopped, and its newest data is on node '${owner}'`;
     return this.recoveryBlockingReason(sid, node);
   }
@@ -332,7 +349,6 @@ export class ClusterEnv implements Env {
     return { node, isAgentDown: this.isAgentDown(node), readiness: this.agentStatus(node)?.readiness };
   }
 
-  /** Returns whether the guard of a node covers the guest. Otherwise `takeOver` refuses to recover it. */
   isGuardedOn = (sid: Sid, node: string): boolean => this.liveness.guarded(node).has(vmidOf(sid));
 
   readiness = (): NodeReadiness => ({

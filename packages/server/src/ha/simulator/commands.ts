@@ -105,6 +105,12 @@ function changeService(simulation: Simulation, sid: string, action: string, word
   if (action === 'migrate' || action === 'relocate')
     return queue(simulation, `${action} ${sid} ${words[0] ?? ''}`);
   if (action === 'manual-migrate') return migrateManually(simulation, service, words[0] ?? '');
+  // Ryokan extension: `move-config node1` moves the config as `mv` in /etc/pve does, and leaves the guest running.
+  if (action === 'move-config') {
+    const { name } = world.node(words[0] ?? '');
+    world.documents = moveGuest(world.documents, sid, service.node ?? '', name) ?? world.documents;
+    return simulation.etcd?.writeClaims();
+  }
   if (action === 'stop') {
     put({ ...service, state: 'stopped' });
     return queue(simulation, `stop ${sid} ${words[0] ?? 0}`);

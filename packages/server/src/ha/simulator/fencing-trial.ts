@@ -13,16 +13,22 @@ const failoverSeconds = 39;
 export class FencingTrial {
   private readonly world: World;
   private readonly lastOutage = new Map<string, number>();
+  /** The instances, as `SID@NODE`, whose owner was changed past HA or whose history a restore has replaced. */
+  private readonly unprovable = new Set<string>();
   private backup: ManagerStatus | undefined;
 
   constructor(private readonly simulation: Simulation) {
     const { world } = simulation;
     this.world = world;
+    const { onRun } = world;
+    world.onRun = (sid, node) => {
+      this.unprovable.delete(`${sid}@${node}`);
+      onRun(sid, node);
+    };
     world.onKill = (sid, node) => {
       this.noteOutages();
-      const stored = simulation.etcd?.keys.data;
-      // A config restore deletes the terms, and with them the proof that the node was not fenced.
-      if (!stored?.has(keys.fence(node)) && stored?.has(keys.terms(node)))
+      const isFenced = simulation.etcd?.keys.data.has(keys.fence(node)) ?? true;
+      if (!isFenced && !this.unprovable.has(`${sid}@${node}`))
         throw new Error(`the guard of ${node} killed ${sid} although the node was not fenced`);
       if (world.time - (this.lastOutage.get(node) ?? 0) > killGraceSeconds)
         throw new Error(`the guard of ${node} killed ${sid} although the node is in the majority`);
@@ -75,7 +81,13 @@ export class FencingTrial {
     const managerStatus = { value: withoutPendingOrders(this.backup), revision: present.revision + 1 };
     world.documents = { ...world.documents, managerStatus, commands: [] };
     for (const node of world.nodes.values()) node.seen = world.documents;
-    this.simulation.etcd?.keys.clear();
+    this.simulation.etcd?.replace();
+    for (const sid of world.running.keys()) this.forfeitProof(sid);
+  }
+
+  /** Allows the guard to kill the present instances of a guest without a fence. */
+  forfeitProof(sid: string): void {
+    for (const node of this.world.running.get(sid) ?? []) this.unprovable.add(`${sid}@${node}`);
   }
 
   /** Migrates a running guest past HA, as a user can while HA is disarmed with `ignore`. */

@@ -10,7 +10,7 @@ import { vmidOf } from '../configuration.ts';
 import type { Env, NodeLiveness } from '../env.ts';
 import { type GuardHost, Protection } from '../runtime/protection.ts';
 import { NodeEnv } from './node-env.ts';
-import { epochKey, type SimulatedEtcd } from './simulated-etcd.ts';
+import type { SimulatedEtcd } from './simulated-etcd.ts';
 import { SimulatedGuard } from './simulated-guard.ts';
 import { moveGuest, type World } from './world.ts';
 
@@ -67,6 +67,16 @@ export class GuardedEnv extends NodeEnv {
     return this.liveness.fences.has(node);
   }
 
+  override hasLeftCleanly(node: string): boolean {
+    return this.liveness.fences.get(node)?.by === node;
+  }
+
+  override isGuardedOn(sid: string, node: string): boolean {
+    return this.liveness.guarded(node).has(vmidOf(sid));
+  }
+
+  hasReturned = (node: string): boolean => this.liveness.hasReturned(node);
+  isCutOff = (): boolean => this.liveness.beats.get(this.node)?.beat.isCutOff === true;
   fenceGrace = (): number => this.liveness.graceSeconds();
   endFenceGrace = (): void => void this.fences.endGrace();
 
@@ -77,13 +87,7 @@ export class GuardedEnv extends NodeEnv {
     epoch,
     isArrival,
   }: Parameters<Env['takeOver']>[0]): Promise<boolean> {
-    const refusal = await this.fences.confirm({
-      vmid: vmidOf(sid),
-      from,
-      to,
-      isArrival,
-      epochKey: epochKey(sid),
-    });
+    const refusal = await this.fences.confirm({ vmid: vmidOf(sid), from, to, isArrival });
     if (refusal !== undefined) {
       this.log('warning', `'${sid}' was not taken over: ${refusal}`);
       return false;

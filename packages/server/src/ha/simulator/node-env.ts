@@ -16,6 +16,18 @@ export class NodeEnv implements Env {
 
   /** Runs the node's guard, which does not depend on the daemon. See guarded-env.ts. */
   async runGuard(): Promise<void> {}
+  /** Models runtime/stray-guests.ts. */
+  stopStrayGuests(): void {
+    const { world, node } = this;
+    for (const sid of world.running.keys()) {
+      if (!world.isRunning(sid, node) || world.frozen.has(`${sid}@${node}`)) continue;
+      const owner = world.ownerOf(sid) ?? node;
+      const isKnown = this.configuration().services.get(sid)?.node === owner;
+      if (owner === node || !isKnown || !this.hasQuorum()) continue;
+      this.log('error', `stopping ${sid}, which belongs to node '${owner}'`);
+      world.stop(sid, node);
+    }
+  }
   /** Runs the daemon's reconciliation of the guard. See guarded-env.ts. */
   async reconcileProtection(): Promise<void> {}
 
@@ -65,6 +77,12 @@ export class NodeEnv implements Env {
   }
   isFenced(node: string): boolean {
     return this.world.isFenced(node);
+  }
+  hasLeftCleanly(node: string): boolean {
+    return this.isFenced(node) && this.world.nodes.get(node)?.beat === undefined;
+  }
+  isGuardedOn(_sid: string, node: string): boolean {
+    return this.world.nodes.get(node)?.unguarded === false;
   }
   commands(): readonly string[] {
     return this.seen.commands;

@@ -1,7 +1,7 @@
 /**
  * Simulates a random cluster with random rules, faults and operator steps, on the real manager, agent and
- * fencing code. No guest may ever run twice, no strict rule may be violated, and only a fenced node may
- * kill a guest. Once all faults are cleared, every service must run again and must survive the failure of its
+ * fencing code. No guest may ever run twice, no strict rule may be violated, and a guard may kill a guest
+ * only after a fence or a change of its owner. Once all faults are cleared, every service must run again and must survive the failure of its
  * node. Runs are deterministic for a given seed.
  */
 import type { ServiceConfig } from '../configuration.ts';
@@ -118,6 +118,27 @@ export async function randomRun(seed: number): Promise<void> {
       act(randomCommand(random, nodes, documents));
       await pass(random.number(25));
       step('restore the config', () => trial.restore());
+    },
+    async function moveConfigInOutage(node, sid) {
+      const owner = world.ownerOf(sid) ?? '';
+      const { configuration, managerStatus } = world.documents;
+      const { disarm, service_status } = managerStatus?.value ?? {};
+      const status = service_status?.[sid];
+      const isSettled = status?.state === 'started' && status.running && status.node === owner && !status.cmd;
+      const isGuarded =
+        world.node(owner).beat !== undefined && !disarm && world.documents.commands.length === 0;
+      // The user would have to obey the rules. Without a guard, only the user can know that a node is off.
+      if (!isSettled || !isGuarded || node === owner || configuration.rules.length > 0) return;
+      const cut = random.pick([[], [owner], nodes]);
+      for (const name of cut) act(`network ${name} off`);
+      await pass(cut.length === 0 ? 0 : random.number(15));
+      for (const name of cut) if (name !== owner) act(`network ${name} on`);
+      for (const target of random.pick([[node], [node, owner]])) {
+        trial.forfeitProof(sid);
+        act(`service ${sid} move-config ${target}`);
+        await pass(random.number(10));
+      }
+      act(`network ${owner} on`);
     },
     async function staggeredBoot() {
       for (const node of nodes) act(`power ${node} off`);

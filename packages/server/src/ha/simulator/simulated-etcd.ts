@@ -1,11 +1,11 @@
 /** The etcd of a simulated cluster, as the fencing code of each node reaches it. */
-import { put } from '../../cluster/fencing/keys.ts';
+import { put, remove } from '../../cluster/fencing/keys.ts';
 import { MemoryEtcd } from '../../cluster/fencing/memory-etcd.ts';
+import { claimKey, configKey } from '../../cluster/fencing/ownership-proof.ts';
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
-import type { TransactionRequest } from '../../config-store/etcd/wire.ts';
-import type { World } from './world.ts';
-
-export const epochKey = (sid: string): string => `epoch/${sid}`;
+import type { RequestOperation, TransactionRequest } from '../../config-store/etcd/wire.ts';
+import { vmidOf } from '../configuration.ts';
+import type { Documents, World } from './world.ts';
 
 export class SimulatedEtcd {
   readonly keys = new MemoryEtcd();
@@ -13,7 +13,8 @@ export class SimulatedEtcd {
   latency = 0;
   /** The heartbeat processes by node. Each returns its response to a packet. */
   readonly receivers = new Map<string, (packet: string) => string | undefined>();
-  private epochs: Readonly<Record<string, number>> = {};
+  /** The documents whose owners and epochs `keys` has. */
+  private written: Documents | undefined;
 
   constructor(private readonly world: World) {}
 
@@ -26,7 +27,7 @@ export class SimulatedEtcd {
     return {
       request: async <Answer>(_path: string, body: object, deadline: number) => {
         if (!world.hasQuorum(node)) throw new Error('no quorum');
-        this.writeEpochs();
+        this.writeClaims();
         const response = this.keys.transact(body as TransactionRequest);
         await delay((deadline - Date.now()) / 1000);
         // A longer round stands for several heartbeats, which would not all be lost.
@@ -46,12 +47,29 @@ export class SimulatedEtcd {
     if (response !== undefined) this.receivers.get(from)?.(response);
   }
 
-  /** Gives each new epoch a revision. In a real cluster, the config documents are keys of the same etcd. */
-  private writeEpochs(): void {
-    const { epochs } = this.world.documents;
-    if (epochs === this.epochs) return;
-    const changed = Object.keys(epochs).filter((sid) => epochs[sid] !== this.epochs[sid]);
-    this.keys.transact({ compare: [], success: changed.map((sid) => put(epochKey(sid), '')), failure: [] });
-    this.epochs = epochs;
+  /** Gives each new owner or epoch a revision. In a real cluster, the config documents are keys of the same etcd. */
+  writeClaims(): void {
+    const { written } = this;
+    const { configuration, epochs } = this.world.documents;
+    if (epochs === written?.epochs && configuration === written.configuration) return;
+    const write = (...success: RequestOperation[]) =>
+      this.keys.transact({ compare: [], success, failure: [] });
+    for (const { sid, node = '' } of configuration.services.values()) {
+      const former = written?.configuration.services.get(sid)?.node;
+      const newEpochs = (epochs[sid] ?? 0) - (written?.epochs[sid] ?? 0);
+      if (newEpochs === 0 && node === former) continue;
+      const claim = put(claimKey(vmidOf(sid)), `qemu ${node}\n`);
+      const formerConfig = configKey('qemu', former ?? '', vmidOf(sid));
+      if (this.world.liveMigrated.delete(sid)) write(put(formerConfig, 'lock: migrate\n'));
+      write(claim, remove(formerConfig));
+      if (newEpochs > 1) write(claim);
+    }
+    this.written = this.world.documents;
+  }
+
+  /** Replaces the database, as a config restore does. */
+  replace(): void {
+    this.keys.clear();
+    this.written = undefined;
   }
 }

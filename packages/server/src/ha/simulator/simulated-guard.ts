@@ -12,6 +12,8 @@ import type { World } from './world.ts';
 
 /** Enough turns of the microtask queue for a heartbeat to process its response. */
 const turnsPerResponse = 12;
+/** Enough for a proof of ownership that reads the history of a claim. */
+const turnsPerProof = 40;
 
 export class SimulatedGuard {
   private phase: GuardStatus['phase'] = 'waiting';
@@ -21,9 +23,13 @@ export class SimulatedGuard {
   private readonly frozen = new Map<string, number | undefined>();
   private notBefore = Number.NEGATIVE_INFINITY;
   private mustRejoin = false;
+  /** Revision of a fence whose taken guests are gone. */
+  private released: number | undefined;
   /** True while a heartbeat is being sent. Only the responses to heartbeats are delayed. */
   private isSending = false;
   private readonly delayed: { readonly at: number; readonly deliver: () => void }[] = [];
+  /** Applied in `tick`, so that a violated invariant fails the simulation. */
+  private readonly thaws: (() => void)[] = [];
   private heartbeat: Heartbeat;
 
   constructor(
@@ -39,23 +45,27 @@ export class SimulatedGuard {
     const { node, world, etcd } = this;
     const clock = () => world.time * 1000;
     const client = etcd.client(node, (timeout) => this.delay(timeout));
+    const voters = world.voters;
     return new Heartbeat({
       node,
-      rules: () => ({ beat: limits, voters: [...world.nodes.keys()] }),
+      rules: () => ({ beat: limits, voters }),
+      isCutOff: () => voters.length === 1 && !world.node(node).network,
       sendPacket: (peer, packet) => etcd.sendPacket(node, peer, packet),
       client: () => client,
       liveness: new PeerLiveness(undefined, clock),
       clock: () => BigInt(Math.round(clock())) * 1_000_000n,
       uptime: clock,
       guard: {
-        sent: (at) => this.onSent(Number(at) / 1e9),
+        sent: (at, _deadlineMs, revision) => this.onSent(Number(at) / 1e9, revision),
+        thaw: (at, _deadlineMs, revision, { proven }) =>
+          void this.thaws.push(() => this.onSent(Number(at) / 1e9, revision, proven)),
         acknowledged: (at) =>
           this.phase === 'alive' ? this.onSent(Number(at) / 1e9) : this.heartbeat.expire(),
         // The deadline never changes here. cluster/fencing/protocol.test.ts varies it.
         limit: () => {},
-        abandon: () => (this.phase === 'frozen' ? this.onFenced([]) : undefined),
         kill: (vmids) => this.kill(vmids),
         fenced: (vmids) => this.onFenced(vmids),
+        release: (revision, vmids) => this.onRelease(revision, vmids),
         log: (line) => world.log('info', `${node}/guard`, line),
       },
     });
@@ -91,8 +101,13 @@ export class SimulatedGuard {
     const beat = heartbeat.beat();
     this.isSending = false;
     if (this.etcd.latency === 0) await beat;
+    for (let turn = 0; this.phase === 'frozen' && turn < turnsPerProof; turn++) await undefined;
+    for (const thaw of this.thaws.splice(0)) thaw();
     if (this.mustRejoin) await heartbeat.rejoin();
     this.mustRejoin = false;
+    const { released } = this;
+    this.released = undefined;
+    if (released !== undefined) await heartbeat.released(released);
     await heartbeat.fenceSilent();
   }
 
@@ -118,12 +133,15 @@ export class SimulatedGuard {
     return new Promise((deliver) => this.delayed.push({ at: this.world.time + latency, deliver }));
   }
 
-  private onSent(sent: number): void {
+  private onSent(sent: number, revision = 0, proven?: readonly number[]): void {
+    if (this.phase === 'frozen' && !proven) return;
     if (sent < this.notBefore || this.world.time - sent >= limits.deadline) return;
     this.lastSent = Math.max(this.lastSent, sent);
-    if (this.phase === 'alive' || !this.guests) return;
+    if (!this.guests) return;
+    if (revision > 0) this.heartbeat.running(revision);
+    if (this.phase === 'alive') return;
     this.phase = 'alive';
-    this.thaw();
+    this.thaw(proven ?? []);
     this.setGuests([...this.guests]);
   }
 
@@ -135,10 +153,12 @@ export class SimulatedGuard {
       this.frozen.set(sid, world.documents.epochs[sid]);
     }
     this.phase = this.frozen.size > 0 ? 'frozen' : 'idle';
+    if (this.phase === 'frozen') this.heartbeat.freeze([...this.frozen.keys()].map(vmidOf).join(' '));
   }
 
-  private thaw(): void {
+  private thaw(proven: readonly number[]): void {
     const { world, node } = this;
+    this.kill([...this.frozen.keys()].map(vmidOf).filter((vmid) => !proven.includes(vmid)));
     for (const [sid, epoch] of this.frozen) {
       if (!world.isRunning(sid, node)) continue;
       if (world.documents.epochs[sid] !== epoch) throw new Error(`${node} thawed ${sid} after a takeover`);
@@ -153,6 +173,14 @@ export class SimulatedGuard {
     this.frozen.clear();
     this.kill(this.phase === 'idle' ? [...vmids, ...(this.guests ?? [])] : vmids);
     this.mustRejoin = true;
+  }
+
+  private onRelease(revision: number, vmids: readonly number[]): void {
+    if (this.phase !== 'frozen') return this.onFenced(vmids);
+    const { notBefore } = this;
+    this.kill(vmids);
+    this.notBefore = notBefore;
+    this.released = revision;
   }
 
   private kill(vmids: Iterable<number>): void {

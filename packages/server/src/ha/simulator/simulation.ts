@@ -24,7 +24,8 @@ interface Actor {
   restartsAt?: number | undefined;
 }
 
-export interface SimulationOptions extends Pick<WorldOptions, 'isQuorum' | 'blockingReason' | 'replicaAge'> {
+export interface SimulationOptions
+  extends Pick<WorldOptions, 'isQuorum' | 'voters' | 'blockingReason' | 'replicaAge'> {
   readonly documents: Documents;
   readonly nodes: readonly string[];
   readonly timing: Timing;
@@ -50,6 +51,7 @@ export class Simulation {
     log,
     faults,
     isQuorum,
+    voters,
     blockingReason,
     replicaAge,
     realFencing,
@@ -59,6 +61,7 @@ export class Simulation {
       onLog: log,
       faults: { ...noFaults, ...faults },
       isQuorum,
+      voters,
       blockingReason,
       replicaAge,
     };
@@ -163,6 +166,7 @@ export class Simulation {
     }
     actor.env.source = 'lrm';
     await actor.env.reconcileProtection();
+    actor.env.stopStrayGuests();
     await actor.agent.round();
     if (actor.agent.isDone()) await this.finish(actor);
   }

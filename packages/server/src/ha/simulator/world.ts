@@ -76,8 +76,10 @@ export interface WorldOptions {
   readonly timing: Timing;
   readonly onLog: Log;
   readonly faults: Faults;
-  /** Returns whether these nodes form a quorum. Defaults to more than half of all nodes. */
+  /** Returns whether these nodes form a quorum. Defaults to more than half of the voters. */
   readonly isQuorum?: ((present: readonly string[]) => boolean) | undefined;
+  /** Defaults to all nodes. */
+  readonly voters?: readonly string[] | undefined;
   /** Returns why a node cannot run a guest. */
   readonly blockingReason?: ((sid: string, node: string) => string | undefined) | undefined;
   /** Returns the age in seconds of a guest's replica on a node. */
@@ -89,10 +91,13 @@ export class World {
   readonly timing: Timing;
   readonly faults: Faults;
   readonly nodes: ReadonlyMap<string, SimulatedNode>;
+  readonly voters: readonly string[];
   /** Nodes on which each guest is running. A guest that ran on more than one node would corrupt its disk. */
   readonly running = new Map<string, Set<string>>();
   /** The instances in `running` that a guard has frozen, as `SID@NODE`. */
   readonly frozen = new Set<string>();
+  /** The guests whose live migration the simulated etcd has yet to record. */
+  readonly liveMigrated = new Set<string>();
   /** True while the disks are so slow that etcd commits nothing. The network still works. */
   isStalled = false;
   /** Failures injected by the scenario, each with its remaining count. */
@@ -119,6 +124,7 @@ export class World {
   ) {
     this.timing = options.timing;
     this.faults = options.faults;
+    this.voters = options.voters ?? nodes;
     this.nodes = new Map(
       nodes.map((name) => [
         name,
@@ -172,7 +178,8 @@ export class World {
   hasQuorum(name: string): boolean {
     if (this.isStalled) return false;
     const present = this.partition(name).map((node) => node.name);
-    return this.options.isQuorum?.(present) ?? present.length * 2 > this.nodes.size;
+    const votes = present.filter((node) => this.voters.includes(node));
+    return this.options.isQuorum?.(present) ?? votes.length * 2 > this.voters.length;
   }
 
   replicaAge(sid: string, node: string): number | undefined {
@@ -311,7 +318,9 @@ export class World {
     this.transact(target, (documents) => moveGuest(documents, sid, node, target));
     if (this.documents === before) return false;
     this.runsOn(sid).delete(node);
-    if (staysRunning) this.run(sid, target);
+    if (!staysRunning) return true;
+    this.liveMigrated.add(sid);
+    this.run(sid, target);
     return true;
   }
 

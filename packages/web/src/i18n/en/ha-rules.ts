@@ -13,7 +13,7 @@ export const haRules = {
   'haRules.balanced': 'No migrations are recommended.',
   'haRules.disabled': 'Disabled',
   'haRules.disarm': 'Disarm HA',
-  'haRules.waitsForNodes': 'Waiting for {{nodes}} after an outage. Recovery begins in {{seconds}} s.',
+  'haRules.waitsForNodes': 'Waiting for {{nodes}} to return. Recovery begins in {{seconds}} s.',
   'haRules.recoverNow': 'Recover now',
   'haRules.recoverNowBody':
     'The guests of {{nodes}} start on other nodes. Replicated guests lose what they have written since their last replication.',

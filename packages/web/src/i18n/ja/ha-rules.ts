@@ -12,7 +12,7 @@ export const haRules = {
   'haRules.balanced': '推奨されるマイグレーションはありません。',
   'haRules.disabled': '無効',
   'haRules.disarm': 'HA を無効化',
-  'haRules.waitsForNodes': '障害後の {{nodes}} の復帰を待っています。{{seconds}} 秒後に復旧を開始します。',
+  'haRules.waitsForNodes': '{{nodes}} の復帰を待っています。{{seconds}} 秒後に復旧を開始します。',
   'haRules.recoverNow': '今すぐ復旧',
   'haRules.recoverNowBody':
     '{{nodes}} のゲストをほかのノードで起動します。レプリケーション対象のゲストでは、最後のレプリケーション以降の書き込みが失われます。',

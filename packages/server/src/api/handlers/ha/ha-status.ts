@@ -14,6 +14,7 @@ import {
   nodeMaintenance,
 } from '@ryokan/api/methods/ha/ha-status.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { missingWitnessAdvice } from '../../../ha/advice.ts';
 import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
 import { queueCommands } from '../../../ha/documents.ts';
@@ -126,6 +127,10 @@ async function statusRows(services: DaemonServices): Promise<StatusRow[]> {
     node: env.node,
     status: hasQuorum ? 'OK' : 'No quorum on node!',
     quorate: hasQuorum ? 1 : 0,
+    ...withTexts({
+      advice:
+        env.configuration().services.size > 0 ? missingWitnessAdvice(services.membership.members) : undefined,
+    }),
   };
   if (!manager) return [quorum, ...serviceRows(services, undefined, outlook)];
   return [

@@ -25,6 +25,11 @@ export const notice = {
   'notice.danger': '重大',
   'notice.downgraded': '推奨事項に変更: {0}',
   'notice.evidence': '根拠: {0}',
+  'notice.discardedGuest':
+    '障害中にフリーズされた後、ほかのノードで実行された可能性があります。ゲストが移動、復旧、削除されたか、クラスタの設定がリストアされました。',
+  'notice.guestStoppedOnNode': 'ノード「{1}」でゲスト {0} を強制停止しました',
+  'notice.strayGuest':
+    'ノード「{0}」に属するゲストが、このノードで実行されていました。実行中のゲストを移すには、設定ファイルを移動せずにマイグレーションしてください。',
   'notice.fence': 'FENCE: ノード「{0}」で障害が発生しました',
   'notice.fenceAdvice': '現在の状態は「ha-manager status」で確認できます。',
   'notice.fenceBody':

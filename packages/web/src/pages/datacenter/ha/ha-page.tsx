@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
 import { haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
@@ -13,6 +14,7 @@ import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
+import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { toastError } from '../../../components/feedback/toasts.tsx';
@@ -20,6 +22,7 @@ import { HaState, useHaStateText } from '../../../components/ha-state.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { lazyPage } from '../../../i18n/lazy-page.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { Arming } from './arming.tsx';
 import { BalancePlan } from './balance-plan.tsx';
 import { urgencyOf } from './failover.ts';
@@ -43,6 +46,11 @@ type OpenDialog =
   | { readonly what: 'edit' | 'remove'; readonly row: Row }
   | { readonly what: 'fails' | 'maintenance'; readonly node: string };
 
+function QuorumAdvice({ row }: { row: Row | undefined }) {
+  const advice = row && textIn(row, 'advice');
+  return advice ? <Alert isInline variant="warning" className="ry-span" title={localized(advice)} /> : null;
+}
+
 /** The HA page. Lists the guests that fail over to another node and the nodes that manage them. */
 export default function HighAvailabilityPage() {
   const t = useT();
@@ -55,6 +63,7 @@ export default function HighAvailabilityPage() {
     <Loaded answer={query.error ? { ...query, data: query.data?.map(withUnknownState) } : query}>
       {(all) => (
         <div className="ry-summary">
+          <QuorumAdvice row={all.find(({ type }) => type === 'quorum')} />
           <Panel
             title={t('ha.resources')}
             className="ry-span"

@@ -6,7 +6,7 @@ import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 
-/** Shows how long HA still waits for missing nodes after an outage of the cluster, and offers to end the wait. */
+/** Shows how long HA still waits for missing nodes, and offers to end the wait. */
 export function RecoverNow() {
   const t = useT();
   const [confirming, setConfirming] = useState(false);

@@ -26,11 +26,12 @@ const stateHelp = {
   ignored: 'ha.help.ignored',
 } as const;
 
-/** Advice that means that the guest would not fail over. */
+/** Advice that means that the guest may not fail over. */
 const blockingAdvice = new Set<string | undefined>([
   'ha.adviceNoCluster',
   'ha.adviceOnlyNode',
   'ha.adviceNoTarget',
+  'ha.adviceNoWitness',
 ]);
 
 /** Adds a guest to HA or changes its requested state. With `vmid`, that guest is added. */

@@ -110,6 +110,7 @@ const cluster = {
         },
       },
       'reset-deadline': { label: 'dc.haResetDeadline', unit: 's' },
+      'replica-wait': { label: 'dc.haReplicaWait', unit: 's' },
       'cold-start-wait': { label: 'dc.haColdStartWait', unit: 's' },
     },
   },

@@ -1,0 +1,158 @@
+/**
+ * Tests when a guest may leave its node, on the real fencing code: moved configs, replicas and a single voter.
+ *
+ * @module-tag safety
+ */
+import { expect, it } from 'vitest';
+import { execute } from '../simulator/commands.ts';
+import { readScenario } from '../simulator/scenario.ts';
+import { Simulation } from '../simulator/simulation.ts';
+import { timings } from '../simulator/timing.ts';
+
+interface Options {
+  readonly nodes?: readonly string[];
+  readonly voters?: readonly string[];
+  readonly replicaWait?: number;
+}
+
+/** node2 runs vm:100 on shared storage and the replicated vm:101. */
+async function cluster({ nodes = ['node1', 'node2', 'node3'], voters, replicaWait }: Options = {}) {
+  const service = { node: 'node2', state: 'started' };
+  const files: Record<string, string> = {
+    service_config: JSON.stringify({ 'vm:100': service, 'vm:101': service }),
+    cmdlist: '[]',
+  };
+  const { documents } = readScenario((name) => files[name]);
+  const simulation = new Simulation({
+    documents: { ...documents, configuration: { ...documents.configuration, replicaWait } },
+    nodes,
+    voters,
+    timing: timings.ryokan,
+    realFencing: true,
+    replicaAge: (sid) => (sid === 'vm:101' ? 600 : undefined),
+    log: () => {},
+  });
+  const { world } = simulation;
+  const hosts = (sid: string) => [...(world.running.get(sid) ?? [])];
+  const executing = (sid: string) => hosts(sid).filter((node) => !world.frozen.has(`${sid}@${node}`));
+  const killed: string[] = [];
+  world.onKill = (sid) => killed.push(sid);
+  world.onRun = (sid) => expect(executing(sid)).toHaveLength(1);
+  /** Returns the nodes that execute the two guests afterwards. */
+  const run = async (seconds: number, ...commands: string[]) => {
+    for (const command of commands) execute(simulation, command);
+    await simulation.runUntil(world.time + seconds);
+    return ['vm:100', 'vm:101'].map((sid) => executing(sid).join() || '-').join(' ');
+  };
+  const all = (command: string) => nodes.map((node) => command.replace('NODE', node));
+  expect(await run(150, ...all('power NODE on'))).toBe('node2 node2');
+  const waiting = () => Object.keys(world.documents.managerStatus?.value.waiting_until ?? {});
+  return { simulation, run, all, killed, waiting };
+}
+
+/** Freezes the guests in a switch outage, after which node2 stays cut off without a fence. */
+async function lateNode() {
+  const site = await cluster();
+  await site.run(20, ...site.all('network NODE off'));
+  expect(await site.run(10, 'network node1 on', 'network node3 on')).toBe('- -');
+  return site;
+}
+
+it('kills a frozen guest whose config was moved, thaws the other, and only then starts the first', async () => {
+  const { run, killed } = await lateNode();
+  expect(await run(20, 'service vm:100 move-config node1')).toBe('- -');
+  expect(await run(10, 'network node2 on')).toBe('node1 node2');
+  expect(killed).toEqual(['vm:100']);
+});
+
+it('starts a guest at once after a manual recovery, and never thaws its old instance', async () => {
+  const { run, killed } = await lateNode();
+  expect(await run(8, 'service vm:100 move-config node1', 'crm node1 recovered vm:100')).toBe('node1 -');
+  expect(await run(10, 'network node2 on')).toBe('node1 node2');
+  expect(killed).toEqual(['vm:100']);
+});
+
+it('does not thaw a guest that has run elsewhere and was moved back', async () => {
+  const { run, killed } = await lateNode();
+  await run(8, 'service vm:100 move-config node1', 'crm node1 recovered vm:100');
+  await run(8, 'service vm:100 move-config node2');
+  expect(await run(15, 'network node2 on')).toBe('node2 node2');
+  expect(killed).toEqual(['vm:100']);
+});
+
+it('starts a moved guest only after its former node has stopped it', async () => {
+  const { run } = await cluster();
+  expect(await run(20, 'skip-round node2 lrm 25', 'service vm:100 move-config node1')).toBe('node2 node2');
+  expect(await run(15)).toBe('node1 node2');
+});
+
+it('starts a guest that was moved before its freeze only after the fence', async () => {
+  const { run } = await cluster();
+  expect(await run(14, 'network node2 off', 'service vm:100 move-config node1')).toBe('- -');
+  expect(await run(8)).toBe('node1 -');
+});
+
+it('recovers from shared storage within 20 s, and waits 60 s before it uses a replica', async () => {
+  const { run, waiting } = await cluster();
+  expect(await run(20, 'power node2 off')).toBe('node1 -');
+  expect(waiting()).toEqual(['vm:101']);
+  expect(await run(40)).toBe('node1 -');
+  expect(await run(10)).toBe('node1 node3');
+});
+
+it('ends the wait for a replica on recover-now', async () => {
+  const { run } = await cluster();
+  await run(20, 'power node2 off');
+  expect(await run(4, 'crm node1 recover-now')).toBe('node1 node3');
+  await run(60, 'power node2 on');
+  expect(await run(40, 'power node3 off')).toBe('node1 -');
+});
+
+it('starts from a replica within 20 s if the wait is 0', async () => {
+  const { run } = await cluster({ replicaWait: 0 });
+  expect(await run(20, 'power node2 off')).toBe('node1 node3');
+});
+
+it('does not wait for a node that has shut down cleanly', async () => {
+  const { run } = await cluster();
+  expect(await run(15, 'shutdown node2')).toBe('node1 node3');
+});
+
+it('continues a replicated guest in the same process after its cable was out for 30 s', async () => {
+  const { run, killed } = await cluster();
+  expect(await run(30, 'network node2 off')).toBe('node1 -');
+  expect(await run(10, 'network node2 on')).toBe('node1 node2');
+  expect(killed).toEqual(['vm:100']);
+});
+
+const twoNodes = { nodes: ['node1', 'node2'], voters: ['node1'] };
+
+it('takes nothing over while the only voter has no network, nor just after it', async () => {
+  const { run, all, killed } = await cluster(twoNodes);
+  expect(await run(400, ...all('network NODE off'))).toBe('- -');
+  expect(await run(100, 'network node1 on')).toBe('- -');
+  expect(await run(10, 'network node2 on')).toBe('node2 node2');
+  expect(killed).toEqual([]);
+});
+
+it('takes nothing over from a node that was fenced before the only voter lost its network', async () => {
+  const { run } = await cluster(twoNodes);
+  expect(await run(20, 'power node2 off')).toBe('node1 -');
+  expect(await run(400, 'network node1 off')).toBe('node1 -');
+  expect(await run(310, 'network node1 on')).toBe('node1 node1');
+});
+
+it('lets the only voter take over without a network on recover-now', async () => {
+  const { run, all } = await cluster(twoNodes);
+  await run(40, ...all('network NODE off'));
+  expect(await run(10, 'crm node1 recover-now')).toBe('node1 node1');
+});
+
+it('fails over in the usual time if a node fails just after the new manager has returned', async () => {
+  const { simulation, run } = await cluster();
+  await run(60, 'network node1 off', 'crm node3 stop');
+  // The node's heartbeats return before its manager sees the quorum.
+  await run(3, 'skip-round node1 crm 3', 'network node1 on');
+  expect(await run(22, 'power node2 off')).toMatch(/^node[13] -$/);
+  expect(simulation.world.managerLock?.node).toBe('node1');
+});
