@@ -95,7 +95,8 @@ export class UnixTransport implements Transport {
   }
 
   async stream(path: string, params: ParamValues): Promise<Duplex> {
-    const response = await this.open('GET', `${path}?${encodeFields(params)}`, {
+    const fields = encodeFields(params);
+    const response = await this.open('GET', fields === '' ? path : `${path}?${fields}`, {
       headers: { Connection: 'Upgrade', Upgrade: 'stream' },
     });
     if (response.statusCode === 101) return response.socket;

@@ -90,8 +90,8 @@ test('does not power off a protected guest', async () => {
 const backups = {
   '/cluster/resources storage': [{ node: 'pve2', storage: 'local', content: 'iso,backup' }],
   '/nodes/pve2/storage/local/content': [
-    { volid: 'old', vmid: 100, subtype: 'qemu', ctime: 1 },
-    { volid: 'new', vmid: 100, subtype: 'qemu', ctime: 2 },
+    { volid: 'old', vmid: 100, format: 'vma.zst', ctime: 1 },
+    { volid: 'new', vmid: 100, format: 'vma.zst', ctime: 2 },
   ],
   '/nodes/pve2/vzdump/extractconfig old': 'name: mail\n',
   '/nodes/pve2/vzdump/extractconfig new': 'name: web\n',

@@ -12,7 +12,7 @@ interface Backup {
   readonly node: string;
   readonly volid: string;
   readonly vmid: number;
-  readonly subtype: 'qemu' | 'lxc';
+  readonly format: string;
   readonly ctime: number;
   readonly damaged?: 0 | 1;
   readonly verification?: { readonly state: string };
@@ -46,7 +46,7 @@ async function listBackups(session: Session): Promise<Backup[]> {
   );
   return (await Promise.all(lists))
     .flat()
-    .filter(({ vmid, subtype }) => vmid && ['qemu', 'lxc'].includes(subtype))
+    .filter(({ vmid }) => vmid !== undefined)
     .sort((a, b) => b.ctime - a.ctime);
 }
 
@@ -74,8 +74,10 @@ async function backupsNamed(session: Session, backups: readonly Backup[], name: 
   return [];
 }
 
-const describe = ({ subtype, vmid, ctime, volid, node }: Backup): string =>
-  `${guestLabel({ type: subtype, vmid })} of ${timestamp(ctime)}: ${printable(volid)} on ${node}`;
+const typeOf = (format: string) => (/^(?:vma|pbs-vm)/.test(format) ? 'qemu' : 'lxc');
+
+const describe = ({ format, vmid, ctime, volid, node }: Backup): string =>
+  `${guestLabel({ type: typeOf(format), vmid })} of ${timestamp(ctime)}: ${printable(volid)} on ${node}`;
 
 async function findBackup(session: Session, typed: string): Promise<Backup> {
   note(session, `Searching the backups for '${printable(typed)}'`);
@@ -122,13 +124,14 @@ export const restoreCommand: LocalCommand = {
       );
     }
     const backup = await findBackup(session, typed);
-    const { node, subtype, volid } = backup;
+    const { node, volid } = backup;
+    const type = typeOf(backup.format);
     const isTaken = guests.some(({ vmid }) => vmid === backup.vmid);
     const vmid = String(isTaken ? (await session.api.call('GET', '/cluster/nextid', {})).data : backup.vmid);
     note(session, `Restoring ${describe(backup)}${isTaken ? `, with the new VMID ${vmid}` : ''}`);
-    const code = await runTask(session, 'POST', `/nodes/${node}/${subtype}`, {
+    const code = await runTask(session, 'POST', `/nodes/${node}/${type}`, {
       ...apiParams(parsed),
-      ...(subtype === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
+      ...(type === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
       // The guest with the old VMID may be the original under a new name, with the same MAC addresses.
       ...(isTaken ? { unique: '1' } : {}),
       vmid,
