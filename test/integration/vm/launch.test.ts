@@ -117,8 +117,19 @@ test('removes a clone that cannot be configured', async () => {
   });
 });
 
+test('refuses a name that is taken on the command line, and warns a client of the API', async () => {
+  const { stderr } = await lab.node.cliWith({ okCodes: [255] }, 'launch', 'debian-13', 'WEB', '--count', '2');
+  expect(stderr).toContain('VM 100 (web-1) already has that name');
+  const params = { ...request, image: busyboxTemplate, name: 'web-1' };
+  const { exitstatus, log } = await lab.admin.waitForTask(
+    String(await lab.admin.call('POST', at('/launch'), params)),
+    300,
+  );
+  expect(exitstatus).toMatch(/^WARNINGS/);
+  expect(log.join()).toContain("VM 100 is already named 'web-1'");
+});
+
 test.each<[Parameters, RegExp]>([
-  [{ name: 'WEB', count: 2 }, /VM 100 is already named 'web-1'/],
   [{ cores: 1024 }, /exceeds the number of CPUs/],
   [{ disk: 131072 }, /free/],
   [{ 'ssh-public-keys': key.slice(0, 60) }, /incomplete/],

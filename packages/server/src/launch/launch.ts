@@ -1,4 +1,5 @@
 /** The launch task: provides the image and the network, and then creates and starts one guest after another. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { templateDownload } from '@ryokan/api/methods/storage/templates.ts';
@@ -24,10 +25,11 @@ import {
 } from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
 import { downloadFile, firmwareOf } from './images/files.ts';
-import { type LaunchPlan, type LaunchRequest, planLaunch, requireStorage } from './plan.ts';
-import { assertNamesFree } from './preflight.ts';
+import { type LaunchPlan, planLaunch, requireStorage } from './plan.ts';
+import { duplicateNameWarnings } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
 import type { LaunchTask } from './steps.ts';
+import type { LaunchRequest } from './types.ts';
 
 /** Stops at the first failure, because the next guest would fail too. The guests before it are kept. */
 export async function launchGuests(
@@ -38,6 +40,7 @@ export async function launchGuests(
 ): Promise<void> {
   const plan = await planLaunch(services, caller, request);
   const { names, network } = plan;
+  for (const warning of duplicateNameWarnings(services, caller, names)) task.warn(warning);
   const create = await prepareSource(services, caller, plan, task);
   if (network?.isNew) await task.step(nodeNatBridge, { iface: network.bridge });
   if (!plan.setsLogin && plan.keys)
@@ -52,8 +55,6 @@ export async function launchGuests(
     task.progress(index / names.length, name);
     const displayName = label && names.length > 1 ? `${label} ${index + 1}` : label;
     try {
-      // Another launch may have taken the name during the download.
-      assertNamesFree(services, caller, [name]);
       const vmid = await vmids.assign((vmid) => create({ vmid, name, displayName }).then(() => vmid));
       await start(services, plan, { vmid, name }, task);
     } catch (cause) {

@@ -1,6 +1,5 @@
 /** Everything that a caller can launch: cloud images, image files, container templates, and guests that are templates. */
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
-import type { OfferedImage } from '@ryokan/api/methods/guests/launch.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -12,20 +11,10 @@ import { mayReadVolume } from '../storage/volume-access.ts';
 import { tinyArchiveName } from './builders/provide.ts';
 import { findTiny } from './builders/tiny-store.ts';
 import { allCachedImages, cachedBuilds } from './images/cache.ts';
-import { type CloudImage, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
-import { type FileSource, isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
+import { cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
+import { isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
 import { storagesFor } from './places.ts';
-import type { LaunchRequest } from './plan.ts';
-
-export type Source =
-  | FileSource
-  | { readonly kind: 'cloud'; readonly image: CloudImage }
-  | { readonly kind: 'container'; readonly file: string; readonly volid: string | undefined }
-  | { readonly kind: 'template'; readonly vmid: number; readonly node: string };
-
-export interface Offer extends Omit<OfferedImage, 'kind'> {
-  readonly source: Source;
-}
+import type { LaunchRequest, Offer } from './types.ts';
 
 function cloudOffers(services: GuestServices, id: string): Offer[] {
   const image = cloudImage(services.store, id);
@@ -161,6 +150,9 @@ export async function requireOffer(
     const templates = () =>
       templateOffers(services, caller).filter(({ type }) => !container || type === 'lxc');
     if (/^\d+$/.test(name)) return templates().filter(({ image }) => image === name);
+    // Users could name a template `tiny` before that image was built in.
+    const ownTiny = name === tinyId ? templates().filter(({ description }) => description === name) : [];
+    if (ownTiny.length > 0) return ownTiny;
     if (!container && cloudImageIds(services.store).includes(name)) return cloudOffers(services, name);
     const archive = (await containerOffers(services, caller, problems)).find(({ image }) => image === name);
     if (archive && !container && !name.includes(':'))

@@ -1,8 +1,7 @@
 /** Fills in the defaults of a launch, and throws if it cannot succeed. It changes nothing. */
 import { availableParallelism } from 'node:os';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import type { ParamsOf } from '@ryokan/api/method.ts';
-import { type launchCreate, launchSizes } from '@ryokan/api/methods/guests/launch.ts';
+import { launchSizes } from '@ryokan/api/methods/guests/launch.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
@@ -18,7 +17,7 @@ import { natBridge } from '../network/nat-bridge.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { cachedBuilds } from './images/cache.ts';
 import { isUrl, settingsOfFile } from './images/files.ts';
-import { type Offer, requireOffer } from './offers.ts';
+import { requireOffer } from './offers.ts';
 import {
   defaultBridge,
   diskContent,
@@ -28,8 +27,7 @@ import {
   usablePools,
   usableStorages,
 } from './places.ts';
-
-export type LaunchRequest = ParamsOf<typeof launchCreate>;
+import type { LaunchRequest, Offer } from './types.ts';
 
 /** An undefined value keeps that of the template. */
 export interface LaunchPlan {

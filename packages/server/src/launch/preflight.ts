@@ -1,6 +1,4 @@
-/** Refuses a launch that is certain to fail, before it downloads or creates anything. Each step checks again. */
-import { ParameterError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { type ConfigProperties, newConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -12,13 +10,8 @@ import { canFitDisk, noSpace } from '../storage/images/image-names.ts';
 import type { LaunchPlan } from './plan.ts';
 import { assertNodeCanStart } from './qemu/hardware.ts';
 
-export async function assertLaunchable(
-  services: GuestServices,
-  caller: Caller,
-  plan: LaunchPlan,
-): Promise<void> {
+export async function assertLaunchable(services: GuestServices, plan: LaunchPlan): Promise<void> {
   const { offer, names, pool, disk = 0 } = plan;
-  assertNamesFree(services, caller, names);
   const properties = expectedProperties(services, plan);
   const footprint = footprintOf(offer.type, newConfigFile(properties));
   if (pool !== undefined)
@@ -33,7 +26,12 @@ export async function assertLaunchable(
 }
 
 /** Only the guests that the caller can see count, so that each student can have a guest named `web`. */
-export function assertNamesFree({ store }: GuestServices, caller: Caller, names: readonly string[]): void {
+export function duplicateNameWarnings(
+  { store }: GuestServices,
+  caller: Caller,
+  names: readonly string[],
+): Text[] {
+  const warnings: Text[] = [];
   const wanted = new Set(names.map((name) => name.toLowerCase()));
   for (const vmid of usedVmids(store)) {
     const owner = guestOwner(store, vmid);
@@ -41,12 +39,13 @@ export function assertNamesFree({ store }: GuestServices, caller: Caller, names:
     const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
     const name = properties.name ?? properties.hostname ?? '';
     if (properties.template !== '1' && wanted.has(name.toLowerCase()))
-      throw new ParameterError({
-        name: msg(
-          'launch.nameTaken',
-        )`${guestLabel(owner.type)} ${vmid} is already named '${name}'. Choose another name.`,
-      });
+      warnings.push(
+        msg(
+          'launch.duplicateName',
+        )`${guestLabel(owner.type)} ${vmid} is already named '${name}'. Rename one of the two guests to use it by name.`,
+      );
   }
+  return warnings;
 }
 
 function expectedProperties(

@@ -17,20 +17,11 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { describeDisk } from '../../import/describe-disk.ts';
 import { volumeIfPresent } from '../../storage/uploads/incoming.ts';
 import { mayReadVolume } from '../../storage/volume-access.ts';
-import type { Offer } from '../offers.ts';
 import { storagesFor, usableStorages } from '../places.ts';
-import type { LaunchRequest } from '../plan.ts';
 import type { LaunchTask } from '../steps.ts';
+import type { FileSource, LaunchRequest, Offer } from '../types.ts';
 import { withDownloadLock } from './cache.ts';
 import { cloudImage, cloudImageIds } from './catalog.ts';
-
-export interface FileSource {
-  readonly kind: 'file';
-  /** Volume ID or path. */
-  readonly location: string;
-  /** Where to get the volume if it does not exist. */
-  readonly url?: string;
-}
 
 export const isUrl = (image: string): boolean => /^https?:\/\//i.test(image);
 

@@ -76,7 +76,7 @@ export function launchHandlers(table: HandlerTable, services: Services): void {
   table.onTask(launchCreate, {
     async check(params, call) {
       authorizePoolUse(services, call, params.pool);
-      await assertLaunchable(services, call, await planLaunch(services, call, params));
+      await assertLaunchable(services, await planLaunch(services, call, params));
     },
     async plan(params, call) {
       const { offer, network, names } = await planLaunch(services, call, params);
