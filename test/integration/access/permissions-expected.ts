@@ -48,6 +48,7 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   // These are invalid, so that the node connects to nothing.
   'import.identify': { server: '-' },
   'import.connect': { type: 'vmx' },
+  'launch.buildImage': { storage: 'missing' },
   'launch.create': { image: 'missing', name: 'web' },
   'launch.save': { name: 'golden' },
   'cluster.sdn.subnets.create': { subnet: '10.0.0.0/24' },

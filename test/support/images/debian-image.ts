@@ -2,7 +2,7 @@
  * Builds a full Debian disk image with systemd, udev, a DHCP client, the guest agent and a login on the
  * serial console. It boots under SeaBIOS and OVMF from every disk bus that Ryokan supports.
  */
-import { chmod, lstat, mkdir, readdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import {
@@ -10,6 +10,12 @@ import {
   bootDiskRevision,
   writeBootDisk,
 } from '../../../packages/server/src/launch/builders/boot-disk.ts';
+import {
+  bootFile,
+  clearResolvConf,
+  installPackages,
+  writeTexts,
+} from '../../../packages/server/src/launch/builders/debian-root.ts';
 import { rootPartUuid } from '../../../packages/server/src/launch/builders/mbr-disk.ts';
 import { cachedAsset } from './asset-cache.ts';
 import { cloudKernel, debianMirror, hostDebian, packageVersions } from './debian-packages.ts';
@@ -168,12 +174,6 @@ async function buildInto(directory: string, variant: Variant): Promise<void> {
   }
 }
 
-export async function bootFile(boot: string, prefix: string): Promise<string> {
-  const name = (await readdir(boot)).find((entry) => entry.startsWith(prefix));
-  if (name === undefined) throw new Error(`the kernel package left no ${prefix} in /boot`);
-  return join(boot, name);
-}
-
 /** Bootstraps a minimal Debian plus the `include` packages, using the mirror of this machine. */
 export async function debootstrap(root: string, release: string, include: readonly string[]): Promise<void> {
   const mirror = await debianMirror();
@@ -195,22 +195,12 @@ export interface Changes {
  * enables networking.
  */
 export async function customizeDebian(root: string, { files, packages }: Changes): Promise<void> {
-  for (const [path, text] of Object.entries(files)) {
-    await mkdir(join(root, path, '..'), { recursive: true });
-    await writeFile(join(root, path), text);
-  }
-  await writeFile(join(root, 'usr/sbin/policy-rc.d'), '#!/bin/sh\nexit 101\n');
-  await chmod(join(root, 'usr/sbin/policy-rc.d'), 0o755);
-  await runInChroot(root, 'apt-get', ['-y', '--no-install-recommends', 'install', ...packages]);
+  await writeTexts(root, files);
+  await installPackages(root, (program, args) => runInChroot(root, program, args), packages);
   await runInChroot(root, 'chpasswd', [], `${login.user}:${login.password}\n`);
   await runInChroot(root, 'systemctl', ['enable', 'systemd-networkd.service']);
   await runInChroot(root, 'systemctl', ['disable', ...disabledUnits]);
-  await runInChroot(root, 'apt-get', ['clean']);
-  await rm(join(root, 'usr/sbin/policy-rc.d'));
-  // debootstrap copied the host's resolv.conf for downloads in the chroot. Clear it, unless systemd-resolved
-  // has replaced it with a symlink.
-  const resolvConf = join(root, 'etc/resolv.conf');
-  if (!(await lstat(resolvConf)).isSymbolicLink()) await writeFile(resolvConf, '');
+  await clearResolvConf(root);
   for (const path of ['var/lib/apt/lists', 'usr/share/doc', 'usr/share/man', 'usr/share/locale']) {
     await rm(join(root, path), { recursive: true, force: true });
   }

@@ -5,9 +5,10 @@
 import { mkdir, mkdtemp, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { bootFile } from '../../../packages/server/src/launch/builders/debian-root.ts';
 import { readPackageList } from '../../../scripts/build/debian.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
-import { bootFile, type Changes, customizeDebian, debootstrap } from '../images/debian-image.ts';
+import { type Changes, customizeDebian, debootstrap } from '../images/debian-image.ts';
 import { freePort, projectRoot } from '../node/node.ts';
 import { waitFor } from '../node/wait.ts';
 import { buildPackages } from '../package/debian-packages.ts';

@@ -8,6 +8,7 @@ import { backupHandlers } from '../api/handlers/backup/backup.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
 import { cloneHandlers } from '../api/handlers/guests/clone.ts';
 import { destroyHandlers } from '../api/handlers/guests/destroy.ts';
+import { imageBuildHandlers } from '../api/handlers/guests/image-build.ts';
 import { launchHandlers } from '../api/handlers/guests/launch.ts';
 import { guestPowerHandlers } from '../api/handlers/guests/power.ts';
 import { snapshotJobTaskHandlers } from '../api/handlers/guests/snapshot-jobs.ts';
@@ -190,6 +191,7 @@ export function sharedHandlers(table: HandlerTable, services: Services): void {
   snapshotJobTaskHandlers(table, services);
   cloneHandlers(table, services);
   launchHandlers(table, services);
+  imageBuildHandlers(table, services);
   destroyHandlers(table, services);
   qemuTaskHandlers(table, services);
   qemuCopyHandlers(table, services);

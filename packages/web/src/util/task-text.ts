@@ -68,6 +68,7 @@ const texts: Readonly<Record<string, Key>> = {
   vzmount: 'task.vzmount',
   vzumount: 'task.vzumount',
   move_volume: 'task.move_volume',
+  buildimage: 'task.buildimage',
   buildtemplate: 'task.buildtemplate',
   'auth-realm-sync': 'task.authRealmSync',
   acmenewcert: 'task.acmenewcert',

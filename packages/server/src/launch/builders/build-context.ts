@@ -4,6 +4,10 @@ import type { AnyText } from '@ryokan/api/text.ts';
 export interface BuildContext {
   /** Called at the start of each step. `fraction` is between 0 and 1. */
   readonly step?: (fraction: number, text: AnyText) => void;
+  /** Called as a step advances. */
+  readonly progress?: (fraction: number, text: AnyText) => void;
+  /** Receives each line that the package tools print. */
+  readonly log?: (line: string) => void;
   readonly signal?: AbortSignal;
   /** URL of the HTTP proxy for downloads. A proxy in apt's own configuration takes precedence. */
   readonly proxy?: string | undefined;

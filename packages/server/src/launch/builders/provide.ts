@@ -19,6 +19,8 @@ export const tinyArchiveName = `tiny_${tinyRecipe}_amd64.tar.zst`;
 export const taskBuildContext = ({ store }: GuestServices, task: TaskContext): BuildContext => ({
   signal: task.signal,
   proxy: datacenterOption(store, 'http_proxy'),
+  progress: (fraction, text) => task.progress(fraction, text),
+  log: (line) => task.log(line.slice(0, 500)),
   step(fraction, text) {
     task.log(text);
     task.progress(fraction, text);

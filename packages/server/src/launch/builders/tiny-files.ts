@@ -2,7 +2,7 @@
  * The configuration and boot scripts of the image `tiny`, for BusyBox's init, ash and awk. A text that starts with `#!`
  * is installed as a program. The scripts avoid the shell's `$` with braces, which TypeScript would interpolate.
  */
-export type FileTexts = Readonly<Record<string, string>>;
+import type { FileTexts } from './debian-root.ts';
 
 const script = (text: TemplateStringsArray, ...values: string[]) => `#!/bin/sh${String.raw(text, ...values)}`;
 

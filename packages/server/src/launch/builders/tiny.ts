@@ -7,10 +7,11 @@ import { run } from '../../host/process/exec.ts';
 import { type DebianPackage, downloadPackages } from './apt-download.ts';
 import { biosBootPackages, bootDiskRevision, syslinuxMbr, writeBootDisk } from './boot-disk.ts';
 import type { BuildContext } from './build-context.ts';
+import { type FileTexts, writeTexts } from './debian-root.ts';
 import { type DebianRelease, hostDebian } from './host-debian.ts';
 import { copyModules, moduleTreeIn, packInitramfs } from './initramfs.ts';
 import { dynamicLoader, libraryFolder, PackageTree } from './package-tree.ts';
-import { containerFiles, type FileTexts, initramfsScript, rootLabel, vmFiles } from './tiny-files.ts';
+import { containerFiles, initramfsScript, rootLabel, vmFiles } from './tiny-files.ts';
 
 const packages = [
   ...['linux-image-cloud-amd64', 'busybox-static', 'dropbear-bin', 'openssh-sftp-server'],
@@ -167,11 +168,4 @@ async function installBusybox(busybox: string, folder: string): Promise<void> {
 async function install(source: string, path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true });
   await copyFile(source, path);
-}
-
-async function writeTexts(root: string, texts: FileTexts): Promise<void> {
-  for (const [name, text] of Object.entries(texts)) {
-    await mkdir(dirname(join(root, name)), { recursive: true });
-    await writeFile(join(root, name), text, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
-  }
 }

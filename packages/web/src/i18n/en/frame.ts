@@ -248,6 +248,7 @@ export const frame = {
   'task.vzstop': 'CT {{id}} – Stop',
   'task.vzsuspend': 'CT {{id}} – Pause',
   'task.vzresume': 'CT {{id}} – Resume',
+  'task.buildimage': 'Image {{id}} – Build',
   'task.buildtemplate': 'Storage {{id}} – Build template',
   'theme.auto': 'System default',
   'theme.dark': 'Dark',

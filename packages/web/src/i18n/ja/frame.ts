@@ -247,6 +247,7 @@ export const frame = {
   'task.vzstop': 'CT {{id}} – 強制停止',
   'task.vzsuspend': 'CT {{id}} – 一時停止',
   'task.vzresume': 'CT {{id}} – 再開',
+  'task.buildimage': 'イメージ {{id}} – ビルド',
   'task.buildtemplate': 'ストレージ {{id}} – テンプレートの作成',
   'theme.auto': 'システムの設定',
   'theme.dark': 'ダーク',

@@ -131,7 +131,7 @@ function catalogHandlers(table: HandlerTable, { store }: Services): void {
   });
 }
 
-const callOf = (services: Services, task: TaskContext) =>
+export const callOf = (services: Services, task: TaskContext) =>
   createCall(services, { user: task.user, remote: 'local', source: task });
 
 function withAccessTo(caller: Caller, vmid: number): Caller {
@@ -147,7 +147,7 @@ function withAccessTo(caller: Caller, vmid: number): Caller {
 }
 
 /** Runs task methods in this worker, with the checks of the dispatcher. Other methods go to the daemon. */
-function withSteps(table: HandlerTable, services: Services, parent: TaskContext): LaunchTask {
+export function withSteps(table: HandlerTable, services: Services, parent: TaskContext): LaunchTask {
   const { node } = services.settings;
   return {
     ...parent,

@@ -71,6 +71,15 @@ export const launch = {
   'imageBuild.downloading': 'Debian のパッケージをダウンロードしています',
   'imageBuild.fetchingLists': 'パッケージリストを取得しています',
   'imageBuild.unpacking': '{0} 個のパッケージを展開しています',
+  'imageBuild.bootstrapping': '{0} から Debian の基本システムをインストールしています',
+  'imageBuild.installing': 'カーネル、cloud-init、SSH サーバをインストールしています',
+  'imageBuild.done': '「ryokan launch {0} NAME」で起動できます',
+  'imageBuild.disabled':
+    '「{0}」はカタログで無効になっています。「ryokan image set {1} --disable 0」で有効にしてください。',
+  'imageBuild.noSpace':
+    'ビルドには {1} に {0} が必要ですが、空き容量は {2} しかありません。容量を空けてから、もう一度実行してください。',
+  'imageBuild.noMirror':
+    'このノードの apt ソースに、HTTP または HTTPS の Debian ミラーがありません。追加してから、もう一度実行してください。',
   'imageBuild.writing': 'イメージを書き込んでいます',
   'imageBuild.aptFailed':
     'イメージに必要な Debian パッケージを取得できませんでした。ノードで「apt-get update」が成功することを確認してから、もう一度実行してください。apt のエラー: {0}',

@@ -1,0 +1,185 @@
+/**
+ * Builds a cloud image of Debian 13 from this machine's apt mirror. Debian's keys verify all packages. Their scripts
+ * run as root in separate namespaces, so that their mounts and processes end with the build.
+ */
+import { randomUUID } from 'node:crypto';
+import { chmod, mkdir, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readTextIfPresent } from '../../host/files.ts';
+import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
+import { BuildProgress, buildFailure, planBuild } from '../../storage/templates/distribution.ts';
+import { aptFailure } from './apt-download.ts';
+import { type AptMirror, aptMirror, aptProxy } from './apt-mirror.ts';
+import { type BuildContext, buildEnv } from './build-context.ts';
+import {
+  clearResolvConf,
+  type FileTexts,
+  installPackages,
+  type RunInRoot,
+  writeTexts,
+} from './debian-root.ts';
+import { grubDiskPackages, writeGrubDisk } from './grub-disk.ts';
+import { hostDebian } from './host-debian.ts';
+
+const suite = 'trixie';
+const rootSizeMiB = 1536;
+/** The tree, its file system and the disk exist at the same time. */
+export const scratchBytes = 2.5 * 1024 ** 3;
+
+const packages = [
+  ...['linux-image-cloud-amd64', 'initramfs-tools', 'zstd', ...grubDiskPackages],
+  ...['systemd-sysv', 'systemd-resolved', 'systemd-timesyncd', 'libpam-systemd', 'dbus', 'udev', 'login'],
+  ...['cloud-init', 'cloud-guest-utils', 'e2fsprogs', 'openssh-server', 'qemu-guest-agent', 'sudo'],
+  ...['ca-certificates', 'curl', 'iproute2', 'iputils-ping', 'less', 'nano', 'netbase', 'procps', 'tzdata'],
+];
+
+const append = 'console=tty0 console=ttyS0,115200';
+
+function sourcesOf({ main, security, hasUpdates }: AptMirror): string {
+  const source = (url: string, suites: string) =>
+    `Types: deb\nURIs: ${url}\nSuites: ${suites}\nComponents: main\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\n`;
+  const updates = hasUpdates ? ` ${suite}-updates` : '';
+  return [source(main, suite + updates), ...(security ? [source(security, `${suite}-security`)] : [])].join(
+    '\n',
+  );
+}
+
+const systemFiles = (mirror: AptMirror, rootUuid: string): FileTexts => ({
+  'etc/apt/sources.list.d/debian.sources': sourcesOf(mirror),
+  'etc/fstab': `UUID=${rootUuid} / ext4 errors=remount-ro 0 1\n`,
+  'etc/default/grub.d/cloud.cfg': `GRUB_CMDLINE_LINUX="${append}"\nGRUB_TIMEOUT=1\n`,
+  // cloud-init looks for its drive before udev loads any drivers.
+  'usr/share/initramfs-tools/modules.d/cloud-init': 'virtio_pci\nvirtio_scsi\nsr_mod\nisofs\n',
+  'etc/initramfs-tools/conf.d/cloud': 'RESUME=none\nFSTYPE=ext4\n',
+  'etc/cloud/cloud.cfg.d/90_ryokan.cfg': `datasource_list: [NoCloud, ConfigDrive, OpenNebula, None]
+apt:
+  preserve_sources_list: true
+locale: false
+system_info:
+  network:
+    renderers: [networkd]
+    activators: [networkd]
+`,
+  // Without KVM, udev can miss the default of 90 s.
+  'etc/systemd/system.conf.d/device-timeout.conf': '[Manager]\nDefaultDeviceTimeoutSec=600\n',
+});
+
+/** Returns the path of a qcow2 image in `work`, an empty folder that only root can enter. */
+export async function buildDebianCloudImage(work: string, context: BuildContext): Promise<string> {
+  const { step, signal } = context;
+  const mirror = await aptMirror(hostDebian().suite);
+  if (!mirror)
+    throw new RyokanError(
+      'state',
+      msg(
+        'imageBuild.noMirror',
+      )`The apt sources of this node have no HTTP or HTTPS mirror of Debian. Add one, and repeat the action.`,
+    );
+  const proxy = (await aptProxy(mirror.main)) ?? context.proxy;
+  const env = { ...buildEnv({ proxy }), ...(proxy === 'DIRECT' ? { http_proxy: '', https_proxy: '' } : {}) };
+  const options = { env, signal, waitForExitOnAbort: true, umask: 0o022 };
+  const root = join(work, 'root');
+  const rootUuid = randomUUID();
+
+  step?.(0, msg('imageBuild.bootstrapping')`installing the base system of Debian from ${mirror.main}`);
+  await bootstrap(root, mirror.main, options, context);
+  await rm(join(root, 'etc/apt/sources.list'), { force: true });
+  await writeTexts(root, systemFiles(mirror, rootUuid));
+  step?.(0.3, msg('imageBuild.installing')`installing the kernel, cloud-init and the SSH server`);
+  await install(root, options, context);
+  await removeIdentity(root);
+
+  step?.(0.9, msg('imageBuild.writing')`writing the image`);
+  const [raw, image] = [join(work, 'debian.raw'), join(work, 'debian.qcow2')];
+  await writeGrubDisk({ path: raw, root, rootUuid, rootSizeMiB, append }, inRoot(root, options), signal);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, image], { signal });
+  for (const path of [root, raw]) await rm(path, { recursive: true });
+  return image;
+}
+
+const namespaces = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child'];
+
+const inRoot =
+  (root: string, options: RunOptions): RunInRoot =>
+  (program, args) =>
+    run('unshare', [...namespaces, `--root=${root}`, '--mount-proc', '--', program, ...args], options);
+
+async function bootstrap(root: string, mirror: string, options: RunOptions, context: BuildContext) {
+  const host = { id: 'debian', codename: suite, arch: 'amd64', suites: new Set([suite]), mirror };
+  const plan = planBuild({ storage: '', distribution: 'debian' }, host, '');
+  const progress = new BuildProgress();
+  const lines: string[] = [];
+  const onLine = (line: string) => {
+    lines.push(line);
+    context.log?.(line);
+    const state = progress.parseLine(line);
+    if (state) context.progress?.(state.fraction / 3, state.note);
+  };
+  await mkdir(root);
+  await chmod(root, 0o755);
+  const args = ['--variant=minbase', '--force-check-gpg', `--keyring=${plan.keyring}`, suite, root, mirror];
+  await run('unshare', [...namespaces, '--mount-proc', '--', '/usr/sbin/debootstrap', ...args], {
+    ...options,
+    onLine,
+  }).catch((cause: unknown) => {
+    if (!(cause instanceof ExecError) || context.signal?.aborted) throw cause;
+    throw new RyokanError('failed', buildFailure(plan, lines), { cause });
+  });
+}
+
+/** The files with which apt in the new system reaches the mirror as apt on this machine does. */
+const networkFiles = { 'etc/hosts': '/etc/hosts', 'tmp/authorities': '/etc/ssl/certs/ca-certificates.crt' };
+
+async function install(
+  root: string,
+  options: RunOptions,
+  { log, progress, signal }: BuildContext,
+): Promise<void> {
+  for (const [name, source] of Object.entries(networkFiles))
+    await writeTexts(root, { [name]: readTextIfPresent(source) ?? '' });
+  let [total, done] = [1, 0];
+  const onLine = (line: string) => {
+    log?.(line);
+    const count = /^\d+ upgraded, (\d+) newly installed/.exec(line)?.[1];
+    // Each package is downloaded, unpacked and configured.
+    if (count) [total, done] = [3 * Number(count), 0];
+    if (total > 1 && /^(?:Get:|Unpacking |Setting up )/.test(line))
+      progress?.(0.35 + 0.55 * Math.min(1, ++done / total), line);
+  };
+  const runInRoot = inRoot(root, { ...options, onLine });
+  const aptOptions = [
+    ...['Acquire::https::CaInfo=/tmp/authorities', 'Acquire::Languages=none', 'Acquire::Retries=3'],
+    // An interrupted build is discarded, so it needs no fsync.
+    ...['DPkg::Options::=--force-unsafe-io', 'DPkg::Use-Pty=0'],
+  ].map((option) => `--option=${option}`);
+  try {
+    await runInRoot('apt-get', [...aptOptions, 'update', '--error-on=any']);
+    // debootstrap knows no security updates. This comes first, because systemd-resolved replaces resolv.conf.
+    await runInRoot('apt-get', [...aptOptions, '-y', 'upgrade']);
+    await installPackages(root, runInRoot, packages, aptOptions);
+  } catch (cause) {
+    const isDownload = cause instanceof ExecError && !cause.stderr.includes('Sub-process');
+    throw isDownload && !signal?.aborted ? aptFailure(cause) : cause;
+  }
+  await runInRoot('systemctl', ['enable', 'systemd-networkd.service']);
+}
+
+/** Removes what belongs to this machine, and what each guest must generate for itself. */
+async function removeIdentity(root: string): Promise<void> {
+  const generated = [
+    ...(await readdir(join(root, 'etc/ssh')))
+      .filter((name) => name.startsWith('ssh_host_'))
+      .map((name) => `etc/ssh/${name}`),
+    ...['var/lib/dbus/machine-id', 'var/lib/systemd/random-seed', 'var/lib/apt/lists', 'tmp/authorities'],
+  ];
+  for (const name of generated) await rm(join(root, name), { recursive: true, force: true });
+  await clearResolvConf(root);
+  await writeTexts(root, {
+    'etc/machine-id': '',
+    'etc/hostname': 'debian\n',
+    'etc/hosts': '127.0.0.1 localhost\n::1 localhost ip6-localhost ip6-loopback\n',
+    'etc/locale.conf': 'LANG=C.UTF-8\n',
+  });
+}
