@@ -165,11 +165,12 @@ export class ManagerRound {
       services.add(sid, state === 'started' ? start : 'request_stop', node);
       services.note(sid, { maintenance_node: this.maintenanceNodes[sid] });
     }
-    for (const [sid] of services.entries()) {
+    for (const [sid, { running }] of services.entries()) {
       const config = configuration.services.get(sid);
       if (!config) services.remove(sid, 'no config');
       else if (config.state === 'ignored') services.remove(sid, 'ignored state requested');
-      else if (config.node === undefined) services.remove(sid, 'its guest does not exist');
+      // A guest whose config was moved out of /etc/pve runs on, and must not start twice if the config returns elsewhere.
+      else if (config.node === undefined && !running) services.remove(sid, 'its guest does not exist');
     }
   }
 

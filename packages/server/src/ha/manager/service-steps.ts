@@ -71,7 +71,19 @@ export class ServiceSteps {
   }
 
   private step(sid: string, status: ServiceStatus, config: ServiceConfig, owner: string): void {
-    if (moving.has(status.state) && owner === status.target) return this.completeMove(sid, status, config);
+    const { nodes, env, services } = this.view;
+    // A node without its agent has not carried out the move, so the user may have moved only the config.
+    const mayStillRun =
+      nodes.isOnline(status.node) && nodes.isAgentDown(status.node) && !isRunning(env.load(), sid, owner);
+    if (moving.has(status.state) && owner === status.target && !mayStillRun)
+      return this.completeMove(sid, status, config);
+    // A new epoch means that the node has begun to start the guest, even if it has not reported that yet.
+    if (
+      owner === status.node &&
+      status.unstarted_epoch !== undefined &&
+      status.unstarted_epoch !== env.epoch(sid)
+    )
+      return services.note(sid, { unstarted_epoch: undefined });
     if (owner !== status.node)
       return this.failover.waitsForFormerNode(sid, status, owner)
         ? undefined

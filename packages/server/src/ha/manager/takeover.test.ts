@@ -3,11 +3,13 @@
  *
  * @module-tag safety
  */
-import { expect, it } from 'vitest';
+
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { execute } from '../simulator/commands.ts';
 import { readScenario } from '../simulator/scenario.ts';
 import { Simulation } from '../simulator/simulation.ts';
 import { timings } from '../simulator/timing.ts';
+import { NodeTable } from './node-table.ts';
 
 interface Options {
   readonly nodes?: readonly string[];
@@ -84,6 +86,22 @@ it('starts a moved guest only after its former node has stopped it', async () =>
   const { run } = await cluster();
   expect(await run(20, 'skip-round node2 lrm 25', 'service vm:100 move-config node1')).toBe('node2 node2');
   expect(await run(15)).toBe('node1 node2');
+});
+
+it('remembers the former node of a guest whose config was outside /etc/pve for a while', async () => {
+  const { run } = await cluster();
+  await run(10, 'skip-round node2 lrm 40', 'service vm:100 take-config');
+  expect(await run(20, 'service vm:100 put-config node1')).toBe('node2 node2');
+  expect(await run(30)).toBe('node1 node2');
+});
+
+it('does not take a moved config for the end of a migration that a dead agent never began', async () => {
+  const { run } = await cluster();
+  await run(5, 'skip-round node2 lrm 150', 'service vm:100 migrate node1');
+  // The simulator has no state for an agent that is down while its node is up.
+  const isDown = vi.spyOn(NodeTable.prototype, 'isAgentDown').mockImplementation((node) => node === 'node2');
+  onTestFinished(() => isDown.mockRestore());
+  expect(await run(20, 'service vm:100 move-config node1')).toBe('node2 node2');
 });
 
 it('starts a guest that was moved before its freeze only after the fence', async () => {

@@ -43,7 +43,7 @@ async function node(changes: Partial<typeof stray>) {
   });
   const check = () =>
     stopStrayGuests({ services, mayStop: () => mayStop, confirmedOwner: async () => confirmed });
-  return { paths, check, kill, notify };
+  return { store, paths, check, kill, notify };
 }
 
 test.each([
@@ -61,6 +61,15 @@ test.each([
   const { check, kill, notify } = await node(changes);
   await check();
   expect([kill.mock.calls.length, notify.mock.calls.length]).toEqual([count, count]);
+});
+
+test('stops the other guests if one cannot be killed', async () => {
+  const { store, check, kill } = await node({});
+  await registerGuest(store, 'qemu', 'b', 101, '', 'test');
+  vi.spyOn(guestDrivers.qemu.lifecycle, 'runningVmids').mockReturnValue([100, 101]);
+  kill.mockRejectedValueOnce(new Error('the storage hangs'));
+  await check();
+  expect(kill.mock.calls.map(([, vmid]) => vmid)).toEqual([100, 101]);
 });
 
 test('reports a guest that the guard has killed, once', async () => {

@@ -32,7 +32,12 @@ export async function stopStrayGuests({ services, mayStop, confirmedOwner }: Str
       if (foreignOwner(services, type, vmid) !== owner || !lifecycle.isRunning(paths, vmid)) continue;
       const note = (text: AnyText) => log.warn({ vmid }, String(text));
       // A clean shutdown would write to disks that the owner may be using.
-      await lifecycle.kill(services, vmid, { log: note, warn: note });
+      try {
+        await lifecycle.kill(services, vmid, { log: note, warn: note });
+      } catch (error) {
+        log.error({ vmid, err: error }, 'a guest that another node owns could not be killed');
+        continue;
+      }
       await report(
         services,
         vmid,

@@ -111,6 +111,9 @@ function changeService(simulation: Simulation, sid: string, action: string, word
     world.documents = moveGuest(world.documents, sid, service.node ?? '', name) ?? world.documents;
     return simulation.etcd?.writeClaims();
   }
+  // Ryokan extension: `take-config` moves the config out of /etc/pve, and `put-config node1` moves it back in.
+  if (action === 'take-config') return put({ ...service, node: undefined });
+  if (action === 'put-config') return put({ ...service, node: world.node(words[0] ?? '').name });
   if (action === 'stop') {
     put({ ...service, state: 'stopped' });
     return queue(simulation, `stop ${sid} ${words[0] ?? 0}`);
