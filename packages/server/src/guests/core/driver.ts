@@ -1,5 +1,7 @@
 /** The interface that hides the differences between VMs and containers. Implemented in qemu/ and lxc/. */
+
 import type { Caller } from '../../access/caller.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -88,6 +90,8 @@ export interface VolumeOperations {
     disk: { readonly key: string; readonly format: VolumeFormat },
     capabilities: StorageCapabilities,
     wanted: string | undefined,
+    /** Limits `wanted` to what every node of the cluster supports. */
+    store?: ConfigStore,
   ): VolumeFormat | undefined;
   /**
    * Returns the image size in bytes that is needed for the contents of a directory volume without a size

@@ -119,7 +119,7 @@ async function receiveRunning({
     // After the takeover, this node owns the guest, even if a later step fails.
     await takeOver(services, 'qemu', origin, file, task.user, task.signal);
     handoverAtMs = performance.now();
-    task.keep(running.paused ? undefined : { name: resumeUndo, args: { vmid } });
+    task.keep({ name: resumeUndo, args: { vmid, ...(running.paused ? { staysPaused: 1 } : {}) } });
     if (offer.replication) {
       await removeReplicaMetadata(paths, offer.replication.job);
       const keys = offer.volumes.filter(isWrittenReplica).map(({ key }) => key);

@@ -52,7 +52,12 @@ export async function planCopy(
   const storage = request.storage ?? parseVolumeId(volid).storage;
   services.storage.assertContentAllowed(storage, driver.volumes.content);
   const { capabilities } = await services.storage.driver(storage);
-  const format = driver.volumes.copyFormat({ key, format: source.format }, capabilities, request.format);
+  const format = driver.volumes.copyFormat(
+    { key, format: source.format },
+    capabilities,
+    request.format,
+    services.store,
+  );
   if (!format) {
     throw new RyokanError(
       'unsupported',

@@ -30,6 +30,7 @@ import { withQmp } from '../lifecycle/power.ts';
 import { isRunning } from '../lifecycle/process.ts';
 import { driveGraph } from '../qmp/block-graph.ts';
 import type { QmpClient } from '../qmp/client.ts';
+import { adoptIncomingTpmState } from '../resources/tpm-export.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { closeUnused } from '../snapshot/layers.ts';
 import { abortMirror, endJob, type Mirror } from './block-jobs.ts';
@@ -64,7 +65,9 @@ export function mirrorUndos(undos: UndoTable, services: GuestServices): void {
         await settleSwitchInProgress(services, Number(args.vmid), qmp);
         const { status } = await qmp.execute<{ status: string }>('query-status');
         assertStillOwned(services, Number(args.vmid));
-        if (status === 'paused' || status === 'prelaunch') await resumeInUndo(qmp);
+        if (!args.staysPaused && (status === 'paused' || status === 'prelaunch')) await resumeInUndo(qmp);
+        // An interrupted migration leaves the TPM on a temporary file, where its changes would be lost.
+        await adoptIncomingTpmState(services, Number(args.vmid));
       }),
     ),
   );
