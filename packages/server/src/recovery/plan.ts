@@ -1,7 +1,12 @@
 /** Finds the guests of this node whose disks are missing, and what a backup can restore of them. Changes nothing. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { GuestWithMissingDisks } from '@ryokan/api/methods/backup/missing-disks.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import {
+  formatImageName,
+  formatVolumeId,
+  parseVolumeId,
+  tryParseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
@@ -109,9 +114,25 @@ export async function missingDisks(
         { cause },
       );
     });
-    if (!exists) missing.push(disk);
+    if (exists) await assertBaseExists(services, disk.volid);
+    else missing.push(disk);
   }
   return missing;
+}
+
+/** A linked clone that has outlived its base cannot start, but has newer data than any backup. The user must decide. */
+async function assertBaseExists(services: GuestServices, volid: string): Promise<void> {
+  const { storage, name } = parseVolumeId(volid);
+  const parsed = tryParseVolumeName(name);
+  if (parsed?.kind !== 'image' || !parsed.base) return;
+  const base = formatVolumeId(storage, formatImageName(parsed.base));
+  if (await volumeExists(services, base)) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'diskRecovery.baseLost',
+    )`The linked clone '${volid}' has lost its base '${base}'. Put a copy of that volume back, or replace the guest from a backup.`,
+  );
 }
 
 /** A hibernated VM qualifies, and loses its saved memory. */
