@@ -60,3 +60,9 @@ test('shuts the VM down cleanly, and takes a snapshot', { timeout }, async () =>
   await output('snapshot demo');
   expect(await output('qm listsnapshot 100')).toMatch(/snap-\d{8}-\d{6}/);
 });
+
+test('shuts down a VM that is still booting', { timeout }, async () => {
+  await output('start demo');
+  await output('stop demo');
+  expect(await output('qm status 100')).toContain('stopped');
+});

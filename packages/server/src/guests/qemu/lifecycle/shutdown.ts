@@ -4,6 +4,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isFrozen } from '../../../host/process/activity.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
+import { uptime, uptimeOf } from '../../../host/process/procfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ShutdownOptions } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -20,6 +21,9 @@ import { wakeFromSleep } from './wake-from-sleep.ts';
 
 /** Default time that a guest gets to shut down. */
 const defaultTimeoutSeconds = 180;
+/** A VM that has run for less than this may still be booting. */
+const bootSeconds = 300;
+const repeatIntervalMs = 10_000;
 /** Timeout for gaining access to the guest agent, and for the agent's response. */
 const agentTimeoutMs = 5_000;
 
@@ -84,8 +88,16 @@ async function requestShutdownAndWait(
   }
   // The guest gets its full time again after a freeze.
   const exitByMs = performance.now() + timeout * 1000;
-  if (await waitForExit(process, 0, task.signal, () => isHeld() || performance.now() < exitByMs))
-    return undefined;
+  const hasTime = () => isHeld() || performance.now() < exitByMs;
+  // A guest that is still booting does not notice the power button, so it is pressed again.
+  while (uptimeOf(process, uptime()) < bootSeconds && hasTime()) {
+    const repeatAtMs = Math.min(exitByMs, performance.now() + repeatIntervalMs);
+    if (await waitForExit(process, 0, task.signal, () => performance.now() < repeatAtMs)) return undefined;
+    if (isHeld() || !hasTime()) break;
+    // The VM may exit at this moment. Any other failure shows as the timeout below.
+    await withQmp(services, vmid, (qmp) => qmp.execute('system_powerdown')).catch(() => {});
+  }
+  if (await waitForExit(process, 0, task.signal, hasTime)) return undefined;
   return new RyokanError(
     'failed',
     msg(
