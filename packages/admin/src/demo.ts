@@ -1,7 +1,6 @@
 /** The part of `ryokan up --demo` that follows the start of the node: a running VM, and the ways to reach both. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import type { GuestConnection } from '@ryokan/api/methods/network/guest-connection.ts';
 import { installedPath, ryokanCommand } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { waitUntil } from '@ryokan/server/util/wait-until.ts';
@@ -59,10 +58,7 @@ async function ensureDemoGuest(paths: DataPaths): Promise<number> {
     const code = await runClient(paths, ['start', String(guest.vmid)]);
     if (code !== 0) return code;
   }
-  const answer = await client(paths, ['pvesh', 'get', `${path}/connection`, '--output-format', 'json']);
-  const { command } = JSON.parse(answer.stdout) as GuestConnection;
-  if (command) printLine(`# ${name}\n${command}`);
-  return 0;
+  return runClient(paths, ['list', String(guest.vmid)]);
 }
 
 /** Waits until the node is ready. Returns the exit code. */

@@ -104,6 +104,38 @@ test('restores a guest whose VMID has been reused under a new one', async () => 
   ]);
 });
 
+test('restores the newest backup of a guest that has had two VMIDs, with its MAC addresses', async () => {
+  const { changes } = await run('ryokan restore mail', {
+    ...backups,
+    '/nodes/pve2/storage/local/content': [
+      { volid: 'old', vmid: 100, format: 'vma', ctime: 1 },
+      { volid: 'new', vmid: 101, format: 'vma', ctime: 2 },
+    ],
+    '/nodes/pve2/vzdump/extractconfig old': 'meta: ctime=1,uid=m\nname: mail\n',
+    '/nodes/pve2/vzdump/extractconfig new': 'meta: ctime=1,uid=m\nname: mail\n',
+  });
+  expect(changes).toEqual(['POST /nodes/pve2/qemu archive=new&vmid=105']);
+});
+
+test('advises replacing a guest only with its own backup', async () => {
+  const withUid = (uid: string) => ({
+    ...backups,
+    '/nodes/pve2/vzdump/extractconfig new': `meta: uid=${uid}\nname: mail\n`,
+  });
+  expect((await run('ryokan restore 100', withUid('a'))).err).toContain('qmrestore new 100 --force');
+  expect((await run('ryokan restore 100', withUid('b'))).changes).toEqual([
+    'POST /nodes/pve2/qemu archive=new&vmid=105',
+  ]);
+});
+
+test('prefers a guest to an image of the same name, except for a removal', async () => {
+  const responses = { '/cluster/resources vm': [guests[0], { ...guests[2], name: 'web', template: 1 }] };
+  expect((await run('ryokan stop web', responses)).changes).toEqual([
+    'POST /nodes/pve1/qemu/100/status/shutdown',
+  ]);
+  expect(await run('ryokan remove web --yes', responses)).toMatchObject({ code: 255, changes: [] });
+});
+
 test('does not restore over an existing guest', async () => {
   expect(await run('ryokan restore web', backups)).toMatchObject({ code: 255, changes: [] });
 });

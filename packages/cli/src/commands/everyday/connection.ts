@@ -15,7 +15,7 @@ export function connectionLines(
   { command, message, port }: GuestConnection,
 ): string {
   const generated = generatedKeyPath(system);
-  const usesGenerated = localKeys(system)[0]?.path === generated;
+  const usesGenerated = localKeys(system).find(({ hasPrivateKey }) => hasPrivateKey)?.path === generated;
   const ssh = usesGenerated ? `${system.env.SUDO_USER ? 'sudo ' : ''}ssh -i ${generated}` : 'ssh';
   const forwarded = port ? `, also at port ${port} of the node` : '';
   return [

@@ -46,12 +46,21 @@ export function matchingGuests(guests: readonly GuestRow[], typed: string): Gues
 }
 
 /** Returns the only guest that matches. Throws with the candidates if there are several, or none. */
-export function selectGuest(guests: readonly GuestRow[], typed: string): GuestRow {
-  const matches = matchingGuests(guests, typed);
+export function selectGuest(
+  guests: readonly GuestRow[],
+  typed: string,
+  { withTemplates = false } = {},
+): GuestRow {
+  const all = matchingGuests(guests, typed);
+  // An image often has the name of the guest that it was saved from. It matters only to commands that accept templates.
+  const matches =
+    withTemplates || all.every(({ template }) => template) ? all : all.filter(({ template }) => !template);
   const [guest, other] = matches;
   if (guest && !other) return guest;
   if (guest) {
-    const lines = matches.map((match) => `  ${guestLabel(match)} on ${match.node}, ${match.status}`);
+    const lines = matches.map(
+      (match) => `  ${guestLabel(match)} on ${match.node}, ${match.template ? 'template' : match.status}`,
+    );
     throw new ApiError(
       400,
       `${matches.length} guests are named '${printable(typed)}', so nothing was done. Use the VMID of one:\n${lines.join('\n')}`,
@@ -69,7 +78,11 @@ export const findGuest = async (session: Session, typed: string): Promise<GuestR
   selectGuest(await listGuests(session), typed);
 
 /** Resolves all names before it returns, so that one wrong name stops a command before it has acted on any guest. */
-export async function findGuests(session: Session, typed: readonly string[]): Promise<GuestRow[]> {
+export async function findGuests(
+  session: Session,
+  typed: readonly string[],
+  options: { withTemplates?: boolean } = {},
+): Promise<GuestRow[]> {
   const guests = await listGuests(session);
-  return [...new Set(typed.map((name) => selectGuest(guests, name)))];
+  return [...new Set(typed.map((name) => selectGuest(guests, name, options)))];
 }

@@ -22,8 +22,11 @@ export function guestSpec(verb: string, count: 'one' | 'several', params: Params
   };
 }
 
-export const namedGuests = (session: Session, { params }: ParsedArguments): Promise<GuestRow[]> =>
-  findGuests(session, [params.guest ?? []].flat());
+export const namedGuests = (
+  session: Session,
+  { params }: ParsedArguments,
+  options: { withTemplates?: boolean } = {},
+): Promise<GuestRow[]> => findGuests(session, [params.guest ?? []].flat(), options);
 
 /** Returns the options of the command line, for the API method whose parameters the command has taken over. */
 export function apiParams({ params: { guest: _guest, ...params } }: ParsedArguments): ParamValues {

@@ -11,7 +11,7 @@ import { generatedKeyPath, generateKey, localKeys } from './ssh-keys.ts';
 export async function defaultKeys(session: Session, beforeNewKey: () => Promise<void>): Promise<string[]> {
   const { system, api } = session;
   const { data } = await api.call('GET', '/access/users/root@pam/ssh-keys', {});
-  if (localKeys(system).length === 0) {
+  if (!localKeys(system).some(({ hasPrivateKey }) => hasPrivateKey)) {
     await beforeNewKey();
     await generateKey(generatedKeyPath(system));
     note(session, `You have no SSH key on this node, so ${generatedKeyPath(system)} was created.`);

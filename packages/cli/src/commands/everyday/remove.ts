@@ -36,7 +36,9 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
   const { askLine } = session.system;
   if (!askLine)
     throw new UsageError('Nothing was removed. Without a terminal, confirm with --yes', spec.words);
-  const lines = guests.map((guest) => `  ${guestLabel(guest)} on ${guest.node}, ${guest.status}\n`);
+  const lines = guests.map(
+    (guest) => `  ${guestLabel(guest)} on ${guest.node}, ${guest.template ? 'template' : guest.status}\n`,
+  );
   session.system.err(
     `This powers off and deletes the following, with all disks, snapshots and job entries. Backups are kept.\n${lines.join('')}`,
   );
@@ -83,7 +85,7 @@ export const removeCommand: LocalCommand = {
   description: 'Deletes guests with their disks and snapshots, after a confirmation. Backups are kept.',
   paramHelp: { ...guestHelp, yes: { description: 'Do not ask.' } },
   async run(session, parsed) {
-    const guests = await namedGuests(session, parsed);
+    const guests = await namedGuests(session, parsed, { withTemplates: true });
     for (const guest of guests) await assertRemovable(session, guest);
     if (singleParam(parsed, 'yes') !== '1') await confirm(session, guests);
     return forEachGuest(session, guests, (guest) => remove(session, guest));

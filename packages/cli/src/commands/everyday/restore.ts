@@ -4,7 +4,7 @@ import { type LocalCommand, singleParam } from '../../local-command.ts';
 import { timestamp } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
-import { foldName, guestLabel, listGuests, matchingGuests } from './find-guest.ts';
+import { foldName, type GuestRow, guestLabel, listGuests } from './find-guest.ts';
 import { apiParams, guestSpec, note, runTask } from './guest-command.ts';
 
 interface Backup {
@@ -50,28 +50,45 @@ async function listBackups(session: Session): Promise<Backup[]> {
     .sort((a, b) => b.ctime - a.ctime);
 }
 
-async function hasName(session: Session, { node, volid }: Backup, name: string): Promise<boolean> {
-  try {
-    const { data } = await session.api.call('GET', `/nodes/${node}/vzdump/extractconfig`, { volume: volid });
-    const [current = ''] = String(data).split(/^\[/m);
-    return foldName(/^(?:host)?name: *(.*)$/m.exec(current)?.[1] ?? '') === foldName(name);
-  } catch (error) {
-    session.system.err(`The backup ${printable(volid)} cannot be read: ${errorText(error)}`);
-    return false;
-  }
+interface IdentifiedBackup extends Backup {
+  readonly name: string | undefined;
+  /** The guest's permanent ID, which outlasts a change of its VMID. Backups of Proxmox VE have none. */
+  readonly uid: string | undefined;
 }
 
-/** Returns the newest backup with that name for each VMID. Only the config in a backup has the name. */
-async function backupsNamed(session: Session, backups: readonly Backup[], name: string): Promise<Backup[]> {
-  const newest = [...new Map(backups.toReversed().map((backup) => [backup.vmid, backup])).values()];
-  // Older backups are read only if necessary. They have the name if its VMID has been reused.
-  for (const candidates of [newest, backups.filter((backup) => !newest.includes(backup))]) {
-    const found = new Map<number, Backup>();
-    for (const backup of candidates)
-      if (!found.has(backup.vmid) && (await hasName(session, backup, name))) found.set(backup.vmid, backup);
-    if (found.size > 0) return [...found.values()];
+/** Only the config in a backup has the name and the permanent ID. */
+async function identify(session: Session, backup: Backup): Promise<IdentifiedBackup> {
+  const { node, volid } = backup;
+  const config = await session.api.call('GET', `/nodes/${node}/vzdump/extractconfig`, { volume: volid }).then(
+    ({ data }) => String(data).split(/^\[/m)[0] ?? '',
+    (error: unknown) => {
+      session.system.err(`The backup ${printable(volid)} cannot be read: ${errorText(error)}`);
+      return '';
+    },
+  );
+  return {
+    ...backup,
+    name: /^(?:host)?name: *(.*)$/m.exec(config)?.[1],
+    uid: /^meta:.*\buid=([^,\n]+)/m.exec(config)?.[1],
+  };
+}
+
+/** Returns the newest backup of each guest that had the name. */
+async function backupsNamed(
+  session: Session,
+  backups: readonly Backup[],
+  name: string,
+): Promise<IdentifiedBackup[]> {
+  const newest = new Set(new Map(backups.toReversed().map((backup) => [backup.vmid, backup])).values());
+  const found = new Map<string | number, IdentifiedBackup>();
+  for (const backup of backups) {
+    // An earlier backup of a VMID matters only while nothing newer has matched. It has the name if the VMID was reused.
+    if (found.size > 0 && !newest.has(backup)) continue;
+    const identified = await identify(session, backup);
+    const key = identified.uid ?? identified.vmid;
+    if (foldName(identified.name ?? '') === foldName(name) && !found.has(key)) found.set(key, identified);
   }
-  return [];
+  return [...found.values()];
 }
 
 const typeOf = (format: string) => (/^(?:vma|pbs-vm)/.test(format) ? 'qemu' : 'lxc');
@@ -79,11 +96,11 @@ const typeOf = (format: string) => (/^(?:vma|pbs-vm)/.test(format) ? 'qemu' : 'l
 const describe = ({ format, vmid, ctime, volid, node }: Backup): string =>
   `${guestLabel({ type: typeOf(format), vmid })} of ${timestamp(ctime)}: ${printable(volid)} on ${node}`;
 
-async function findBackup(session: Session, typed: string): Promise<Backup> {
+async function findBackup(session: Session, typed: string): Promise<IdentifiedBackup> {
   note(session, `Searching the backups for '${printable(typed)}'`);
   const backups = await listBackups(session);
   const byVmid = backups.find(({ vmid }) => String(vmid) === foldName(typed));
-  const matches = byVmid ? [byVmid] : await backupsNamed(session, backups, typed);
+  const matches = byVmid ? [await identify(session, byVmid)] : await backupsNamed(session, backups, typed);
   const [backup, other] = matches;
   if (!backup) throw new ApiError(404, `No backup has a guest with the name or VMID '${printable(typed)}'.`);
   if (other)
@@ -97,6 +114,28 @@ async function findBackup(session: Session, typed: string): Promise<Backup> {
       `The newest backup is damaged: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'.`,
     );
   return backup;
+}
+
+/** Throws if the guest of the backup, or another one with its name, exists. */
+function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): void {
+  const original = guests.find(({ uid }) => uid !== undefined && uid === backup.uid);
+  if (original) {
+    const { type, vmid, node } = original;
+    const command =
+      type === 'lxc' ? `pct restore ${vmid} ${backup.volid}` : `qmrestore ${backup.volid} ${vmid}`;
+    throw new ApiError(
+      500,
+      `${guestLabel(original)} exists, so nothing was restored. To replace it with this backup, run '${printable(command)} --force' on ${node}.`,
+    );
+  }
+  const namesake = guests.find(
+    ({ name, template }) => !template && name !== undefined && name === backup.name,
+  );
+  if (namesake)
+    throw new ApiError(
+      500,
+      `${guestLabel(namesake)} has the name of the guest in the backup, so nothing was restored. Rename it first, or use 'qmrestore' or 'pct restore'.`,
+    );
 }
 
 export const restoreCommand: LocalCommand = {
@@ -114,16 +153,8 @@ export const restoreCommand: LocalCommand = {
   async run(session, parsed) {
     const typed = singleParam(parsed, 'guest') ?? '';
     const guests = await listGuests(session);
-    const [existing] = matchingGuests(guests, typed);
-    if (existing) {
-      const { type, vmid, node } = existing;
-      const command = type === 'lxc' ? `pct restore ${vmid} BACKUP` : `qmrestore BACKUP ${vmid}`;
-      throw new ApiError(
-        500,
-        `${guestLabel(existing)} exists, so nothing was restored. To replace it, run '${command} --force' on ${node}; 'pvesm list STORAGE' shows the backups.`,
-      );
-    }
     const backup = await findBackup(session, typed);
+    assertRemoved(guests, backup);
     const { node, volid } = backup;
     const type = typeOf(backup.format);
     const isTaken = guests.some(({ vmid }) => vmid === backup.vmid);
@@ -132,8 +163,8 @@ export const restoreCommand: LocalCommand = {
     const code = await runTask(session, 'POST', `/nodes/${node}/${type}`, {
       ...apiParams(parsed),
       ...(type === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
-      // The guest with the old VMID may be the original under a new name, with the same MAC addresses.
-      ...(isTaken ? { unique: '1' } : {}),
+      // Without a permanent ID, the guest with the old VMID may be the original, with the same MAC addresses.
+      ...(isTaken && backup.uid === undefined ? { unique: '1' } : {}),
       vmid,
     });
     if (code === exitCode.ok && singleParam(parsed, 'start') !== '1')

@@ -1,5 +1,5 @@
 /** The SSH keys with which the person at the terminal logs in to guests. */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { LocalError } from '../../errors.ts';
 import type { System } from '../../system.ts';
@@ -28,6 +28,8 @@ export interface LocalKey {
   /** Path of the private key. */
   readonly path: string;
   readonly publicKey: string;
+  /** False if only the public key was copied to this machine. */
+  readonly hasPrivateKey: boolean;
 }
 
 /** Returns the keys of the user, who may have called sudo, followed by the generated key. */
@@ -36,7 +38,7 @@ export function localKeys(system: System): LocalKey[] {
   return [...standardNames.map((name) => `${home}/.ssh/${name}`), generatedKeyPath(system)].flatMap(
     (path) => {
       const publicKey = readPublicKey(system, path);
-      return publicKey ? [{ path, publicKey }] : [];
+      return publicKey ? [{ path, publicKey, hasPrivateKey: existsSync(path) }] : [];
     },
   );
 }

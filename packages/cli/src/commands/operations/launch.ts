@@ -99,6 +99,8 @@ const launch: LocalCommand = {
     params.image = withAbsolutePath(session, parsed, String(params.image));
     if (params.memory !== undefined) params.memory = sizeIn('M', 'memory', String(params.memory));
     if (params.disk !== undefined) params.disk = sizeIn('G', 'disk', String(params.disk));
+    if (!/^\d+$/.test(String(timeout)))
+      throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, 'ryokan launch');
     if (allowsSameName !== '1') await assertNamesFree(session, params);
     const note = output.quiet ? () => {} : system.err;
     const path = launchPath(session, parsed);
@@ -109,6 +111,8 @@ const launch: LocalCommand = {
       system.out(`${upid}\n`);
       return exitCode.ok;
     }
+    if (/^\d+$/.test(String(params.name)) && params.count === undefined)
+      note(`Commands take '${params.name}' for a VMID, so they may not find this guest by its name.\n`);
     const code = await followAndReport(session, upid, note);
     const seconds = code === exitCode.ok ? Number(timeout) : 0;
     return (await showLogins(session, `${path}/${encodeURIComponent(upid)}`, seconds)) || code;
