@@ -130,6 +130,8 @@ test('refuses a name that is taken on the command line, and warns a client of th
 });
 
 test.each<[Parameters, RegExp]>([
+  [{ bridge: 'lo' }, /not a bridge/],
+  [{ bridge: 'vmbr0', tag: 5 }, /no VLANs/],
   [{ cores: 1024 }, /exceeds the number of CPUs/],
   [{ disk: 131072 }, /free/],
   [{ 'ssh-public-keys': key.slice(0, 60) }, /incomplete/],

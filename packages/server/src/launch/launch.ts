@@ -24,7 +24,7 @@ import {
   type NewGuest,
 } from './create.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
-import { downloadFile, firmwareOf } from './images/files.ts';
+import { downloadFile, firmwareOf, withOtherWays } from './images/files.ts';
 import { type LaunchPlan, planLaunch, requireStorage } from './plan.ts';
 import { duplicateNameWarnings } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
@@ -116,7 +116,7 @@ async function downloadArchive(
   await withDownloadLock(services, template, task, () =>
     template === tinyArchiveName
       ? storeTinyArchive(services, storage, task)
-      : task.step(templateDownload, { storage, template }, { asRoot: true }),
+      : task.step(templateDownload, { storage, template }, { asRoot: true }).catch(withOtherWays(task)),
   );
   return `${storage}:vztmpl/${template}`;
 }

@@ -150,9 +150,6 @@ export async function requireOffer(
     const templates = () =>
       templateOffers(services, caller).filter(({ type }) => !container || type === 'lxc');
     if (/^\d+$/.test(name)) return templates().filter(({ image }) => image === name);
-    // Users could name a template `tiny` before that image was built in.
-    const ownTiny = name === tinyId ? templates().filter(({ description }) => description === name) : [];
-    if (ownTiny.length > 0) return ownTiny;
     if (!container && cloudImageIds(services.store).includes(name)) return cloudOffers(services, name);
     const archive = (await containerOffers(services, caller, problems)).find(({ image }) => image === name);
     if (archive && !container && !name.includes(':'))

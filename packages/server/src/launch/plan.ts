@@ -1,4 +1,5 @@
 /** Fills in the defaults of a launch, and throws if it cannot succeed. It changes nothing. */
+
 import { availableParallelism } from 'node:os';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { launchSizes } from '@ryokan/api/methods/guests/launch.ts';
@@ -11,9 +12,11 @@ import { savedSshKeys } from '../access/ssh-keys.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
 import { loadGuest } from '../guests/guest.ts';
+import { isGuestOnlyBridge } from '../host/net/guest-bridge.ts';
 import { interfaceExists } from '../network/bridge.ts';
 import { authorizeBridgeUse } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
+import { assertBridgeExists, isVlanAware } from '../network/tap.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { cachedBuilds } from './images/cache.ts';
 import { isUrl, settingsOfFile } from './images/files.ts';
@@ -205,6 +208,14 @@ async function planNetwork(
     );
   const bridge = existing ?? freeBridgeName();
   authorizeBridgeUse(services.store, caller, { bridge, tag: request.tag });
+  if (existing !== undefined) assertBridgeExists(existing);
+  if (
+    request.tag !== undefined &&
+    (existing === undefined || (existing === nat && isGuestOnlyBridge(existing) && !isVlanAware(existing)))
+  )
+    throw new ParameterError({
+      tag: msg('launch.tagOnNat')`The NAT bridge has no VLANs. Omit the tag, or choose another bridge.`,
+    });
   return { bridge, isNew: existing === undefined };
 }
 

@@ -117,6 +117,22 @@ export async function urlOffer(
   return { ...offer, cached: earlier ? 1 : 0, source: { ...offer.source, url } };
 }
 
+/** Adds the other ways to get an image to a failed download. A refusal, such as a missing permission, is left as it is. */
+export const withOtherWays =
+  ({ signal }: LaunchTask) =>
+  (cause: unknown): never => {
+    const isTransfer =
+      cause instanceof RyokanError && ['failed', 'unavailable', 'not-found'].includes(cause.code);
+    if (signal.aborted || !isTransfer) throw cause;
+    throw new RyokanError(
+      cause.code,
+      msg(
+        'launch.otherWays',
+      )`Cannot download the image (${textOf(cause)}). Set a proxy with 'pvesh set /cluster/options --http_proxy URL', upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', or launch the built-in image 'tiny'.`,
+      { cause },
+    );
+  };
+
 /** The caller's own permissions and the rules for URLs apply, as for any download to a storage. */
 export async function downloadFile(
   services: GuestServices,
@@ -134,7 +150,9 @@ export async function downloadFile(
   await withDownloadLock(services, filename, task, async () => {
     // With a checksum, the download verifies an existing file instead.
     if (checksum || !(await volumeIfPresent(services.storage, location)))
-      return task.step(storageDownload, { storage, content, filename, url, ...verification });
+      return task
+        .step(storageDownload, { storage, content, filename, url, ...verification })
+        .catch(withOtherWays(task));
     task.log(
       msg(
         'launch.earlierDownload',
