@@ -55,10 +55,7 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
     ...integration('migration', 'busy tunnel'),
     ...integration('vm', 'slow-flush'),
   ],
-  'a backup restores what it saved': [
-    'test/stress/backup-model/backup-model.test.ts',
-    ...integration('backup', 'archives containers vm-round-trip'),
-  ],
+  'a backup restores what it saved': integration('backup', 'archives containers vm-round-trip'),
   'an interrupted operation loses no volume': [
     ...integration('vm', 'disk-move-faults disk-reassign'),
     ...integration('storage', 'dir-conformance'),
