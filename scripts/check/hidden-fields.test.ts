@@ -48,6 +48,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/datacenter/options/option-dialog.tsx': [5, 'writeOption'],
   'pages/datacenter/realms/realm-dialogs.tsx': [2, dropped],
   'pages/datacenter/realms/realm-fields.tsx': [3, fixed],
+  'pages/datacenter/reclaim/reclaim-dialogs.tsx': [1, fixed],
   'pages/datacenter/replication/replication-dialog.tsx': [2, fixed],
   'pages/datacenter/sdn/object-dialog.tsx': [1, dropped],
   'pages/datacenter/sdn/option-field.tsx': [4, fixed],

@@ -17,6 +17,8 @@ const datacenterOptions = [
   'registered-tags is array',
 ].map((change) => `GET /cluster/options: result.${change} now, not string`);
 
+const checks = '(?:latency|iommu|kvm|preset|cpu|write|snapshot|backup|container|migration|catalog)';
+
 /**
  * Intentional breaking changes that fix a defect. The key is the line from `breakingChanges`, and the value
  * is the reason. Add an entry only if no client can have relied on the old behavior, if that behavior was
@@ -33,4 +35,10 @@ export const corrections: Readonly<Record<string, string>> = {
   'pct restore: --live-restore is gone': 'The API rejected this option for containers, so it never worked.',
   'POST /storage: share has the pattern [^/\\\\,\\s]+(?: +[^/\\\\,\\s]+)* now':
     'The pattern accepts all earlier names, and also those with spaces.',
+  [`GET /cluster/selftest/plan: checks has the pattern ${checks}(?:,${checks})* now`]:
+    'The pattern only gains a check.',
+  [`POST /cluster/selftest: checks has the pattern ${checks}(?:,${checks})* now`]:
+    'The pattern only gains a check.',
+  'POST /nodes/{node}/launch: image has the pattern \\S.* now':
+    'The pattern accepts all earlier values, and also paths with spaces.',
 };

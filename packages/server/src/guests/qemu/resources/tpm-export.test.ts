@@ -1,13 +1,16 @@
 /** Tests swtpm on an exported image, without QEMU. Each initialization of the TPM is made to write to the image. */
+
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
 import { ensureDir } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';
 import { signalProcess } from '../../../host/process/terminate.ts';
+import * as users from '../../../host/process/users.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import { registerGuest } from '../../core/guest-store.ts';
 import * as account from '../guest-account.ts';
@@ -26,6 +29,8 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse') || !existsS
     let volid: string;
     beforeEach(async () => {
       vi.spyOn(account, 'guestAccount').mockReturnValue(user);
+      // The storage gives new images to the guest user, who may not exist on this machine.
+      vi.spyOn(users, 'findUser').mockReturnValue(partial(user));
       bed = await Testbed.make();
       const { paths } = bed.services;
       await chmod(bed.root, 0o755);
@@ -35,6 +40,7 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse') || !existsS
     afterEach(async () => {
       await stopTpm(bed.services.paths, 100);
       await bed.cleanup();
+      vi.restoreAllMocks();
     });
 
     async function create(options: Record<string, number>, size = 4 * 1024 ** 2): Promise<void> {
