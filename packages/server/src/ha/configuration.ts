@@ -70,7 +70,7 @@ export interface Configuration {
   readonly rules: readonly Rule[];
   readonly scheduling: Scheduling;
   readonly shutdownPolicy: ShutdownPolicy;
-  /** Seconds for which a replicated guest waits for its node after an outage, if configured. */
+  /** Time in seconds that a replicated guest waits for its node after an outage, if configured. */
   readonly coldStartWait?: number;
   /** Seconds for which a replicated guest waits for its failed node, if configured. */
   readonly replicaWait?: number;

@@ -286,7 +286,7 @@ export interface ReceiveRequest extends Pick<AllocateRequest, 'vmid' | 'name' | 
   readonly base?: string;
 }
 
-/** What a storage server knows about the users of an image. */
+/** The users of an image, as its storage server reports them. */
 export interface ImageUsage {
   /** Addresses of the clients that have the image open. */
   readonly clients?: readonly string[];

@@ -22,7 +22,7 @@ export interface CheckedBackupState extends BackupState {
   readonly lack?: 'backup-missing' | 'backup-unreadable';
   /** Set with `backup-unreadable` if the remaining backups are known to be damaged, and not just out of reach. */
   readonly isDamaged?: true;
-  /** What the listings say about the storages that have received a backup, by storage ID. */
+  /** Listing results for the storages that have received a backup, by storage ID. */
   readonly listed?: Readonly<Record<string, ListedDestination>>;
 }
 

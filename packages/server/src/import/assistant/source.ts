@@ -168,7 +168,7 @@ export interface SourceControl {
   start(guest: string): Promise<void>;
 }
 
-/** What a cutover has changed at the source, so that the original is neither backed up nor started. */
+/** The changes of a cutover at the source, which ensure that the original is neither backed up nor started. */
 export interface Retirement {
   /** IDs of the backup jobs that no longer include the guest. */
   readonly jobs?: string[];

@@ -8,7 +8,7 @@ export type FileTexts = Readonly<Record<string, string>>;
 /** Runs a program with the new system as its root folder. */
 export type RunInRoot = (program: string, args: readonly string[]) => Promise<unknown>;
 
-/** A text that starts with `#!` becomes executable. The modes do not depend on the umask. */
+/** A file that starts with `#!` becomes executable. The modes do not depend on the umask. */
 export async function writeTexts(root: string, texts: FileTexts): Promise<void> {
   for (const [name, text] of Object.entries(texts)) {
     const path = join(root, name);

@@ -57,7 +57,7 @@ export class PackageTree {
     return [...this.used].sort((a, b) => a.name.localeCompare(b.name));
   }
 
-  /** Returns the copyright files of the used packages as one text. */
+  /** Returns the copyright files of the used packages as one string. */
   async copyrights(): Promise<string> {
     const texts = this.usedPackages().map(async ({ name, version, source, sourceVersion }) => {
       const file = join(this.root, 'usr/share/doc', name, 'copyright');

@@ -1,5 +1,5 @@
 /**
- * The configuration and boot scripts of the image `tiny`, for BusyBox's init, ash and awk. A text that starts with `#!`
+ * The configuration and boot scripts of the image `tiny`, for BusyBox's init, ash and awk. A file that starts with `#!`
  * is installed as a program. The scripts avoid the shell's `$` with braces, which TypeScript would interpolate.
  */
 import type { FileTexts } from './debian-root.ts';

@@ -31,7 +31,7 @@ const briefUse = { intervalMs: 250, timeoutMs: 2000 };
 type Storages = Pick<StorageManager, 'driver' | 'config'>;
 
 export interface DiskActivity {
-  /** What has the disk open. */
+  /** The process, mount or client that has the disk open. */
   readonly user?: AnyText | undefined;
   /** A client with a lock, which has either failed or is only cut off from the storage. */
   readonly lockHolder?: string | undefined;
