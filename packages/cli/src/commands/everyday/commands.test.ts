@@ -57,6 +57,20 @@ test.each(['start', 'stop', 'restart', 'backup', 'remove --yes'])(
   },
 );
 
+test('waits until HA has stopped a guest, and sends HA a start even if the guest is running', async () => {
+  const path = '/nodes/pve1/qemu/100/status/current';
+  const responses = { [path]: { status: 'running', ha: { managed: 1 } } };
+  let waits = 0;
+  const sleep = async () => {
+    if (++waits === 3) responses[path].status = 'stopped';
+  };
+  expect((await run('ryokan start web', responses)).changes).toEqual([
+    'POST /nodes/pve1/qemu/100/status/start',
+  ]);
+  expect((await run('ryokan stop web', responses, { sleep })).code).toBe(0);
+  expect(waits).toBe(3);
+});
+
 test('suggests a similar name, but does not act on it', async () => {
   expect(await run('ryokan stop wbe')).toMatchObject({ changes: [], err: expect.stringContaining("'web'") });
 });

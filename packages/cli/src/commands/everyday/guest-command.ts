@@ -1,11 +1,11 @@
 /** Shared parts of the commands that take the name or VMID of a guest. */
 import type { ParamValues, ParsedArguments } from '../../arguments.ts';
 import type { CommandSpec } from '../../command.ts';
-import { errorText, exitCode, exitCodeOf } from '../../errors.ts';
+import { ApiError, errorText, exitCode, exitCodeOf } from '../../errors.ts';
 import type { Params, Verb } from '../../manifest.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport, upidNode } from '../../task-follow.ts';
-import { findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
+import { findGuest, findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 
 /** Completion offers the names of guests for a parameter with this format. */
 export const guestFormat = 'guest-name';
@@ -42,12 +42,34 @@ export interface GuestStatus {
   readonly status: 'running' | 'stopped';
   readonly qmpstatus?: string;
   readonly uptime?: number;
-  readonly ha?: { readonly managed?: 0 | 1 };
+  readonly ha?: { readonly managed?: 0 | 1; readonly state?: string };
 }
 
 /** Asks the guest's node, because the resource list can be a few seconds old. */
 export const currentStatus = async ({ api }: Session, guest: GuestRow): Promise<GuestStatus> =>
   (await api.call('GET', `${guestPath(guest)}/status/current`, {})).data as GuestStatus;
+
+/** HA can wait for a shutdown, and try a start on several nodes. */
+const haWaitMs = 600_000;
+
+/** Waits until HA has carried out a request, which the task has only filed. Returns the guest on its present node. */
+export async function waitForHa(
+  session: Session,
+  { vmid }: GuestRow,
+  wanted: GuestStatus['status'],
+): Promise<GuestRow> {
+  for (const deadline = Date.now() + haWaitMs; ; await session.system.sleep(500)) {
+    const guest = await findGuest(session, String(vmid));
+    // The request fails while the guest is moving to another node.
+    const current = await currentStatus(session, guest).catch(() => undefined);
+    if (current?.status === wanted) return guest;
+    if (Date.now() >= deadline || current?.ha?.state === 'error')
+      throw new ApiError(
+        500,
+        `HA has not brought the guest to the state '${wanted}'. Check 'ha-manager status'.`,
+      );
+  }
+}
 
 /** Starts a task and returns its exit code. With --detach, prints its UPID instead of waiting. */
 export async function runTask(

@@ -13,6 +13,7 @@ import {
   namedGuests,
   note,
   runTask,
+  waitForHa,
 } from './guest-command.ts';
 
 const progress = {
@@ -23,14 +24,22 @@ const progress = {
   reboot: 'Restarting',
 } as const;
 
-function power(
+const results = { start: 'running', shutdown: 'stopped', stop: 'stopped' } as const;
+
+async function power(
   session: Session,
   guest: GuestRow,
+  { ha }: GuestStatus,
   action: keyof typeof progress,
   params: ParamValues = {},
 ): Promise<number> {
   note(session, `${progress[action]} ${guestLabel(guest)}`);
-  return runTask(session, 'POST', `${guestPath(guest)}/status/${action}`, params);
+  if (ha?.managed && action === 'shutdown')
+    note(session, 'HA powers it off if it does not shut down in time.');
+  const code = await runTask(session, 'POST', `${guestPath(guest)}/status/${action}`, params);
+  const isFiled = code === exitCode.ok && ha?.managed && session.rawOptions.detach !== '1';
+  if (isFiled && action !== 'resume' && action !== 'reboot') await waitForHa(session, guest, results[action]);
+  return code;
 }
 
 const isPaused = ({ qmpstatus = '' }: GuestStatus): boolean => ['paused', 'suspended'].includes(qmpstatus);
@@ -51,8 +60,10 @@ const start: LocalCommand = {
   run: async (session, parsed) =>
     forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
       const status = await currentStatus(session, guest);
-      if (status.status === 'stopped') return power(session, guest, 'start');
-      return isPaused(status) ? power(session, guest, 'resume') : unchanged(session, guest, status);
+      if (status.status === 'running' && isPaused(status)) return power(session, guest, status, 'resume');
+      // HA may be about to stop a running guest, and must still get the request.
+      const isNeeded = status.status === 'stopped' || status.ha?.managed;
+      return isNeeded ? power(session, guest, status, 'start') : unchanged(session, guest, status);
     }),
 };
 
@@ -66,12 +77,12 @@ const stop: LocalCommand = {
   },
   run: async (session, parsed) =>
     forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
-      if (singleParam(parsed, 'force') === '1')
-        return power(session, guest, 'stop', { 'overrule-shutdown': '1' });
       const status = await currentStatus(session, guest);
+      if (singleParam(parsed, 'force') === '1')
+        return power(session, guest, status, 'stop', { 'overrule-shutdown': '1' });
       // HA may be about to start a stopped guest, and must still get the request.
       if (status.status === 'stopped' && !status.ha?.managed) return unchanged(session, guest, status);
-      const code = await power(session, guest, 'shutdown', timeoutOf(parsed.params));
+      const code = await power(session, guest, status, 'shutdown', timeoutOf(parsed.params));
       if (code === exitCode.refused)
         note(session, `If the guest ignores the request, power it off: ryokan stop ${guest.vmid} --force`);
       return code;
@@ -83,11 +94,12 @@ const restart: LocalCommand = {
   description: 'Shuts down guests cleanly and starts them again, which applies their pending changes.',
   paramHelp: { ...guestHelp, ...timeoutHelp },
   run: async (session, parsed) =>
-    forEachGuest(session, await namedGuests(session, parsed), async (guest) =>
-      (await currentStatus(session, guest)).status === 'stopped'
-        ? power(session, guest, 'start')
-        : power(session, guest, 'reboot', timeoutOf(parsed.params)),
-    ),
+    forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
+      const status = await currentStatus(session, guest);
+      return status.status === 'stopped'
+        ? power(session, guest, status, 'start')
+        : power(session, guest, status, 'reboot', timeoutOf(parsed.params));
+    }),
 };
 
 export const powerCommands: readonly LocalCommand[] = [start, stop, restart];

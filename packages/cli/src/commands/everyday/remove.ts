@@ -11,6 +11,7 @@ import {
   namedGuests,
   note,
   runTask,
+  waitForHa,
 } from './guest-command.ts';
 
 const spec = guestSpec('remove', 'several', { yes: { type: 'boolean' } });
@@ -57,7 +58,8 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
 
 async function remove(session: Session, guest: GuestRow): Promise<number> {
   const path = guestPath(guest);
-  if ((await currentStatus(session, guest)).status === 'running') {
+  const { status, ha } = await currentStatus(session, guest);
+  if (status === 'running') {
     note(session, `Stopping ${guestLabel(guest)}`);
     const code = await runTask(
       session,
@@ -67,17 +69,10 @@ async function remove(session: Session, guest: GuestRow): Promise<number> {
       { alwaysWaits: true },
     );
     if (code !== exitCode.ok) return code;
-    await waitUntilStopped(session, guest);
+    if (ha?.managed) await waitForHa(session, guest, 'stopped');
   }
   note(session, `Removing ${guestLabel(guest)}`);
   return runTask(session, 'DELETE', path, { purge: '1' });
-}
-
-/** The stop task of an HA guest only files a request. After the timeout, the removal reports the running guest. */
-async function waitUntilStopped(session: Session, guest: GuestRow): Promise<void> {
-  const deadline = Date.now() + 120_000;
-  while ((await currentStatus(session, guest)).status === 'running' && Date.now() < deadline)
-    await session.system.sleep(500);
 }
 
 export const removeCommand: LocalCommand = {

@@ -129,7 +129,7 @@ function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): v
     );
   }
   const namesake = guests.find(
-    ({ name, template }) => !template && name !== undefined && name === backup.name,
+    ({ name, template }) => !template && name !== undefined && foldName(name) === foldName(backup.name ?? ''),
   );
   if (namesake)
     throw new ApiError(

@@ -48,7 +48,9 @@ export function identityFiles(system: System): string[] {
   const defaults = standardNames
     .map((name) => `${system.env.HOME ?? '/root'}/.ssh/${name}`)
     .filter((path) => readPublicKey(system, path));
-  return [...new Set([...localKeys(system).map(({ path }) => path), ...defaults])];
+  return [...new Set([...localKeys(system).map(({ path }) => path), ...defaults])].filter((path) =>
+    existsSync(path),
+  );
 }
 
 export async function generateKey(path: string): Promise<void> {

@@ -47,7 +47,10 @@ function withAbsolutePath(session: Session, parsed: ParsedArguments, image: stri
 /** A second guest with the name would keep the everyday commands from finding the first one. */
 async function assertNamesFree(session: Session, { name, count = '1' }: ParamValues): Promise<void> {
   const length = Math.min(Number(count), maxCount);
-  const names = length === 1 ? [String(name)] : Array.from({ length }, (_, index) => `${name}-${index + 1}`);
+  const names =
+    length === 1
+      ? [String(name)]
+      : Array.from({ length }, (_, index) => String(name).replace(/^[^.]*/, `$&-${index + 1}`));
   const wanted = new Set(names.map(foldName));
   const taken = (await listGuests(session)).find(
     (guest) => !guest.template && wanted.has(foldName(guest.name ?? '')),
