@@ -16,6 +16,7 @@ import { isGuestOnlyBridge } from '../host/net/guest-bridge.ts';
 import { interfaceExists } from '../network/bridge.ts';
 import { authorizeBridgeUse } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
+import { isVnet } from '../network/sdn/runtime/vnet-group.ts';
 import { assertBridgeExists, isVlanAware } from '../network/tap.ts';
 import type { ContentType } from '../storage/driver.ts';
 import { cachedBuilds } from './images/cache.ts';
@@ -209,15 +210,18 @@ async function planNetwork(
   const bridge = existing ?? freeBridgeName();
   authorizeBridgeUse(services.store, caller, { bridge, tag: request.tag });
   if (existing !== undefined) assertBridgeExists(existing);
-  if (
-    request.tag !== undefined &&
-    (existing === undefined || (existing === nat && isGuestOnlyBridge(existing) && !isVlanAware(existing)))
-  )
+  if (request.tag !== undefined && (existing === undefined || lacksVlans(existing)))
     throw new ParameterError({
-      tag: msg('launch.tagOnNat')`The NAT bridge has no VLANs. Omit the tag, or choose another bridge.`,
+      tag: msg(
+        'launch.noVlans',
+      )`The bridge '${bridge}' has no VLANs. Omit the tag, or choose another bridge.`,
     });
   return { bridge, isNew: existing === undefined };
 }
+
+/** Unless a bridge is VLAN-aware, a VLAN needs a physical port of the bridge. */
+const lacksVlans = (bridge: string): boolean =>
+  !isVlanAware(bridge) && (isVnet(bridge) || isGuestOnlyBridge(bridge));
 
 function freeBridgeName(): string {
   let number = 0;

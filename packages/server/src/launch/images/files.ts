@@ -123,7 +123,8 @@ export const withOtherWays =
   (cause: unknown): never => {
     const isTransfer =
       cause instanceof RyokanError && ['failed', 'unavailable', 'not-found'].includes(cause.code);
-    if (signal.aborted || !isTransfer) throw cause;
+    // A checksum mismatch names the expected value, and is no problem of the network.
+    if (signal.aborted || !isTransfer || cause.context?.expected !== undefined) throw cause;
     throw new RyokanError(
       cause.code,
       msg(

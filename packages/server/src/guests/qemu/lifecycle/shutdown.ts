@@ -95,7 +95,7 @@ async function requestShutdownAndWait(
     if (await waitForExit(process, 0, task.signal, () => performance.now() < repeatAtMs)) return undefined;
     if (isHeld() || !hasTime()) break;
     // The VM may exit at this moment. Any other failure shows as the timeout below.
-    await withQmp(services, vmid, (qmp) => qmp.execute('system_powerdown')).catch(() => {});
+    await withQmp(services, vmid, (qmp) => qmp.execute('system_powerdown'), waiting).catch(() => {});
   }
   if (await waitForExit(process, 0, task.signal, hasTime)) return undefined;
   return new RyokanError(

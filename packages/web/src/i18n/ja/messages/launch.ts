@@ -46,7 +46,8 @@ export const launch = {
     '以前にダウンロードした「{0}」を使用します。ダウンロードし直すにはオプション「refresh」を指定してください',
   'launch.damagedImage': '「{0}」は起動できません: {1}',
   'launch.ambiguousUpload': '「{0}」という名前のイメージが複数あります。{1} のいずれかを指定してください。',
-  'launch.tagOnNat': 'NAT ブリッジには VLAN がありません。タグを省略するか、別のブリッジを選択してください。',
+  'launch.noVlans':
+    'ブリッジ「{0}」には VLAN がありません。タグを省略するか、別のブリッジを選択してください。',
   'launch.otherWays':
     'イメージをダウンロードできません ({0})。「pvesh set /cluster/options --http_proxy URL」でプロキシを設定するか、イメージをアップロードして「ryokan launch VOLUME-OR-FILE NAME」を実行するか、組み込みイメージ「tiny」を起動してください。',
   'launch.duplicateName':
