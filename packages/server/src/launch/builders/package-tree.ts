@@ -48,7 +48,7 @@ export class PackageTree {
     const loader = this.use(join(libraryFolder, dynamicLoader));
     const args = ['--inhibit-cache', '--library-path', folders.join(':'), '--list', program];
     const { stdout } = await run(loader, args, { env: {} });
-    const paths = [...stdout.matchAll(/^\s*lib\S+ => (.+) \(0x/gm)].map(([, path = '']) => path);
+    const paths = [...stdout.matchAll(/^\tlib\S+ => (.+) \(0x/gm)].map(([, path = '']) => path);
     // `use` throws for a library that the loader has found on this machine instead.
     return new Map(paths.map((path) => [basename(path), this.use(relative(this.root, path))]));
   }
