@@ -24,6 +24,7 @@ it('removes the volume of a killed allocation only with a disk of the same guest
   }).map(([name, tags]) => ({ lv_name: name, lv_tags: tags, lv_attr: '-wi-------', lv_size: '4096' }));
   const programs = {
     lvs: `echo '${JSON.stringify({ report: [{ lv }] })}'`,
+    pvs: `echo '${JSON.stringify({ report: [{ pv: [] }] })}'`,
     lvremove: `shift 3; echo "$*" >> ${folder}/removed`,
     lvmconfig: '',
   };
