@@ -147,6 +147,7 @@ test('shows the output of a file only if it fails', { timeout }, async () => {
   });
   expect(output).toContain("expected 'wrong' to be 'right'");
   expect(output).not.toContain('all is well');
+  expect(output).not.toContain(' RUN ');
 });
 
 test('does not start an optional file after the time limit', async () => {

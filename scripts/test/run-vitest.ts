@@ -39,7 +39,7 @@ export interface VitestContext {
   readonly launchers: Readonly<Record<Job['system'], Launcher>>;
   /** Options for vitest. */
   readonly options: readonly string[];
-  /** Shows all of vitest's output. Otherwise, only the end of a failed run's output is shown. */
+  /** Shows all of vitest's output. Otherwise, only the failures are shown. */
   readonly isVerbose: boolean;
 }
 
@@ -86,9 +86,18 @@ export async function runVitest(
         ];
   if (results.every(({ failed }) => failed.length === 0))
     rmSync(launch.logFolder, { recursive: true, force: true });
-  else if (!context.isVerbose)
-    printLine(readFileSync(log, 'utf8').split('\n').slice(-failureLineCount).join('\n'));
+  else if (!context.isVerbose) printLine(failureExcerpt(readFileSync(log, 'utf8')));
   return results.map(withLogs);
+}
+
+/** Returns the start of vitest's list of failures, because later ones often follow from the first. A crash leaves no list. */
+function failureExcerpt(output: string): string {
+  const lines = output.split('\n');
+  const first = lines.findIndex((line) => /^⎯+ (Failed|Unhandled)/.test(line));
+  return lines
+    .slice(first < 0 ? -failureLineCount : first)
+    .slice(0, failureLineCount)
+    .join('\n');
 }
 
 function launchOf(batch: Batch, { root, resultsFolder, options }: VitestContext): Launch {
