@@ -1,9 +1,12 @@
 /** Saves running VMs and containers as images, and launches them. */
-import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, open, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { type Shell, withAppliance } from '../../../packages/server/src/launch/identity/appliance.ts';
+import type { ServedDisk } from '../../../packages/server/src/storage/nbd/server.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
+import { ensureTiny } from '../../support/images/built-in-image.ts';
 import { logIn } from '../../support/node/api-session.ts';
 
 let lab: ContainerLab;
@@ -52,10 +55,9 @@ async function writeBootedDisk(): Promise<string> {
   return disk;
 }
 
-/** Returns the path of a copy of the VM's partition, as the guest would mount it. */
-async function partitionOf(vmid: number): Promise<string> {
-  const volume = (await config(vmid)).scsi0?.split(',')[0] ?? '';
-  const copy = join(lab.folder, `copy-${vmid}`);
+async function rawCopyOf(vmid: number, key: string): Promise<string> {
+  const volume = (await config(vmid))[key]?.split(',')[0] ?? '';
+  const copy = join(lab.folder, `copy-${vmid}-${key}`);
   await run('qemu-img', [
     'convert',
     '-U',
@@ -64,6 +66,32 @@ async function partitionOf(vmid: number): Promise<string> {
     await lab.admin.get<string>(at('/volume-path'), { volume }),
     copy,
   ]);
+  return copy;
+}
+
+/** Runs `work` in the appliance, which has the raw images as vda, vdb and so on. */
+async function withDisks<T>(paths: readonly string[], work: (shell: Shell) => Promise<T>): Promise<T> {
+  const files = await Promise.all(paths.map((path) => open(path, 'r+')));
+  const disks = new Map<string, ServedDisk>();
+  for (const [index, file] of files.entries())
+    disks.set(`disk${index}`, {
+      size: (await file.stat()).size,
+      read: async (offset, length) => (await file.read(Buffer.alloc(length), 0, length, offset)).buffer,
+      write: async (offset, data) => void (await file.write(data, 0, data.length, offset)),
+      extents: (_offset, length) => [{ length, zero: false }],
+    });
+  const options = {
+    tiny: await ensureTiny(),
+    run: lab.folder,
+    signal: new AbortController().signal,
+    undo() {},
+  };
+  return withAppliance(disks, options, work).finally(() => Promise.all(files.map((file) => file.close())));
+}
+
+/** Returns the path of a copy of the VM's partition, as the guest would mount it. */
+async function partitionOf(vmid: number): Promise<string> {
+  const copy = await rawCopyOf(vmid, 'scsi0');
   await writeFile(copy, (await readFile(copy)).subarray(partitionStart));
   await run('e2fsck', ['-p', '-E', 'journal_only', copy]);
   return copy;
@@ -84,6 +112,7 @@ const createVm = (vmid: number, name: string, disk: string) =>
   );
 
 beforeAll(async () => {
+  await ensureTiny();
   lab = await openContainerLab('saveimage', { natBridge: true, controlGroups: true });
 }, 600_000);
 afterAll(() => lab?.close());
@@ -123,14 +152,62 @@ test.each(['golden', 'debian-13', '123'])(
   },
 );
 
+test('resets XFS in a volume group on two disks, and the subvolumes of btrfs', async () => {
+  const [first = '', second = '', btrfs = '', xfs = '', mount = ''] = [
+    'pv1.raw',
+    'pv2.raw',
+    'btrfs.raw',
+    'xfs.raw',
+    'mnt',
+  ].map((name) => join(lab.folder, name));
+  await run('truncate', ['-s', '160M', first, second, btrfs]);
+  await run('mkfs.xfs', ['-q', '-d', `file,name=${xfs},size=300m`]);
+  await run('mkfs.btrfs', ['-q', btrfs]);
+  await mkdir(mount);
+  const subvolumes =
+    'mount -o loop "$0" "$1"; cd "$1"; for name in root var; do btrfs subvolume create $name; done; btrfs subvolume snapshot -r root old; cd /; umount "$1"';
+  await run('unshare', ['--mount', 'sh', '-ec', subvolumes, btrfs, mount]);
+  const mountBoth =
+    'load xfs; load btrfs; mkdir /x /b; mount -t xfs /dev/alma/root /x; mount -t btrfs /dev/vdc /b';
+  await withDisks([first, second, btrfs, xfs], (shell) =>
+    shell(`load lvm; lvm vgcreate alma /dev/vda /dev/vdb; lvm lvcreate -n root -L 300m alma
+      for group in 0 75 150 225; do dd if=/dev/vdd of=/dev/alma/root bs=1M skip=$group seek=$group count=1 conv=fsync; done
+      ${mountBoth}
+      ln -s /moved /x/var
+      for etc in /x/etc /b/root/etc; do mkdir -p $etc/ssh; for name in machine-id ssh/ssh_host_rsa_key kept; do echo old >$etc/$name; done; done
+      for var in /x/moved /b/var; do mkdir -p $var/log $var/lib/cloud/data; echo old >"$var/lib/cloud/data/it's $(printf '\\377')"; done
+      sync`),
+  );
+  await createVm(202, 'alma', first);
+  await lab.node.cli(
+    'qm',
+    'set',
+    '202',
+    '--scsi1',
+    `local:0,import-from=${second}`,
+    '--scsi2',
+    `local:0,import-from=${btrfs}`,
+  );
+  const upid = await lab.admin.call('POST', at('/images'), { vmid: 202, newid: 212, name: 'red' });
+  const { exitstatus, log } = await lab.admin.waitForTask(String(upid), 300);
+  expect(log.join('\n')).toMatch(/scsi2: reset the.*\nalma-root: reset the/);
+  expect(exitstatus).toBe('OK');
+  const copies = await Promise.all(['scsi0', 'scsi1', 'scsi2'].map((key) => rawCopyOf(212, key)));
+  const unchanged = await withDisks(copies, async (shell) => {
+    await shell(`load lvm; lvm vgchange -ay; ${mountBoth}`);
+    return shell('find /x /b -type f -exec grep -l old {} +');
+  });
+  expect(unchanged).toBe('/x/etc/kept\n/b/root/etc/kept\n');
+}, 600_000);
+
 test('warns about a file system that cannot be reset', async () => {
-  const disk = join(lab.folder, 'xfs.raw');
-  await run('mkfs.xfs', ['-q', '-d', `file,name=${disk},size=300m`]);
-  await createVm(201, 'alma', disk);
-  const upid = await lab.admin.call('POST', at('/images'), { vmid: 201, newid: 'auto', name: 'on-xfs' });
+  const disk = join(lab.folder, 'windows.raw');
+  await writeFile(disk, '\0\0\0NTFS    '.padEnd(1024 ** 2, '\0'));
+  await createVm(201, 'windows', disk);
+  const upid = await lab.admin.call('POST', at('/images'), { vmid: 201, newid: 'auto', name: 'on-ntfs' });
   const { exitstatus, log } = await lab.admin.waitForTask(String(upid), 300);
   expect(exitstatus).toMatch(/^WARNINGS/);
-  expect(log.join('\n')).toMatch(/scsi0: the file system was not reset.*XFS\n.*same machine ID/);
+  expect(log.join('\n')).toMatch(/scsi0: the file system was not reset.*NTFS\n.*same machine ID/);
 });
 
 test("saves a limited user's running container, whose clones get their own host keys", async () => {

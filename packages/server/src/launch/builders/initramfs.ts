@@ -11,10 +11,15 @@ export function moduleTreeIn(unpacked: string, release: string): string {
   return existsSync(merged) ? merged : join(unpacked, 'lib/modules', release);
 }
 
-export async function packInitramfs(root: string, initrd: string, busybox = 'busybox'): Promise<void> {
+/** Writes an initramfs without compression. */
+export async function writeCpio(root: string, archive: string, busybox: string): Promise<void> {
   const list = (await readdir(root, { recursive: true })).sort().join('\n');
-  const archive = `${initrd}.cpio`;
   await run(busybox, ['cpio', '-o', '-H', 'newc', '-R', '0:0', '-F', archive], { cwd: root, input: list });
+}
+
+export async function packInitramfs(root: string, initrd: string, busybox = 'busybox'): Promise<void> {
+  const archive = `${initrd}.cpio`;
+  await writeCpio(root, archive, busybox);
   await run('gzip', ['-9', '-n', archive]);
   await rename(`${archive}.gz`, initrd);
 }

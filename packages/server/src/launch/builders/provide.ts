@@ -32,6 +32,9 @@ function buildInTask(services: GuestServices, task: TaskContext): Promise<string
   return rebuildTiny(taskBuildContext(services, task));
 }
 
+export const tinyFolder = async (services: GuestServices, task: TaskContext): Promise<string> =>
+  findTiny() ?? buildInTask(services, task);
+
 /** Returns the path and SHA-256 of the disk. The caller must not change or delete the file. */
 export async function tinyDisk(services: GuestServices, refresh: boolean, task: TaskContext) {
   const folder = (refresh ? undefined : findTiny()) ?? (await buildInTask(services, task));
@@ -47,7 +50,7 @@ export async function storeTinyArchive(services: GuestServices, storage: string,
   const volid = formatVolumeId(storage, `vztmpl/${tinyArchiveName}`);
   const stored = await services.storage.list(storage, { content: 'vztmpl' });
   if (stored.some((volume) => volume.volid === volid)) return;
-  const folder = findTiny() ?? (await buildInTask(services, task));
+  const folder = await tinyFolder(services, task);
   const path = await newStagingPath(services.storage, services.paths, { storage, content: 'vztmpl' });
   task.undo(stagedFileUndo, { path });
   await copyFile(join(folder, tinyFileNames.archive), path);

@@ -4,18 +4,19 @@ import { chmod, copyFile, mkdir, readdir, symlink, writeFile } from 'node:fs/pro
 import { dirname, join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
+import { applianceFiles, applianceModules, appliancePrograms } from './appliance-files.ts';
 import { type DebianPackage, downloadPackages } from './apt-download.ts';
 import { biosBootPackages, bootDiskRevision, syslinuxMbr, writeBootDisk } from './boot-disk.ts';
 import type { BuildContext } from './build-context.ts';
 import { type FileTexts, writeTexts } from './debian-root.ts';
 import { type DebianRelease, hostDebian } from './host-debian.ts';
-import { copyModules, moduleTreeIn, packInitramfs } from './initramfs.ts';
+import { copyModules, moduleTreeIn, packInitramfs, writeCpio } from './initramfs.ts';
 import { dynamicLoader, libraryFolder, PackageTree } from './package-tree.ts';
 import { containerFiles, initramfsScript, rootLabel, vmFiles } from './tiny-files.ts';
 
 const packages = [
   ...['linux-image-cloud-amd64', 'busybox-static', 'dropbear-bin', 'openssh-sftp-server'],
-  ...['e2fsprogs', 'qemu-guest-agent', ...biosBootPackages],
+  ...['e2fsprogs', 'qemu-guest-agent', 'lvm2', ...biosBootPackages],
 ];
 
 /** Maps the path in the image to the path in the package. */
@@ -48,12 +49,16 @@ const revision = 2;
 export const tinyRecipe = createHash('sha256')
   .update(JSON.stringify([revision, bootDiskRevision, packages, vmPrograms, commandLine]))
   .update(JSON.stringify([initramfsScript(modules), vmFiles, containerFiles]))
+  .update(JSON.stringify([applianceFiles, applianceModules, appliancePrograms]))
   .digest('hex')
   .slice(0, 12);
 
 export const tinyFileNames = {
   disk: 'tiny.qcow2',
   archive: 'tiny.tar.zst',
+  /** The kernel and the initramfs of identity/appliance.ts. */
+  kernel: 'vmlinuz',
+  appliance: 'appliance.cpio',
   /** `TinyContents` as JSON. */
   packages: 'packages.json',
   copyright: 'copyright',
@@ -80,7 +85,9 @@ export async function buildTiny(target: string, work: string, context: BuildCont
     cwd: container,
     signal,
   });
-  const raw = await writeDisk(tree, work);
+  const kernel = (await readdir(join(tree.root, 'boot'))).find((name) => name.startsWith('vmlinuz-')) ?? '';
+  await writeAppliance(tree, kernel, join(work, 'appliance'), target);
+  const raw = await writeDisk(tree, kernel, work);
   const disk = join(target, tinyFileNames.disk);
   await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, disk], { signal });
   const contents: TinyContents = { debian: hostDebian(), packages: tree.usedPackages() };
@@ -88,9 +95,18 @@ export async function buildTiny(target: string, work: string, context: BuildCont
   await writeFile(join(target, tinyFileNames.copyright), await tree.copyrights());
 }
 
+async function writeAppliance(tree: PackageTree, kernel: string, root: string, target: string) {
+  await writeSystem(tree, root, appliancePrograms, { ...applianceFiles, 'etc/shadow': '' });
+  const [source, folder] = [moduleTreeIn(tree.root, kernel.slice('vmlinuz-'.length)), join(root, 'modules')];
+  await mkdir(folder);
+  for (const [group, names] of Object.entries(applianceModules))
+    await writeFile(join(folder, `${group}.order`), (await copyModules(source, folder, names)).join('\n'));
+  await writeCpio(root, join(target, tinyFileNames.appliance), tree.use('bin/busybox'));
+  await copyFile(tree.use(join('boot', kernel)), join(target, tinyFileNames.kernel));
+}
+
 /** Returns the path of the raw image. */
-async function writeDisk(tree: PackageTree, work: string): Promise<string> {
-  const kernel = (await readdir(join(tree.root, 'boot'))).find((name) => name.startsWith('vmlinuz-')) ?? '';
+async function writeDisk(tree: PackageTree, kernel: string, work: string): Promise<string> {
   const initrd = join(work, 'initrd.img');
   await writeInitramfs(tree, kernel.slice('vmlinuz-'.length), join(work, 'initramfs'), initrd);
   const root = join(work, 'vm');

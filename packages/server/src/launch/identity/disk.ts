@@ -1,76 +1,128 @@
-/** Resets the identity of the Linux systems on a disk of a VM. */
+/** Resets the identity of the Linux systems on the disks of a VM. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { partsOf } from '../../backup/core/files/partitions.ts';
-import { hasPendingJournal } from '../../backup/core/files/pending-journal.ts';
-import { withServedFile } from '../../backup/core/files/served-file.ts';
 import type { ImageSource } from '../../storage/driver.ts';
-import { type ServeOptions, withImage } from '../../storage/images/image-server.ts';
+import { withImage } from '../../storage/images/image-server.ts';
 import type { NbdClient } from '../../storage/nbd/client.ts';
 import type { ServedDisk } from '../../storage/nbd/server.ts';
+import { type ApplianceOptions, type Shell, withAppliance } from './appliance.ts';
 import { systemChanges, varChanges } from './changes.ts';
-import { ExtFiles } from './ext-files.ts';
+import { type Device, listLogicalVolumes, listPartitions } from './devices.ts';
+import { MountedFiles } from './mounted-files.ts';
 
 /** Partitions without a system, such as swap space, have no outcome. */
 export type Outcome =
   | { readonly place: string; readonly state: 'reset' }
   | { readonly place: string; readonly state: 'unsupported' | 'failed'; readonly reason: AnyText };
 
-/** The format, and the offset and bytes of its magic number. */
-const signatures = [
-  ['XFS', 0, 'XFSB'],
-  ['LUKS', 0, 'LUKS\xba\xbe'],
-  ['NTFS', 3, 'NTFS    '],
-  ['BitLocker', 3, '-FVE-FS-'],
-  ['ext', 0x438, '\x53\xef'],
-  ['btrfs', 0x1_00_40, '_BHRfS_M'],
-] as const;
-
-async function formatOf(disk: ServedDisk): Promise<string | undefined> {
-  const start = await disk.read(0, Math.min(disk.size, 0x1_10_00));
-  return signatures.find(([, at, magic]) => start.toString('latin1', at, at + magic.length) === magic)?.[0];
-}
-
-const served = (client: NbdClient): ServedDisk => ({
+const served = (client: NbdClient, onError: (error: unknown) => never): ServedDisk => ({
   size: client.size,
   async read(offset, length) {
     const data = Buffer.alloc(length);
-    await client.read(offset, data);
+    await client.read(offset, data).catch(onError);
     return data;
   },
   extents: (_offset, length) => [{ length, zero: false }],
-  write: (offset, data) => client.write(offset, data),
-  writeZeroes: (offset, length) => client.writeZeroes(offset, length),
+  write: (offset, data) => client.write(offset, data).catch(onError),
+  writeZeroes: (offset, length) => client.writeZeroes(offset, length).catch(onError),
 });
 
-/** No guest may be using the image. */
-export function resetDiskIdentity(image: ImageSource, options: ServeOptions): Promise<Outcome[]> {
-  return withImage(image, { ...options, writable: true }, async (client) => {
-    const outcomes: Outcome[] = [];
-    for (const { name, disk } of await partsOf(served(client))) {
-      const place = name === 'disk' ? options.name : `${options.name}/${name}`;
-      const format = disk && (await formatOf(disk));
-      if (disk && format === 'ext') outcomes.push(...(await resetExt(place, disk, options)));
-      else if (format || !disk) {
-        const reason = format
-          ? msg('launch.formatUnsupported')`only ext2, ext3 and ext4 can be changed, and this is ${format}`
-          : msg('launch.partUnreadable')`it is a thin or mirrored volume, or is not entirely on this disk`;
-        outcomes.push({ place, state: 'unsupported', reason });
-      }
-    }
-    return outcomes;
-  });
+/**
+ * Opens all images together, because a volume group can span them. No guest may be using them. Rejects after an
+ * error of the storage, which may have left a file system damaged.
+ */
+export function resetDiskIdentity(
+  images: ReadonlyMap<string, ImageSource>,
+  options: ApplianceOptions,
+): Promise<Outcome[]> {
+  const disks = new Map<string, ServedDisk>();
+  const failure = new AbortController();
+  const signal = AbortSignal.any([options.signal, failure.signal]);
+  const onError = (error: unknown): never => {
+    failure.abort(error);
+    throw error;
+  };
+  const open = ([next, ...rest]: [string, ImageSource][]): Promise<Outcome[]> => {
+    if (!next)
+      return withAppliance(disks, { ...options, signal }, resetDevices).finally(() =>
+        signal.throwIfAborted(),
+      );
+    const [name, image] = next;
+    return withImage(image, { ...options, name, writable: true }, (client) => {
+      disks.set(name, served(client, onError));
+      return open(rest);
+    });
+  };
+  return open([...images]);
 }
 
-function resetExt(place: string, disk: ServedDisk, { run, signal }: ServeOptions): Promise<Outcome[]> {
-  return withServedFile(run, disk, signal, async (path): Promise<Outcome[]> => {
-    const files = new ExtFiles(path, signal);
-    if (await hasPendingJournal(disk)) await files.replayJournal();
-    const changes = await systemChanges(files);
-    await files.apply(changes ?? (await varChanges(files)));
-    return changes ? [{ place, state: 'reset' }] : [];
-  }).catch((error: unknown) => {
-    signal.throwIfAborted();
-    return [{ place, state: 'failed', reason: textOf(error) }];
-  });
+async function resetDevices(shell: Shell): Promise<Outcome[]> {
+  const outcomes: Outcome[] = [];
+  const failedAt = (place: string) => (error: unknown) => {
+    outcomes.push({ place, state: 'failed', reason: textOf(error) });
+    return false;
+  };
+  const devices = await listPartitions(shell);
+  const hasLvm = devices.some(({ format }) => format === 'lvm');
+  if (hasLvm) {
+    await shell('load lvm; lvm vgchange --activate y >/dev/null').catch(failedAt('LVM'));
+    devices.push(...(await listLogicalVolumes(shell)));
+  }
+  for (const device of devices) {
+    const { place, format } = device;
+    const members = devices.filter(({ id }) => id === device.id);
+    if (format === 'lvm' || members[0] !== device) continue;
+    if (!['ext4', 'xfs', 'btrfs'].includes(format)) {
+      const reason = msg(
+        'launch.formatUnsupported',
+      )`only ext2 to ext4, XFS and btrfs can be changed, and this is ${format}`;
+      outcomes.push({ place, state: 'unsupported', reason });
+    } else if (await resetFileSystem(shell, device, members).catch(failedAt(place)))
+      outcomes.push({ place, state: 'reset' });
+  }
+  // This commits the metadata of thin pools.
+  if (hasLvm) await shell('lvm vgchange --activate n >/dev/null').catch(failedAt('LVM'));
+  await shell('sync');
+  return outcomes;
+}
+
+/** Only the kernel's log has the reason for a failure. */
+const mountScript = 'load $1; mount -t $1 -o $2 $3 /mnt || { dmesg | tail -n 3; exit 1; }';
+
+/**
+ * Prints the writable subvolumes where distributions put / and /var: `root` and `var` on Fedora, `@` on Ubuntu, `@/var`
+ * on openSUSE. A subvolume has the inode 256.
+ */
+const subvolumesScript = `for path in /mnt/* /mnt/@/var; do
+  if [ -d "$path" ] && [ $(stat -c %i "$path") = 256 ] && touch -r "$path" "$path" 2>/dev/null; then printf '%s\\0' "$path"; fi
+done`;
+
+/** Returns true if the file system holds a system. Mounting replays the journal in the copy of a running guest. */
+async function resetFileSystem(
+  shell: Shell,
+  { path, format }: Device,
+  members: readonly Device[],
+): Promise<boolean> {
+  let hasSystem = false;
+  const reset = async (options: readonly string[], roots = async () => ['/mnt']) => {
+    await shell(mountScript, format, ['noatime', ...options].join(), path);
+    try {
+      for (const root of await roots()) {
+        const files = new MountedFiles(shell, root);
+        const changes = await systemChanges(files);
+        await files.apply(changes ?? (await varChanges(files)));
+        hasSystem ||= changes !== undefined;
+      }
+    } finally {
+      await shell('umount /mnt');
+    }
+  };
+  if (format === 'btrfs') {
+    const options = ['skip_balance', ...members.map((member) => `device=${member.path}`)];
+    await reset(options);
+    await reset([...options, 'subvolid=5'], async () =>
+      (await shell(subvolumesScript)).split('\0').slice(0, -1),
+    );
+  } else await reset([]);
+  return hasSystem;
 }

@@ -14,7 +14,9 @@ import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { withoutStaticAddresses } from '../../guests/network/clone-addresses.ts';
+import type { ImageSource } from '../../storage/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { tinyFolder } from '../builders/provide.ts';
 import { type Outcome, resetDiskIdentity } from '../identity/disk.ts';
 import { resetContainerIdentity } from '../lxc/identity.ts';
 import { listOffers } from '../offers.ts';
@@ -68,10 +70,11 @@ export async function saveImage(
 ): Promise<void> {
   const { vmid, newid, name, pool } = request;
   const { driver } = loadGuest(services, vmid);
+  const tiny = driver.type === 'qemu' ? await tinyFolder(services, task) : undefined;
   await cloneGuest(services, driver, cloneRequestOf(request), limitFor, task, async (copy) => {
     task.progress(1, msg('launch.resettingIdentity')`resetting the identity`);
     const { protection: _protection, onboot: _onboot, ...properties } = withoutStaticAddresses(copy, task);
-    if (driver.type === 'qemu') await resetVmIdentity(services, driver, properties, task);
+    if (tiny !== undefined) await resetVmIdentity(services, driver, properties, tiny, task);
     else {
       await resetContainerIdentity(services, newid, properties, task);
       report([{ place: 'rootfs', state: 'reset' }], task);
@@ -88,18 +91,17 @@ export async function saveImage(
 }
 
 async function resetVmIdentity(
-  { storage, paths }: GuestServices,
+  services: GuestServices,
   driver: GuestDriver,
   properties: ConfigProperties,
+  tiny: string,
   task: TaskContext,
 ): Promise<void> {
-  const outcomes: Outcome[] = [];
-  for (const { key, volid } of driver.config.disksOf(properties)) {
-    if (/^(?:efidisk|tpmstate)/.test(key)) continue;
-    const options = { name: key, run: paths.run, signal: task.signal, undo: task.undo };
-    outcomes.push(...(await resetDiskIdentity(await storage.imageSource(volid), options)));
-  }
-  report(outcomes, task);
+  const images = new Map<string, ImageSource>();
+  for (const { key, volid } of driver.config.disksOf(properties))
+    if (!/^(?:efidisk|tpmstate)/.test(key)) images.set(key, await services.storage.imageSource(volid));
+  const options = { tiny, run: services.paths.run, signal: task.signal, undo: task.undo };
+  report(await resetDiskIdentity(images, options), task);
 }
 
 /** Beside a system that was reset, a file system of another format most likely holds only data. */
@@ -125,6 +127,6 @@ function report(outcomes: readonly Outcome[], task: TaskContext): void {
     task.warn(
       msg(
         'launch.identityKept',
-      )`The identity was not reset, because no Linux system on ext2, ext3 or ext4 could be changed. All guests from this image have the same machine ID and, without cloud-init, the same SSH host keys. Reset them inside a clone, for example with 'cloud-init clean --machine-id' or Sysprep, and convert that clone to a template`,
+      )`The identity was not reset, because no Linux system could be changed. All guests from this image have the same machine ID and, without cloud-init, the same SSH host keys. Reset them inside a clone, for example with 'cloud-init clean --machine-id' or Sysprep, and convert that clone to a template`,
     );
 }

@@ -15,10 +15,7 @@ import { waitUntil } from '../../../util/wait-until.ts';
 /** Timeout in ms for the exported file to reach the size of the disk. */
 const exportTimeoutMs = 20_000;
 
-/**
- * Runs `work` with the path of the exported file, which is writable if the disk is. `folder` is the node's private
- * directory for sockets.
- */
+/** Runs `work` with the path of the exported file. `folder` is the node's private directory for sockets. */
 export async function withServedFile<T>(
   folder: string,
   disk: ServedDisk,
@@ -31,15 +28,14 @@ export async function withServedFile<T>(
   await writeFile(file, '');
   const server = await NbdServer.listen(socket, new Map([['disk', disk]]));
   const done = new AbortController();
-  const [readOnly, writable] = disk.write ? ['off', 'on'] : ['on', 'off'];
-  const source = `driver=nbd,node-name=nbd,read-only=${readOnly},server.type=unix,server.path=${socket},export=disk`;
-  const share = `type=fuse,id=file,node-name=disk,mountpoint=${file},writable=${writable},allow-other=on`;
+  const source = `driver=nbd,node-name=nbd,read-only=on,server.type=unix,server.path=${socket},export=disk`;
+  const share = `type=fuse,id=file,node-name=disk,mountpoint=${file},writable=off,allow-other=on`;
   // `--pdeathsig` terminates the daemon when this process exits for any reason.
   const daemonExit = run(
     'setpriv',
     [
       ...['--pdeathsig', 'TERM', 'qemu-storage-daemon', '--blockdev', source],
-      ...['--blockdev', `driver=raw,node-name=disk,read-only=${readOnly},file=nbd`, '--export', share],
+      ...['--blockdev', 'driver=raw,node-name=disk,read-only=on,file=nbd', '--export', share],
     ],
     { signal: done.signal },
   ).then(

@@ -10,26 +10,12 @@ export interface Slice {
 
 export class SlicedDisk implements ServedDisk {
   readonly size: number;
-  /** Present if the underlying disk is writable. */
-  readonly write?: (offset: number, data: Buffer) => Promise<void>;
-  readonly writeZeroes?: (offset: number, length: number) => Promise<void>;
 
   constructor(
     private readonly disk: ServedDisk,
     private readonly slices: readonly Slice[],
   ) {
     this.size = slices.reduce((sum, { length }) => sum + length, 0);
-    if (!disk.write) return;
-    this.write = async (offset, data) => {
-      let done = 0;
-      for (const part of this.parts(offset, data.length)) {
-        await disk.write?.(part.offset, data.subarray(done, done + part.length));
-        done += part.length;
-      }
-    };
-    this.writeZeroes = async (offset, length) => {
-      for (const part of this.parts(offset, length)) await disk.writeZeroes?.(part.offset, part.length);
-    };
   }
 
   async read(offset: number, length: number): Promise<Buffer> {

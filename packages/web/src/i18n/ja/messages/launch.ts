@@ -24,10 +24,10 @@ export const launch = {
   'launch.resettingIdentity': '識別情報をリセットしています',
   'launch.identityReset': '{0}: マシン ID、SSH ホスト鍵、cloud-init の状態をリセットしました',
   'launch.fileSystemNotReset': '{0}: ファイルシステムはリセットされていません: {1}',
-  'launch.formatUnsupported': '変更できるのは ext2、ext3、ext4 だけですが、これは {0} です',
-  'launch.partUnreadable': 'シンボリュームかミラーボリュームであるか、全体がこのディスク上にありません',
+  'launch.formatUnsupported': '変更できるのは ext2 から ext4、XFS、btrfs だけですが、これは {0} です',
+  'launch.applianceCrashed': 'ディスクをマウントする補助 VM が異常終了しました',
   'launch.identityKept':
-    'ext2、ext3、ext4 上の Linux システムを変更できなかったため、識別情報はリセットされていません。このイメージから作成したゲストはすべて同じマシン ID を持ち、cloud-init がなければ SSH ホスト鍵も同じになります。クローンの中で「cloud-init clean --machine-id」や Sysprep などでリセットしてから、そのクローンをテンプレートに変換してください',
+    'Linux システムを変更できなかったため、識別情報はリセットされていません。このイメージから作成したゲストはすべて同じマシン ID を持ち、cloud-init がなければ SSH ホスト鍵も同じになります。クローンの中で「cloud-init clean --machine-id」や Sysprep などでリセットしてから、そのクローンをテンプレートに変換してください',
   'launch.saved': 'テンプレート {0} として保存しました。「ryokan launch {1} NAME」で起動できます',
   'launch.containerOnly': '「{0}」はコンテナ専用です。オプション「container」を追加してください。',
   'launch.unknownImage':
