@@ -77,6 +77,11 @@ test('creates the parent cgroup shared with containers with mode 0755, regardles
   expect(statSync(join(root, 'ryokan-pve1')).mode & 0o777).toBe(0o755);
 });
 
+test('warns instead of hanging if a kernel file system hides the cgroup mount', () => {
+  const mounts = { v1: {}, v2: { path: '/proc/self/hidden', controllers: ['cpu'] } };
+  expect(guestCgroup(100, 'ryokan-pve1', mounts).apply({ cpulimit: 1 })).not.toEqual([]);
+});
+
 test('cgroup v2: clamps an out-of-range weight', () => {
   const { cgroup, read } = unified(['cpu']);
   cgroup.apply({ cpuunits: 262_144 });

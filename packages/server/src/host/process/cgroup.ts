@@ -311,10 +311,21 @@ function explain(error: unknown, path: string): AnyText {
  */
 function makeFolder(folder: string, warnings: AnyText[]): void {
   try {
-    mkdirSync(folder, { recursive: true });
+    makeWithParents(folder);
     chmodSync(folder, 0o755);
   } catch (error) {
     warnings.push(msg('node.noCpuSettings')`CPU settings have no effect: ${explain(error, folder)}`);
+  }
+}
+
+/** Node's recursive mkdir retries forever where mkdir fails with ENOENT, as in a /sys/fs/cgroup without its mounts. */
+function makeWithParents(folder: string): void {
+  if (existsSync(folder)) return;
+  makeWithParents(dirname(folder));
+  try {
+    mkdirSync(folder);
+  } catch (error) {
+    if (errorCode(error) !== 'EEXIST') throw error;
   }
 }
 
