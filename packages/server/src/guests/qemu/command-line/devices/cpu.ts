@@ -117,9 +117,12 @@ function baseModel(guest: CommandLineContext, name: string | undefined): Model {
   if (flags) {
     if (tcg && type === 'x86-64-v4')
       guest.note(msg('qemu.noAvx512')`cpu: AVX-512 is not available without KVM; using x86-64-v3`);
+    // The AES-GCM code of Linux 6.12 assumes that a CPU with AES has PCLMULQDQ. A real CPU executes it even if the flag
+    // is hidden, but emulation raises an exception.
+    const all = tcg && flags.includes('aes') ? [...flags, 'pclmulqdq'] : flags;
     return {
       model: 'qemu64',
-      features: { svm: false, ...Object.fromEntries(flags.map((flag) => [flag, true])) },
+      features: { svm: false, ...Object.fromEntries(all.map((flag) => [flag, true])) },
     };
   }
   const known = guest.host.cpuModels;
