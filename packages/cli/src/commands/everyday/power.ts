@@ -24,7 +24,7 @@ const progress = {
   reboot: 'Restarting',
 } as const;
 
-const results = { start: 'running', shutdown: 'stopped', stop: 'stopped' } as const;
+const results = { start: 'running', reboot: 'running', shutdown: 'stopped', stop: 'stopped' } as const;
 
 async function power(
   session: Session,
@@ -38,7 +38,7 @@ async function power(
     note(session, 'HA powers it off if it does not shut down in time.');
   const code = await runTask(session, 'POST', `${guestPath(guest)}/status/${action}`, params);
   const isFiled = code === exitCode.ok && ha?.managed && session.rawOptions.detach !== '1';
-  if (isFiled && action !== 'resume' && action !== 'reboot') await waitForHa(session, guest, results[action]);
+  if (isFiled && action !== 'resume') await waitForHa(session, guest, results[action]);
   return code;
 }
 

@@ -73,6 +73,8 @@ async function identify(session: Session, backup: Backup): Promise<IdentifiedBac
   };
 }
 
+const maxConcurrentReads = 8;
+
 /** Returns the newest backup of each guest that had the name. */
 async function backupsNamed(
   session: Session,
@@ -81,12 +83,23 @@ async function backupsNamed(
 ): Promise<IdentifiedBackup[]> {
   const newest = new Set(new Map(backups.toReversed().map((backup) => [backup.vmid, backup])).values());
   const found = new Map<string | number, IdentifiedBackup>();
-  for (const backup of backups) {
-    // An earlier backup of a VMID matters only while nothing newer has matched. It has the name if the VMID was reused.
-    if (found.size > 0 && !newest.has(backup)) continue;
-    const identified = await identify(session, backup);
-    const key = identified.uid ?? identified.vmid;
-    if (foldName(identified.name ?? '') === foldName(name) && !found.has(key)) found.set(key, identified);
+  // An earlier backup of a VMID matters only while nothing newer has matched. It has the name if the VMID was reused.
+  const matters = (backup: Backup) => found.size === 0 || newest.has(backup);
+  let reportedAt = Date.now();
+  for (let rest = [...backups]; rest.length > 0; rest = rest.filter(matters)) {
+    if (Date.now() - reportedAt > 5000) {
+      note(session, `Up to ${rest.length} backups remain. A search by VMID is faster.`);
+      reportedAt = Date.now();
+    }
+    const reads = rest
+      .splice(0, maxConcurrentReads)
+      .map((backup) => ({ backup, read: identify(session, backup) }));
+    for (const { backup, read } of reads) {
+      const identified = await read;
+      const key = identified.uid ?? identified.vmid;
+      if (matters(backup) && foldName(identified.name ?? '') === foldName(name) && !found.has(key))
+        found.set(key, identified);
+    }
   }
   return [...found.values()];
 }

@@ -75,7 +75,10 @@ function handlersOf(table: HandlerTable, services: Services, { type, config, lif
     async run({ vmid, timeout }, task) {
       holdRunningShare(services, vmid, { wasRunning: lifecycle.isRunning(services.paths, vmid) });
       await withGuest(vmid, task, (guest) => guest.shutdown({ timeout }));
-      await withGuest(vmid, task, (guest) => guest.start());
+      await withGuest(vmid, task, async (guest) => {
+        // HA may have found the guest stopped, and taken the lock first.
+        if (!lifecycle.isRunning(services.paths, vmid)) await guest.start();
+      });
     },
   });
 }
