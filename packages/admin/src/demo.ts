@@ -41,7 +41,17 @@ async function ensureDemoGuest(paths: DataPaths): Promise<number> {
   const [guest, ...others] = await findDemoGuests(paths);
   if (!guest) {
     note(`launching the VM '${name}' from the image tiny`);
-    return runClient(paths, ['launch', 'tiny', name, '--nat', '1', '--memory', '256', '--disk', '2']);
+    return runClient(paths, [
+      'launch',
+      'tiny@built-in',
+      name,
+      '--nat',
+      '1',
+      '--memory',
+      '256',
+      '--disk',
+      '2',
+    ]);
   }
   if (others.length > 0)
     throw new Problem(`the node is running, but several guests are named '${name}', so none was started`);

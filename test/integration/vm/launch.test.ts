@@ -1,5 +1,5 @@
 /** Launches guests on a node that starts without a bridge. test/lab/launch-debian.test.ts logs in to real ones. */
-import { copyFile } from 'node:fs/promises';
+import { chmod, chown, copyFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -117,16 +117,26 @@ test('removes a clone that cannot be configured', async () => {
   });
 });
 
-test('refuses a name that is taken on the command line, and warns a client of the API', async () => {
-  const { stderr } = await lab.node.cliWith({ okCodes: [255] }, 'launch', 'debian-13', 'WEB', '--count', '2');
-  expect(stderr).toContain('VM 100 (web-1) already has that name');
-  const params = { ...request, image: busyboxTemplate, name: 'web-1' };
-  const { exitstatus, log } = await lab.admin.waitForTask(
-    String(await lab.admin.call('POST', at('/launch'), params)),
-    300,
-  );
-  expect(exitstatus).toMatch(/^WARNINGS/);
-  expect(log.join()).toContain("VM 100 is already named 'web-1'");
+test('launches a guest under a name that is taken, with a warning', async () => {
+  const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
+  const words = ['launch', busyboxTemplate, 'WEB-1', '--disk', '1', '--timeout', '0'];
+  const { stderr } = await run(join(projectRoot, 'ryokan'), words, { env, timeout: 300_000 });
+  expect(stderr).toContain("VM 100 is already named 'web-1'");
+});
+
+test('checks the network devices of a template first, and prefers it to the built-in image of its name', async () => {
+  const { admin } = lab;
+  await admin.run('POST', at('/qemu'), { vmid: 400, name: 'tiny', scsi0: 'local:1', tags: 'mine' });
+  await lab.node.cli('qm', 'template', '400');
+  const post = (image: string) => admin.call('POST', at('/launch'), { ...request, image });
+  await admin.call('PUT', at('/qemu/400/config'), { net1: 'virtio,bridge=vmbr7' });
+  await expect(post('tiny')).rejects.toThrow(/net1 of template 400.*'vmbr7' does not exist/);
+  await admin.call('PUT', at('/qemu/400/config'), { net1: 'virtio,bridge=vmbr0,tag=5' });
+  await expect(post('400')).rejects.toThrow(/net1 of template 400.*no VLANs/);
+  await admin.call('POST', at('/launch'), { ...request, image: 'tiny@built-in', 'dry-run': 1 });
+  expect((await lab.node.cli('image', 'list')).stdout).toMatch(/tiny@built-in +VM/);
+  await admin.call('PUT', at('/qemu/400/config'), { net1: 'virtio,bridge=vmbr0' });
+  expect(await config((await launch(admin, { image: 'tiny' }))[0])).toMatchObject({ tags: 'mine' });
 });
 
 test.each<[Parameters, RegExp]>([
@@ -155,6 +165,8 @@ test('treats an edited image as a private template', async () => {
 test('launches a qcow2 image named .img from a path, an upload and a URL', async () => {
   const file = join(lab.folder, 'ubuntu 旅館.img');
   await run('qemu-img', ['create', '-f', 'qcow2', file, '2G']);
+  await chown(file, 1234, 1234);
+  await chmod(file, 0o600);
   const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
   const words = ['launch', basename(file), 'local', '--memory', '64', '--disk', '1', '--timeout', '0'];
   const { stdout } = await run(join(projectRoot, 'ryokan'), [...words, '--output-format', 'json'], {

@@ -23,8 +23,11 @@ import {
   createFromTemplate,
   type NewGuest,
 } from './create.ts';
+import { withAlternatives } from './images/alternatives.ts';
 import { ensureImageTemplate, withDownloadLock } from './images/cache.ts';
-import { downloadFile, firmwareOf, withOtherWays } from './images/files.ts';
+import { builtInTinyName, tinyId } from './images/catalog.ts';
+import { downloadFile, firmwareOf } from './images/files.ts';
+import { withReadableSource } from './images/private-file.ts';
 import { type LaunchPlan, planLaunch, requireStorage } from './plan.ts';
 import { duplicateNameWarnings } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
@@ -39,8 +42,26 @@ export async function launchGuests(
   task: LaunchTask,
 ): Promise<void> {
   const plan = await planLaunch(services, caller, request);
-  const { names, network } = plan;
-  for (const warning of duplicateNameWarnings(services, caller, names)) task.warn(warning);
+  const { offer } = plan;
+  for (const warning of duplicateNameWarnings(services, caller, plan.names)) task.warn(warning);
+  if (request.image === tinyId && offer.source.kind === 'template')
+    task.warn(
+      msg(
+        'launch.tinyIsTemplate',
+      )`Template ${offer.image} is named 'tiny' and is used. For the built-in image, launch '${builtInTinyName}'.`,
+    );
+  await withReadableSource(services, offer.source, task, (source) =>
+    createAndStart(services, caller, { ...plan, offer: { ...offer, source } }, task),
+  );
+}
+
+async function createAndStart(
+  services: GuestServices,
+  caller: Caller,
+  plan: LaunchPlan,
+  task: LaunchTask,
+): Promise<void> {
+  const { request, names, network } = plan;
   const create = await prepareSource(services, caller, plan, task);
   if (network?.isNew) await task.step(nodeNatBridge, { iface: network.bridge });
   if (!plan.setsLogin && plan.keys)
@@ -116,7 +137,9 @@ async function downloadArchive(
   await withDownloadLock(services, template, task, () =>
     template === tinyArchiveName
       ? storeTinyArchive(services, storage, task)
-      : task.step(templateDownload, { storage, template }, { asRoot: true }).catch(withOtherWays(task)),
+      : task
+          .step(templateDownload, { storage, template }, { asRoot: true })
+          .catch(withAlternatives(task.signal)),
   );
   return `${storage}:vztmpl/${template}`;
 }

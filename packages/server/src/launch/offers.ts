@@ -11,7 +11,7 @@ import { mayReadVolume } from '../storage/volume-access.ts';
 import { tinyArchiveName } from './builders/provide.ts';
 import { findTiny } from './builders/tiny-store.ts';
 import { allCachedImages, cachedBuilds } from './images/cache.ts';
-import { cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
+import { builtInTinyName, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
 import { isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
 import { storagesFor } from './places.ts';
 import type { LaunchRequest, Offer } from './types.ts';
@@ -108,6 +108,15 @@ function templateOffers(services: GuestServices, caller: Caller): Offer[] {
   });
 }
 
+/** Templates named `tiny` could be launched by that name before the built-in image existed, so they keep it. */
+function templatesNamedTiny(services: GuestServices, caller: Caller, container: boolean): Offer[] {
+  const image = container ? undefined : cloudImage(services.store, tinyId);
+  if (image && !isTiny(image)) return [];
+  return templateOffers(services, caller).filter(
+    ({ type, description }) => description === tinyId && (!container || type === 'lxc'),
+  );
+}
+
 /** A source that cannot be read is reported in `problems`, and does not hide the others. */
 export async function listOffers(
   services: GuestServices,
@@ -131,18 +140,23 @@ export async function listOffers(
       ...(await uploadOffers(services, caller, problems)),
       ...(await containerOffers(services, caller, problems)),
       ...templates,
-    ],
+    ].map((offer) =>
+      offer.image === tinyId && templatesNamedTiny(services, caller, offer.type === 'lxc').length > 0
+        ? { ...offer, image: builtInTinyName }
+        : offer,
+    ),
     problems,
   };
 }
 
-/** Catalog names win over the names of templates and uploads, so that a user cannot replace the image that others launch. */
+/** Catalog names other than `tiny` win over the names of templates and uploads, so that a user cannot replace the image that others launch. */
 export async function requireOffer(
   services: GuestServices,
   caller: Caller,
   request: LaunchRequest,
 ): Promise<Offer> {
-  const { image: name, container = false } = request;
+  const { container = false } = request;
+  const name = request.image === builtInTinyName ? tinyId : request.image;
   if (isUrl(name)) return urlOffer(services, caller, request);
   if (name.startsWith('/')) return pathOffer(caller, name, container);
   const problems: AnyText[] = [];
@@ -160,7 +174,8 @@ export async function requireOffer(
     if (named.length > 0 || container) return named;
     return (await uploadOffers(services, caller, problems)).filter((upload) => isUploadNamed(upload, name));
   };
-  const found = await find();
+  const namesakes = request.image === tinyId ? templatesNamedTiny(services, caller, container) : [];
+  const found = namesakes.length > 0 ? namesakes : await find();
   const [offer] = found;
   if (!offer)
     throw new ParameterError({

@@ -212,15 +212,16 @@ async function planNetwork(
   if (existing !== undefined) assertBridgeExists(existing);
   if (request.tag !== undefined && (existing === undefined || lacksVlans(existing)))
     throw new ParameterError({
-      tag: msg(
-        'launch.noVlans',
-      )`The bridge '${bridge}' has no VLANs. Omit the tag, or choose another bridge.`,
+      tag: noVlansText(bridge),
     });
   return { bridge, isNew: existing === undefined };
 }
 
+export const noVlansText = (bridge: string) =>
+  msg('launch.noVlans')`The bridge '${bridge}' has no VLANs. Omit the tag, or choose another bridge.`;
+
 /** Unless a bridge is VLAN-aware, a VLAN needs a physical port of the bridge. */
-const lacksVlans = (bridge: string): boolean =>
+export const lacksVlans = (bridge: string): boolean =>
   !isVlanAware(bridge) && (isVnet(bridge) || isGuestOnlyBridge(bridge));
 
 function freeBridgeName(): string {

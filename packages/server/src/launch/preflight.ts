@@ -1,3 +1,4 @@
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { type ConfigProperties, newConfigFile } from '../guests/core/config/config-file.ts';
@@ -6,8 +7,13 @@ import { guestLabel, guestOwner, salvageGuest, usedVmids } from '../guests/core/
 import { assertRoomForNewGuests } from '../guests/core/quota/enforce.ts';
 import { footprintOf } from '../guests/core/quota/footprint.ts';
 import { loadGuest } from '../guests/guest.ts';
+import { netDevicesOf } from '../guests/network/net-devices.ts';
+import { interfaceExists } from '../network/bridge.ts';
+import { waitForVnet } from '../network/sdn/runtime/guest-port.ts';
+import { assertBridgeExists } from '../network/tap.ts';
+import { vlanBridgeName } from '../network/tap-plan.ts';
 import { canFitDisk, noSpace } from '../storage/images/image-names.ts';
-import type { LaunchPlan } from './plan.ts';
+import { type LaunchPlan, lacksVlans, noVlansText } from './plan.ts';
 import { assertNodeCanStart } from './qemu/hardware.ts';
 
 export async function assertLaunchable(services: GuestServices, plan: LaunchPlan): Promise<void> {
@@ -22,6 +28,7 @@ export async function assertLaunchable(services: GuestServices, plan: LaunchPlan
       names.length,
     );
   await assertSpace(services, plan);
+  if (offer.source.kind === 'template') await assertTemplateNetworks(services, offer.source.vmid, properties);
   if (offer.type === 'qemu') await assertNodeCanStart(services, offer.image, properties);
 }
 
@@ -59,6 +66,35 @@ function expectedProperties(
     ...(memory ? { memory: String(memory) } : {}),
     ...(cpu ? { cpu } : {}),
   };
+}
+
+/** A clone keeps the network devices of its template, and would be left behind if one of them kept it from starting. */
+async function assertTemplateNetworks(
+  services: GuestServices,
+  vmid: number,
+  properties: ConfigProperties,
+): Promise<void> {
+  // A pre-start hook may create the bridge.
+  if (properties.hookscript !== undefined) return;
+  for (const { key, bridge } of netDevicesOf(properties)) {
+    if (bridge === undefined) continue;
+    try {
+      await waitForVnet(services, bridge, vmid);
+      assertBridgeExists(bridge);
+      const tag = Number(/(?:^|,)tag=(\d+)/.exec(properties[key] ?? '')?.[1]);
+      const vlanBridge = tag ? vlanBridgeName(bridge, tag) : undefined;
+      if (tag && lacksVlans(bridge) && !(vlanBridge && interfaceExists(vlanBridge)))
+        throw new RyokanError('unsupported', noVlansText(bridge));
+    } catch (cause) {
+      throw new RyokanError(
+        'state',
+        msg(
+          'launch.templateNetwork',
+        )`The network device ${key} of template ${vmid} cannot be connected: ${textOf(cause)}`,
+        { cause },
+      );
+    }
+  }
 }
 
 async function assertSpace({ storage }: GuestServices, plan: LaunchPlan): Promise<void> {

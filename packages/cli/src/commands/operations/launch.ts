@@ -11,15 +11,12 @@ import { type LocalCommand, singleParam, specOf } from '../../local-command.ts';
 import { readParams } from '../../run-method.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport } from '../../task-follow.ts';
-import { foldName, guestLabel, listGuests } from '../everyday/find-guest.ts';
 import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
 import { printRows } from '../template-commands.ts';
 import { imageSaveCommand } from './image-save.ts';
 import { sizeIn } from './launch-sizes.ts';
 
 const defaultWaitSeconds = 600;
-/** Far above the count that the node accepts. */
-const maxCount = 1000;
 
 const launchPath = (session: Session, parsed: ParsedArguments): string =>
   `/nodes/${encodeURIComponent(singleParam(parsed, 'node') ?? session.localNode)}/launch`;
@@ -44,24 +41,6 @@ function withAbsolutePath(session: Session, parsed: ParsedArguments, image: stri
   return resolve(image);
 }
 
-/** A second guest with the name would keep the everyday commands from finding the first one. */
-async function assertNamesFree(session: Session, { name, count = '1' }: ParamValues): Promise<void> {
-  const length = Math.min(Number(count), maxCount);
-  const names =
-    length === 1
-      ? [String(name)]
-      : Array.from({ length }, (_, index) => String(name).replace(/^[^.]*/, `$&-${index + 1}`));
-  const wanted = new Set(names.map(foldName));
-  const taken = (await listGuests(session)).find(
-    (guest) => !guest.template && wanted.has(foldName(guest.name ?? '')),
-  );
-  if (taken)
-    throw new ApiError(
-      400,
-      `${guestLabel(taken)} already has that name. Choose another one, or add --allow-same-name.`,
-    );
-}
-
 const launch: LocalCommand = {
   spec: {
     words: 'ryokan launch',
@@ -70,7 +49,6 @@ const launch: LocalCommand = {
       timeout: { type: 'integer' },
       memory: { type: 'string' },
       disk: { type: 'string' },
-      'allow-same-name': { type: 'boolean' },
     },
     required: ['image', 'name'],
     implied: [],
@@ -83,7 +61,6 @@ const launch: LocalCommand = {
       description: 'Seconds to wait for SSH, or 0 not to wait.',
       default: String(defaultWaitSeconds),
     },
-    'allow-same-name': { description: 'Launch even if another guest has the name.' },
     memory: { description: 'Memory, such as 512M or 4G. A bare number is in MiB.' },
     disk: { description: 'Minimum size of the system disk, such as 20G. A bare number is in GiB.' },
     'ssh-public-keys': {
@@ -96,7 +73,6 @@ const launch: LocalCommand = {
     const {
       timeout = defaultWaitSeconds,
       node: _node,
-      'allow-same-name': allowsSameName,
       ...params
     } = await readParams(session, specOf(session.manifest, launch), parsed);
     params.image = withAbsolutePath(session, parsed, String(params.image));
@@ -104,7 +80,6 @@ const launch: LocalCommand = {
     if (params.disk !== undefined) params.disk = sizeIn('G', 'disk', String(params.disk));
     if (!/^\d+$/.test(String(timeout)))
       throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, 'ryokan launch');
-    if (allowsSameName !== '1') await assertNamesFree(session, params);
     const note = output.quiet ? () => {} : system.err;
     const path = launchPath(session, parsed);
     const check = () => assertLaunchable(session, path, params);

@@ -77,13 +77,14 @@ async function isInPrivateFolder(path: string): Promise<boolean> {
   return false;
 }
 
-/**
- * Throws if the sandbox cannot read `path`. Without capabilities, even root can read only its own and
- * world-readable files.
- */
-async function assertReadable(path: string): Promise<void> {
+/** Without capabilities, even root can read only its own and world-readable files. */
+export async function isReadableInSandbox(path: string): Promise<boolean> {
   const { uid, mode } = await stat(path);
-  if (uid === process.getuid?.() || (mode & 0o004) !== 0) return;
+  return uid === process.getuid?.() || (mode & 0o004) !== 0;
+}
+
+async function assertReadable(path: string): Promise<void> {
+  if (await isReadableInSandbox(path)) return;
   throw new RyokanError(
     'forbidden',
     msg(

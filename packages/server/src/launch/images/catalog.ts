@@ -25,6 +25,8 @@ const builtIn = new Map<string, ImageSettings>(
 
 /** `tiny` is built from Debian's packages instead of downloaded, unless the administrator gives it a URL. */
 export const tinyId = 'tiny';
+/** Means the built-in image even if a template is named `tiny`. */
+export const builtInTinyName = 'tiny@built-in';
 const tiny = {
   description: 'tiny',
   url: 'built-in',

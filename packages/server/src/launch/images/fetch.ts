@@ -15,6 +15,7 @@ import { usableBytes } from '../../storage/uploads/sparse-output.ts';
 import { removeStaleStagingFiles, stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
+import { withAlternatives } from './alternatives.ts';
 import { type CloudImage, isSigned, keyringOf } from './catalog.ts';
 
 type Services = Pick<GuestServices, 'store' | 'paths'>;
@@ -58,7 +59,7 @@ export class ImageFetcher {
           'launch.unsigned',
         )`No signature is verified for ${image.id}. Only the connection to the server protects its checksum`,
       );
-    return (await this.withAlternatives(this.listedBuild())).checksum;
+    return (await this.listedBuild().catch(withAlternatives(task.signal, image.id))).checksum;
   }
 
   /** Downloads and verifies the checksum list, from the first source that has a valid one. */
@@ -107,21 +108,7 @@ export class ImageFetcher {
       if (signsImage(image)) await this.verifyDetached(source, path);
       return path;
     };
-    return this.withAlternatives(this.fromAnySource(attempt));
-  }
-
-  /** Adds to a failure the other ways to get an image. */
-  private withAlternatives<T>(work: Promise<T>): Promise<T> {
-    return work.catch((cause: unknown) => {
-      if (this.task.signal.aborted || !(cause instanceof RyokanError) || isNoSpace(cause)) throw cause;
-      throw new RyokanError(
-        cause.code,
-        msg(
-          'launch.downloadAlternatives',
-        )`Cannot download ${this.image.id} (${textOf(cause)}). Set a proxy with 'pvesh set /cluster/options --http_proxy URL' or a mirror with 'ryokan image set ${this.image.id} --mirror URL', upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', make one from the node's apt mirror with 'ryokan image build debian-13', or launch the built-in image 'tiny'.`,
-        { cause },
-      );
-    });
+    return this.fromAnySource(attempt).catch(withAlternatives(task.signal, image.id));
   }
 
   /** Continues after an interruption for as long as each attempt makes progress. */

@@ -20,6 +20,7 @@ import { mayReadVolume } from '../../storage/volume-access.ts';
 import { storagesFor, usableStorages } from '../places.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { FileSource, LaunchRequest, Offer } from '../types.ts';
+import { withAlternatives } from './alternatives.ts';
 import { withDownloadLock } from './cache.ts';
 import { cloudImage, cloudImageIds } from './catalog.ts';
 
@@ -117,23 +118,6 @@ export async function urlOffer(
   return { ...offer, cached: earlier ? 1 : 0, source: { ...offer.source, url } };
 }
 
-/** Adds the other ways to get an image to a failed download. A refusal, such as a missing permission, is left as it is. */
-export const withOtherWays =
-  ({ signal }: LaunchTask) =>
-  (cause: unknown): never => {
-    const isTransfer =
-      cause instanceof RyokanError && ['failed', 'unavailable', 'not-found'].includes(cause.code);
-    // A checksum mismatch names the expected value, and is no problem of the network.
-    if (signal.aborted || !isTransfer || cause.context?.expected !== undefined) throw cause;
-    throw new RyokanError(
-      cause.code,
-      msg(
-        'launch.otherWays',
-      )`Cannot download the image (${textOf(cause)}). Set a proxy with 'pvesh set /cluster/options --http_proxy URL', upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', or launch the built-in image 'tiny'.`,
-      { cause },
-    );
-  };
-
 /** The caller's own permissions and the rules for URLs apply, as for any download to a storage. */
 export async function downloadFile(
   services: GuestServices,
@@ -153,7 +137,7 @@ export async function downloadFile(
     if (checksum || !(await volumeIfPresent(services.storage, location)))
       return task
         .step(storageDownload, { storage, content, filename, url, ...verification })
-        .catch(withOtherWays(task));
+        .catch(withAlternatives(task.signal));
     task.log(
       msg(
         'launch.earlierDownload',

@@ -9,8 +9,6 @@ export const launch = {
   'launch.verifying': 'チェックサムを検証しています',
   'launch.resuming': '{0} のダウンロードを {1} の位置から再開します',
   'launch.anotherMirror': '{0} に別のミラーを要求します: {1}',
-  'launch.downloadAlternatives':
-    '{0} をダウンロードできません ({1})。「pvesh set /cluster/options --http_proxy URL」でプロキシを、または「ryokan image set {2} --mirror URL」でミラーを設定してください。イメージをアップロードして「ryokan launch VOLUME-OR-FILE NAME」を実行する方法、「ryokan image build debian-13」でノードの apt ミラーからイメージを作成する方法、組み込みイメージ「tiny」を使う方法もあります。',
   'launch.mirrorSkipped': 'ミラー {0} をスキップします: {1}',
   'launch.badSignature':
     '{1} から取得した {0} の署名が無効です ({2})。配布元の鍵が更新された場合は、「ryokan image set」で「signing-key」を設定してください。',
@@ -48,8 +46,16 @@ export const launch = {
   'launch.ambiguousUpload': '「{0}」という名前のイメージが複数あります。{1} のいずれかを指定してください。',
   'launch.noVlans':
     'ブリッジ「{0}」には VLAN がありません。タグを省略するか、別のブリッジを選択してください。',
+  'launch.setProxy': '「pvesh set /cluster/options --http_proxy URL」でプロキシ',
+  'launch.setMirror': '{0}を、または「ryokan image set {1} --mirror URL」でミラー',
   'launch.otherWays':
-    'イメージをダウンロードできません ({0})。「pvesh set /cluster/options --http_proxy URL」でプロキシを設定するか、イメージをアップロードして「ryokan launch VOLUME-OR-FILE NAME」を実行するか、組み込みイメージ「tiny」を起動してください。',
+    'イメージをダウンロードできません ({0})。{1}を設定してください。イメージをアップロードして「ryokan launch VOLUME-OR-FILE NAME」を実行する方法、「ryokan image build debian-13」でノードの apt ミラーからイメージを作成する方法、組み込みイメージ「tiny」を使う方法もあります。',
+  'launch.noSpaceForCopy':
+    '「{0}」は所有者しか読み取れず、{1} にはコピーする空き容量がありません。ファイルの所有者を root に変更してください。',
+  'launch.copyingPrivate': '所有者しか読み取れない「{0}」({1}) をコピーしています',
+  'launch.tinyIsTemplate':
+    '「tiny」という名前のテンプレート {0} を使用します。組み込みイメージを起動するには「{1}」を指定してください。',
+  'launch.templateNetwork': 'テンプレート {1} のネットワークデバイス {0} を接続できません: {2}',
   'launch.duplicateName':
     '{0} {1} の名前がすでに「{2}」です。名前で操作するには、どちらかの名前を変更してください。',
   'launch.nodeUnfit':
