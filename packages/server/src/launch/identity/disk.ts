@@ -87,7 +87,8 @@ async function resetDevices(shell: Shell): Promise<Outcome[]> {
 }
 
 /** Only the kernel's log has the reason for a failure. */
-const mountScript = 'load $1; mount -t $1 -o $2 $3 /mnt || { dmesg | tail -n 3; exit 1; }';
+const mountScript =
+  'load $1; dmesg -c >/dev/null; mount -t $1 -o $2 $3 /mnt || { dmesg | tail -n 3; exit 1; }';
 
 /**
  * Prints the writable subvolumes where distributions put / and /var: `root` and `var` on Fedora, `@` on Ubuntu, `@/var`
