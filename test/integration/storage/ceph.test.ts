@@ -8,10 +8,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { readDiskActivity } from '../../../packages/server/src/storage/deletion/disk-activity.ts';
 import type { ImageSource, StorageDriver } from '../../../packages/server/src/storage/driver.ts';
 import { createRbdDriver } from '../../../packages/server/src/storage/drivers/rbd.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
@@ -102,6 +104,29 @@ it('names the cluster in the path of a kernel device', async () => {
   await driver.activate();
   const fsid = (await cluster.ceph('fsid')).trim();
   expect(driver.path('vm-100-disk-0')).toBe(`/dev/rbd-pve/${fsid}/disks/vm-100-disk-0`);
+});
+
+it('reports the watcher of a disk that another host has open, and refuses its removal', async () => {
+  const driver = createDriver();
+  await driver.activate();
+  const disk = await driver.allocate({ vmid: 130, format: 'raw', size: 4 * mib });
+  const activity = () =>
+    readDiskActivity(partial({ driver: async () => driver }), `ceph:${disk}`, async () => []);
+  const idle = await activity();
+  expect(idle.user).toBeUndefined();
+  expect(Math.abs((idle.lastWrite ?? 0) - Date.now() / 1000)).toBeLessThan(120);
+  const { conf, user, pool } = driver.blockSource(disk);
+  const client = spawn('qemu-io', ['-f', 'raw', `rbd:${pool}/${disk}:conf=${conf}:id=${user}`]);
+  onTestFinished(() => void client.kill());
+  await waitFor(async () => (await activity()).user?.toString().includes('127.0.0.1'), {
+    timeout: 30,
+    what: 'the watcher',
+  });
+  await expect(driver.remove(disk)).rejects.toThrow(/use|open/);
+  client.stdin.end();
+  await once(client, 'exit');
+  expect((await activity()).user).toBeUndefined();
+  await driver.remove(disk);
 });
 
 it('fences a client that still has the disk open and lets the next client write immediately', async () => {

@@ -104,26 +104,32 @@ test('retains the undo that unlocks a container when it commits the takeover', a
   expect(keep).toHaveBeenCalledWith({ name: finishContainerUndo, args: { vmid: 100 } });
 });
 
-test('records the undo that resumes a VM when it commits the takeover', async () => {
-  await registerGuest(services.store, 'qemu', 'pve2', 100, 'lock: migrate\nmemory: 64\n', 'test');
-  vi.spyOn(endpoint, 'migrationAddress').mockResolvedValue('127.0.0.1');
-  vi.spyOn(endpointFile, 'announceTargetEndpoint').mockReturnValue();
-  vi.spyOn(listener, 'listenInQemu').mockResolvedValue(partial({}));
-  vi.spyOn(migrationJob, 'waitForMigrationStatus').mockResolvedValue(partial({}));
-  vi.spyOn(qemuStart, 'startVm').mockImplementation(async (_services, _lock, { incoming }) => {
-    await incoming?.receive(partial({}));
-  });
-  const keep = vi.fn(() => {
-    throw new Error('killed');
-  });
-  const origin = readGuest(services.store, 'qemu', 'pve2', 100);
-  const lock = await testGuestLock('qemu', 100);
-  const offer = partial<VmOffer>({ source: 'pve2', volumes: [], running: { paused: false } });
-  await expect(
-    receiveVm({ services, vmid: 100, lock, origin, task: testTask({ keep }) }, offer),
-  ).rejects.toThrow('killed');
-  expect(keep).toHaveBeenCalledWith({ name: resumeUndo, args: { vmid: 100 } });
-});
+test.each([false, true])(
+  'records the undo that resumes a VM when it commits the takeover (paused: %s)',
+  async (paused) => {
+    await registerGuest(services.store, 'qemu', 'pve2', 100, 'lock: migrate\nmemory: 64\n', 'test');
+    vi.spyOn(endpoint, 'migrationAddress').mockResolvedValue('127.0.0.1');
+    vi.spyOn(endpointFile, 'announceTargetEndpoint').mockReturnValue();
+    vi.spyOn(listener, 'listenInQemu').mockResolvedValue(partial({}));
+    vi.spyOn(migrationJob, 'waitForMigrationStatus').mockResolvedValue(partial({}));
+    vi.spyOn(qemuStart, 'startVm').mockImplementation(async (_services, _lock, { incoming }) => {
+      await incoming?.receive(partial({}));
+    });
+    const keep = vi.fn(() => {
+      throw new Error('killed');
+    });
+    const origin = readGuest(services.store, 'qemu', 'pve2', 100);
+    const lock = await testGuestLock('qemu', 100);
+    const offer = partial<VmOffer>({ source: 'pve2', volumes: [], running: { paused } });
+    await expect(
+      receiveVm({ services, vmid: 100, lock, origin, task: testTask({ keep }) }, offer),
+    ).rejects.toThrow('killed');
+    expect(keep).toHaveBeenCalledWith({
+      name: resumeUndo,
+      args: { vmid: 100, ...(paused && { staysPaused: 1 }) },
+    });
+  },
+);
 
 test('retains the undo steps until the source QEMU has been killed', async () => {
   await registerGuest(services.store, 'qemu', 'pve2', 100, 'memory: 64\n', 'test');

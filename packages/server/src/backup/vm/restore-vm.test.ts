@@ -1,6 +1,9 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
+import { qemuDriver } from '../../guests/qemu/driver.ts';
+import { hasFuse } from '../../guests/qemu/tpm-volume.ts';
 import { testServices } from '../../node/testing/services.ts';
+import { createDirDriver } from '../../storage/drivers/dir/dir.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { fillDisks } from './restore-vm.ts';
 
@@ -32,3 +35,33 @@ test.each([
     ).rejects.toMatchObject({ format: expected });
   },
 );
+
+test.skipIf(!hasFuse()).each([
+  ['qcow2', ['tpm-qcow2']],
+  ['raw', []],
+])('restores and clones a TPM state as %s if a node has the features %j', async (format, features) => {
+  const { capabilities } = createDirDriver({
+    storage: 'target',
+    type: 'dir',
+    properties: { path: '/nonexistent' },
+  });
+  const services = testServices({
+    storage: {
+      assertContentAllowed() {},
+      driver: async () => ({ capabilities }),
+      allocate: (_name: string, request: object) => Promise.reject(request),
+    },
+  });
+  await services.store.commit(
+    [],
+    [{ path: 'cluster.json', text: JSON.stringify({ nodes: { pve2: { features } } }) }],
+  );
+  const disk = { key: 'tpmstate0', device: 'tpm', storage: 'target', format: 'qcow2' };
+  const source = { sizes: new Map([['tpm', 1024]]) };
+  await expect(
+    fillDisks(services, 100, partial(source), [partial(disk)], partial({}), partial({})),
+  ).rejects.toMatchObject({ format });
+  expect(
+    qemuDriver.volumes.copyFormat({ ...disk, format: 'raw' }, capabilities, 'qcow2', services.store),
+  ).toBe(format);
+});

@@ -12,8 +12,12 @@ import { readPidFile } from '../../../host/process/pidfile.ts';
 import { signalProcess } from '../../../host/process/terminate.ts';
 import * as users from '../../../host/process/users.ts';
 import { testTask } from '../../../node/testing/services.ts';
+import { UndoTable, undoRecords } from '../../../tasks/undo.ts';
 import { registerGuest } from '../../core/guest-store.ts';
+import { mirrorUndos, resumeUndo } from '../copy/copy-undos.ts';
 import * as account from '../guest-account.ts';
+import * as power from '../lifecycle/power.ts';
+import * as vmProcess from '../lifecycle/process.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { tpm } from './tpm.ts';
 import { adoptIncomingTpmState, withTpmImageClosed } from './tpm-export.ts';
@@ -109,6 +113,24 @@ describe.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/fuse') || !existsS
       expect(adopted.includes('nilmptws')).toBe(true);
       await control('-i');
       expect((await content()).equals(adopted)).toBe(false);
+    });
+
+    test('is written to its volume after an interrupted migration, while a paused VM stays paused', async () => {
+      await create({ shared: 1 });
+      await start(true);
+      await changeState();
+      const execute = vi.fn().mockResolvedValue({ status: 'paused' });
+      vi.spyOn(vmProcess, 'isRunning').mockReturnValue(true);
+      vi.spyOn(power, 'withQmp').mockImplementation((_services, _vmid, work) => work(partial({ execute })));
+      const undos = new UndoTable();
+      mirrorUndos(undos, bed.services);
+      await undos.runAll(
+        undoRecords([{ name: resumeUndo, args: { vmid: 100, staysPaused: 1 } }]),
+        'test',
+        () => {},
+      );
+      expect((await content()).includes('nilmptws')).toBe(true);
+      expect(execute.mock.calls.flat()).not.toContain('cont');
     });
 
     test('leaves no mount behind if its processes are killed', async () => {
