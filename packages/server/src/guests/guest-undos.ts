@@ -2,7 +2,12 @@
 
 import { textArg, type UndoArgs, type UndoContext, type UndoTable } from '../tasks/undo.ts';
 import { dropMissingVolume, settleBase, settleRename } from './core/copy/copy-undos.ts';
-import { finishTemplate, finishTemplateUndo } from './core/copy/template.ts';
+import {
+  convertRestoredUndo,
+  convertTemplateDisks,
+  finishTemplate,
+  finishTemplateUndo,
+} from './core/copy/template.ts';
 import {
   awaitQuorumUndo,
   dropMissingVolumeUndo,
@@ -88,6 +93,11 @@ function volumeUndos(undos: UndoTable, services: GuestServices): void {
   on(settleRenameUndo, (driver, vmid, args, context) => settleRename(services, driver, vmid, args, context));
   on(finishTemplateUndo, (driver, vmid, args) =>
     finishTemplate(services, driver, vmid, textArg(args, 'disk') || undefined),
+  );
+  on(convertRestoredUndo, (driver, vmid, args) =>
+    convertTemplateDisks(services, driver, vmid, ({ volid }) =>
+      textArg(args, 'volumes').split('\n').includes(volid),
+    ),
   );
   on(settleRemovalUndo, (driver, vmid, args, context) =>
     settleRemoval(services, driver, vmid, textArg(args, 'volumes').split('\n').filter(Boolean), context),

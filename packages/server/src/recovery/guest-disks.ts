@@ -11,7 +11,7 @@ import { isLost } from '../backup/restore/replaced-guest.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
 import { formatSize } from '../guests/core/config/disk-size.ts';
-import { convertNewTemplateDisks } from '../guests/core/copy/template.ts';
+import { convertNewTemplateDisks, convertRestoredUndo } from '../guests/core/copy/template.ts';
 import { dropVolume, replaceVolume } from '../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../guests/core/driver.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
@@ -106,9 +106,13 @@ async function restoreAndCommit(
   const properties: Record<string, string> = { ...file.properties, ...generated };
   // A new generation ID tells the guest that it has been reverted to an earlier state.
   if (properties.vmgenid !== undefined && properties.vmgenid !== '0') properties.vmgenid = randomUUID();
+  // After the commit no disk is missing, so the next run would not come back to convert those of a template.
+  const args = { vmid, volumes: created.map(({ volid }) => volid).join('\n') };
+  const conversion = properties.template === '1' ? { name: convertRestoredUndo, args } : undefined;
+  if (conversion) task.undo(conversion.name, args);
   // The disks have counted toward the quota all along.
   await writeGuest(store, present, { ...file, properties }, task.user, { recordsFact: true });
-  task.keep();
+  task.keep(conversion);
   if (restoringFrom) await updateBackupState(store, vmid, { restoringFrom: undefined });
 }
 

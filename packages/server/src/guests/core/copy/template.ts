@@ -160,14 +160,35 @@ export async function convertNewTemplateDisks(
   keys: readonly string[],
   task: ChangeContext & { readonly user: string },
 ): Promise<void> {
-  await guestLock(services, driver.type, vmid, task, async () => {
-    const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
-    if (guest.file.properties.template !== '1') return;
-    const disks: GuestDisk[] = [];
-    for (const disk of attachedVolumesIn(guest.file.properties, driver.config))
-      if (keys.includes(disk.key) && (await supportsBaseImage(services, disk.volid))) disks.push(disk);
-    if (disks.length > 0) await convert(services, driver, { guest, disks }, task.user, task);
-  });
+  await guestLock(services, driver.type, vmid, task, () =>
+    convertTemplateDisks(services, driver, vmid, ({ key }) => keys.includes(key), task),
+  );
+}
+
+/**
+ * Undo that completes the conversion of a template's restored disks. Arguments: `{ vmid, volumes }`, with one volume ID
+ * per line.
+ */
+export const convertRestoredUndo = 'copy.convert-restored';
+
+/** Like `convertNewTemplateDisks`, for a caller that holds the guest lock. */
+export async function convertTemplateDisks(
+  services: GuestServices,
+  driver: GuestDriver,
+  vmid: number,
+  isNew: (disk: GuestDisk) => boolean,
+  task: Pick<ChangeContext, 'log' | 'undo'> & { readonly user: string } = {
+    user: 'undo',
+    log() {},
+    undo() {},
+  },
+): Promise<void> {
+  const guest = tryReadGuest(services, driver.type, vmid);
+  if (guest?.file.properties.template !== '1') return;
+  const disks: GuestDisk[] = [];
+  for (const disk of attachedVolumesIn(guest.file.properties, driver.config))
+    if (isNew(disk) && (await supportsBaseImage(services, disk.volid))) disks.push(disk);
+  if (disks.length > 0) await convert(services, driver, { guest, disks }, task.user, task);
 }
 
 /**
