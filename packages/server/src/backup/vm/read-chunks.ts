@@ -65,20 +65,36 @@ export function chunksWhere(count: number, test: (chunk: number) => boolean): Ui
   return Uint32Array.from(found);
 }
 
-/** Returns the number of bytes in each chunk that belong to non-zero extents. */
-export async function dataBytesByChunk(disk: Pick<NbdClient, 'extents'>, size: number): Promise<Uint32Array> {
+/** A disk of 16 TiB needs 16,384 queries. One at a time, each would wait twice for the scheduler of a busy node. */
+const maxConcurrentQueries = 128;
+const chunksPerQuery = maxNbdRangeBytes / chunkSize;
+
+/**
+ * Returns the number of bytes in each chunk that belong to non-zero extents. With `wanted`, the result is valid only
+ * for the chunks that are not 0 there.
+ */
+export async function dataBytesByChunk(
+  disk: Pick<NbdClient, 'extents'>,
+  size: number,
+  wanted?: Uint32Array,
+): Promise<Uint32Array> {
   const chunks = new Uint32Array(Math.ceil(size / chunkSize));
-  for (let offset = 0; offset < size; ) {
-    for (const { length, zero } of await disk.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
-      const end = Math.min(size, offset + length);
-      while (!zero && offset < end) {
-        const chunk = Math.floor(offset / chunkSize);
-        const next = Math.min(end, (chunk + 1) * chunkSize);
-        chunks[chunk] = (chunks[chunk] ?? 0) + next - offset;
-        offset = next;
+  await mapConcurrent(Math.ceil(size / maxNbdRangeBytes), maxConcurrentQueries, async (range) => {
+    if (wanted && !wanted.subarray(range * chunksPerQuery, (range + 1) * chunksPerQuery).some(Boolean))
+      return;
+    const rangeEnd = Math.min(size, (range + 1) * maxNbdRangeBytes);
+    for (let offset = range * maxNbdRangeBytes; offset < rangeEnd; ) {
+      for (const { length, zero } of await disk.extents(offset, rangeEnd - offset)) {
+        const end = Math.min(rangeEnd, offset + length);
+        while (!zero && offset < end) {
+          const chunk = Math.floor(offset / chunkSize);
+          const next = Math.min(end, (chunk + 1) * chunkSize);
+          chunks[chunk] = (chunks[chunk] ?? 0) + next - offset;
+          offset = next;
+        }
+        offset = end;
       }
-      offset = end;
     }
-  }
+  });
   return chunks;
 }

@@ -37,8 +37,8 @@ export async function storeDisk(
   const { size } = disk;
   const last = base?.index.size === size ? base : undefined;
   const index = new FixedIndex(size, last && Buffer.from(last.index.digests));
-  const withData = await dataBytesByChunk(disk, size);
   const changed = last ? await dataBytesByChunk(last.changes, size) : undefined;
+  const withData = await dataBytesByChunk(disk, size, changed);
   let [read, written] = [0, 0];
   const hasChanged = (chunk: number) => changed?.[chunk] !== 0;
   const isEmpty = (chunk: number) => withData[chunk] === 0 && hasChanged(chunk);
@@ -78,7 +78,7 @@ export async function storeDisk(
     await withFile(direct.path, pass);
     const later = await direct.later();
     try {
-      const rewritten = await dataBytesByChunk(later, size);
+      const rewritten = await dataBytesByChunk(later, size, withData);
       const stale = only.filter((chunk) => rewritten[chunk] !== 0);
       await readChunks(disk, lengthOf, { ...options, only: stale }, store);
     } finally {

@@ -22,6 +22,7 @@ import type {
 import { belongsToServer, collectGarbage } from './garbage-collection.ts';
 import { Heartbeat, heartbeatFile } from './heartbeat.ts';
 import {
+  checksumInHeader,
   type DynamicIndex,
   type FixedIndex,
   sha256,
@@ -283,7 +284,7 @@ export class NewFolderBackup implements NewBackup {
     const extension = 'digests' in index ? 'fidx' : 'didx';
     const file = index.encode(this.wish.time, this.id);
     this.indexes.push(file);
-    await this.write(`${name}.${extension}`, file, index.size, index.checksum());
+    await this.write(`${name}.${extension}`, file, index.size, checksumInHeader(file));
   }
 
   private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {

@@ -185,6 +185,10 @@ export class DynamicIndex {
 export const uuidOf = (file: Buffer): string =>
   file.subarray(headerOffsets.uuid, headerOffsets.uuid + 16).toString('hex');
 
+/** Returns the checksum that an index file records, in hex. */
+export const checksumInHeader = (file: Buffer): string =>
+  file.toString('hex', headerOffsets.checksum, headerOffsets.checksum + digestSize);
+
 /** Returns the disk size that a fixed index file records, or undefined if the file is too short. */
 export const sizeInHeader = (file: Buffer): number | undefined =>
   file.length < headerSize ? undefined : Number(file.readBigUInt64LE(headerOffsets.size));

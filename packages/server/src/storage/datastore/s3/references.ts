@@ -177,9 +177,13 @@ function prefixesIn(key: string, file: Buffer): Float64Array {
       ? FixedIndex.decode(file).digests
       : Buffer.concat([...digestsIn(file)]);
     const prefixes = new Float64Array(digests.length / digestSize);
-    for (let chunk = 0; chunk < prefixes.length; chunk++)
-      prefixes[chunk] = digests.readUIntBE(chunk * digestSize, prefixBytes);
-    return prefixes;
+    let count = 0;
+    for (let offset = 0; offset < digests.length; offset += digestSize) {
+      const prefix = digests.readUIntBE(offset, prefixBytes);
+      // A sparse disk repeats the empty chunk millions of times.
+      if (count === 0 || prefix !== prefixes[count - 1]) prefixes[count++] = prefix;
+    }
+    return prefixes.subarray(0, count);
   } catch (error) {
     throw error instanceof DamageError ? unusableIndex(key) : error;
   }
