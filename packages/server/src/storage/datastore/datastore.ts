@@ -48,7 +48,7 @@ export interface Datastore {
   /** Returns the file that `keepFile` would replace, if any. */
   keptFile?(name: string): Promise<Buffer | undefined>;
   /**
-   * Frees the space of removed backups. `isForced` makes a directory scan even without the record of a removal, for
+   * Frees the space of removed backups. `isForced` starts a scan even without the record of a removal, for
    * which there may have been no space. Not implemented if the server runs its own garbage collection.
    */
   collect?(signal?: AbortSignal, isForced?: boolean): Promise<GarbageCollectionResult>;

@@ -33,7 +33,8 @@ export interface CheckedStore {
   suspectIndexes?(listed: DigestSet): Promise<(path: string) => boolean>;
   /** Returns undefined if the file does not exist. */
   read(path: string): Promise<Buffer | undefined>;
-  write(path: string, data: Buffer): Promise<void>;
+  /** Records the pause after a slow check. A store without it is checked in every run. */
+  write?(path: string, data: Buffer): Promise<void>;
   isChunkGone(digest: string): Promise<boolean>;
   quarantined(): Promise<readonly string[]>;
   /** Must not recreate a manifest that has been removed. */
@@ -52,7 +53,7 @@ export async function findLostData(
   { signal, isForced = false }: LostDataOptions,
 ): Promise<LostData> {
   const result: LostData = { found: [], known: [], repaired: [], unchecked: [] };
-  const remainingMs = Date.parse(String(await store.read(pauseFile))) - Date.now();
+  const remainingMs = store.write ? Date.parse(String(await store.read(pauseFile))) - Date.now() : 0;
   const isPaused = remainingMs > 0 && remainingMs <= maxPauseMs;
   if (isPaused && !isForced) return result;
   const startMs = performance.now();
@@ -74,7 +75,7 @@ export async function findLostData(
   const pauseMs = isClean && elapsedMs > slowCheckMs ? Math.min(maxPauseMs, elapsedMs * pauseFactor) : 0;
   if (pauseMs > 0 || isPaused)
     // Without the file, the next run just checks again.
-    await store.write(pauseFile, Buffer.from(new Date(Date.now() + pauseMs).toISOString())).catch(() => {});
+    await store.write?.(pauseFile, Buffer.from(new Date(Date.now() + pauseMs).toISOString())).catch(() => {});
   for (const names of [result.found, result.known, result.repaired]) names.sort();
   return result;
 }

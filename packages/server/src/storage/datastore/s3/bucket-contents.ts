@@ -1,4 +1,7 @@
-/** Looks for lost data in a bucket. With the cache of indexes, only the indexes that may be affected are downloaded. */
+/**
+ * Looks for lost data in a bucket. With the cache of indexes, only the indexes that may be affected are downloaded.
+ * The check never pauses, because a node that ignores the lock can delete chunks right after a backup has finished.
+ */
 import { minBlobBytes } from '../blob.ts';
 import { unlessDamaged } from '../damage.ts';
 import { DigestSet } from '../digest-set.ts';
@@ -45,7 +48,6 @@ export function bucketContents(
       return (path) => keys?.has(prefix + path) ?? true;
     },
     read: (path) => client.get(prefix + path),
-    write: (path, data) => client.put(prefix + path, data),
     isChunkGone: async (digest) =>
       ((await client.get(prefix + chunkKey(digest)))?.length ?? 0) <= minBlobBytes,
   };

@@ -52,12 +52,12 @@ import {
 import { bucketContents } from './bucket-contents.ts';
 import { BucketLock, type LockWait } from './bucket-lock.ts';
 import { ChunkLookup } from './chunk-lookup.ts';
-import { maxConcurrentRequests, type ObjectStore, type S3Client } from './client.ts';
+import { isWriteRefused, maxConcurrentRequests, type ObjectStore, type S3Client } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
 import { type BackupFiles, chunkKey, isUnfinished, splitByBackup, startedMarkerFile } from './layout.ts';
 import { ListedInfos } from './listed-infos.ts';
-import { discardedBackup, NewBucketBackup } from './new-backup.ts';
+import { discardedBackup, NewBucketBackup, nameTaken } from './new-backup.ts';
 import type { StoredObject } from './responses.ts';
 import { findBucketRisks } from './settings.ts';
 
@@ -92,6 +92,8 @@ export class BucketDatastore implements Datastore {
   private readonly lostChunkChecks = new ConcurrencyLimit(16, Number.POSITIVE_INFINITY);
   private readonly lock: BucketLock;
   private readonly listedInfos = new ListedInfos();
+  /** Replaces the marker while a full bucket refuses it. */
+  private needsCollection = false;
 
   constructor(
     private readonly client: ObjectStore,
@@ -113,7 +115,7 @@ export class BucketDatastore implements Datastore {
         backup = await this.nextBackup(request);
         onName?.(backup.name);
       }
-      await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.alloc(0));
+      await this.put(`${backup.name}/${startedMarkerFile}`, Buffer.from(backup.uuid));
       await backup.heartbeat.start();
       try {
         // Retries can outlast the lock. Another node may then be collecting garbage without waiting for this backup.
@@ -136,13 +138,20 @@ export class BucketDatastore implements Datastore {
   }
 
   /** Writes the manifest of a running backup, unless garbage collection has discarded the backup as abandoned. */
-  complete(name: string, manifest: Buffer, wait: LockWait): Promise<void> {
+  complete(
+    { name, uuid }: Pick<NewBackup, 'name' | 'uuid'>,
+    manifest: Buffer,
+    wait: LockWait,
+  ): Promise<void> {
     let isWritten = false;
     return this.withLockRetry(wait, async (assertHeld) => {
-      if (!(await this.get(`${name}/${startedMarkerFile}`))) {
+      const marker = await this.get(`${name}/${startedMarkerFile}`);
+      if (!marker) {
         if (isWritten) await this.delete(`${name}/${manifestFile}`);
         throw discardedBackup(name);
       }
+      // A node that ignores the lock can choose the same name, and then overwrites the files of this backup.
+      if (String(marker) !== uuid) throw nameTaken(name);
       await this.put(`${name}/${manifestFile}`, manifest);
       isWritten = true;
       assertHeld();
@@ -219,11 +228,16 @@ export class BucketDatastore implements Datastore {
       () => false,
     );
     await this.removeAll(name, files.keys());
-    if (!isRequested) await this.requestCollection();
+    if (!isRequested || this.needsCollection) await this.requestCollection();
   }
 
   private requestCollection(): Promise<void> {
-    return this.markerWrites.run('', () => this.put(gcNeededMarkerFile, Buffer.from('1')));
+    return this.markerWrites
+      .run('', () => this.put(gcNeededMarkerFile, Buffer.from('1')))
+      .catch((error: unknown) => {
+        if (!isWriteRefused(error)) throw error;
+        this.needsCollection = true;
+      });
   }
 
   async writeLog(name: string, text: string): Promise<void> {
@@ -238,21 +252,33 @@ export class BucketDatastore implements Datastore {
     return this.get(name);
   }
 
-  async collect(signal?: AbortSignal): Promise<GarbageCollectionResult> {
-    if (!(await this.get(gcNeededMarkerFile))) return { chunks: 0, bytes: 0, waitsFor: [] };
+  async collect(signal?: AbortSignal, isForced = false): Promise<GarbageCollectionResult> {
+    if (!isForced && !this.needsCollection && !(await this.get(gcNeededMarkerFile)))
+      return { chunks: 0, bytes: 0, waitsFor: [] };
     const { prefix, indexCache } = this.options;
     const result = await collectBucketGarbage(
       {
         client: this.client,
         prefix,
         indexCache,
-        exclusive: (work) => this.exclusive({ signal }, work),
+        exclusive: (work) => this.exclusiveUnlessFull({ signal }, work),
         discard: (name, files) => this.removeAll(name, files),
       },
       signal,
     );
-    if (result.waitsFor.length === 0) await this.delete(gcNeededMarkerFile);
+    if (result.waitsFor.length === 0) {
+      this.needsCollection = false;
+      await this.delete(gcNeededMarkerFile);
+    } else if (this.needsCollection) await this.requestCollection();
     return result;
+  }
+
+  /** A full bucket refuses the lock. The collection then treats all other sites as writers that ignore the lock. */
+  private exclusiveUnlessFull<T>(wait: LockWait, work: (assertHeld: () => void) => Promise<T>): Promise<T> {
+    return this.exclusive(wait, work).catch((error: unknown) => {
+      if (!isWriteRefused(error)) throw error;
+      return this.options.exclusive((assertHeld) => work(() => assertHeld?.()));
+    });
   }
 
   findLostData(options: LostDataOptions = {}): Promise<LostData> {

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
 import { transferRetries } from '../backoff.ts';
-import { type Bucket, S3Client } from './client.ts';
+import { type Bucket, isWriteRefused, S3Client } from './client.ts';
 import { parseListPage } from './responses.ts';
 
 let server: Server | undefined;
@@ -133,4 +133,16 @@ test('accepts a certificate only by its fingerprint or a trusted CA, also throug
   vi.stubEnv('SSL_CERT_FILE', cert);
   expect(await get({ proxy })).toBe('data');
   expect(tunnels).toEqual([`127.0.0.1:${port}`, `127.0.0.1:${port}`]);
+});
+
+test.each([
+  [403, 'QuotaExceeded', true],
+  [507, 'InsufficientStorage', true],
+  [400, 'RequestTimeout', false],
+  [503, 'SlowDown', false],
+])('tells a refused write from an outage: %i %s', async (status, code, isRefused) => {
+  const { client } = await serve((_request, response) =>
+    response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`),
+  );
+  expect(await client.put('key', Buffer.alloc(1)).catch(isWriteRefused)).toBe(isRefused);
 });

@@ -173,18 +173,16 @@ export class S3Client implements ObjectStore {
       if (!result) continue;
       if (expected.includes(result.status) && !isForeignNotFound(result)) return result;
       if (!isTransient(result) || !(await backoff.wait(retryAfterMs(result.headers['retry-after']))))
-        throw this.failure(reasonOf(result));
+        throw this.failure(reasonOf(result), undefined, isRefusal(result) ? { refused: request.method } : {});
     }
   }
 
-  private failure(reason: string | Text, cause?: unknown): RyokanError {
+  private failure(reason: string | Text, cause?: unknown, context: Record<string, string> = {}): RyokanError {
     const { bucket } = this.target;
     return new RyokanError(
       'failed',
       msg('storage.bucket')`The bucket '${bucket}' cannot be used: ${reason}`,
-      {
-        cause,
-      },
+      { cause, context },
     );
   }
 
@@ -245,6 +243,14 @@ const isTransient = ({ status, body }: S3Response): boolean =>
   status === 408 ||
   status === 429 ||
   transientCodes.includes(parseError(body).code);
+
+/** Services report an exhausted quota with one of these statuses, and with no common code. */
+const isRefusal = (response: S3Response): boolean =>
+  [400, 403, 409, 413, 507].includes(response.status) && !isTransient(response);
+
+/** Returns true if the service works but has refused a write, as it does when the bucket is full. */
+export const isWriteRefused = (error: unknown): boolean =>
+  error instanceof RyokanError && error.context.refused === 'PUT';
 
 function reasonOf({ status, body }: S3Response): string {
   const { code, message } = parseError(body);

@@ -1,6 +1,9 @@
 /**
  * Removes the chunks of a bucket that no backup references. Finding them takes long and needs no lock. Under the lock,
  * the backups are listed again, and the chunks that none of the new ones references are deleted.
+ *
+ * Version 0.2.0 ignores the lock, and a full bucket refuses it. So the chunks are deleted in short rounds, and a backup
+ * that has started during a round is kept from finishing.
  */
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { GarbageCollectionResult } from '../datastore.ts';
@@ -9,13 +12,22 @@ import { activityOf, heartbeatFile } from '../heartbeat.ts';
 import { logFile, parseSnapshotName } from '../snapshots.ts';
 import { maxConcurrentRequests, type ObjectStore } from './client.ts';
 import type { IndexCacheOptions } from './index-cache/files.ts';
-import { chunkKey, isIndex, isUnfinished } from './layout.ts';
+import { chunkKey, isIndex, isUnfinished, startedMarkerFile } from './layout.ts';
 import { type BucketPlace, forEachChunk, isBackupRemoved, listAllBackups } from './listing.ts';
 import { referencedChunks } from './references.ts';
 import { type StoredObject, versionOf } from './responses.ts';
 
 /** Bounds the memory, and the time for which backups wait. Further garbage takes another pass. */
 const maxChunksPerPass = 250_000;
+
+/** A round lasts at least this long, and long enough to make the cost of its listings small. */
+const minRoundMs = 5000;
+const roundMsPerListingMs = 10;
+
+interface UnusedChunk {
+  readonly digest: string;
+  readonly size: number;
+}
 
 export interface CollectedBucket extends BucketPlace {
   readonly indexCache?: IndexCacheOptions | undefined;
@@ -40,6 +52,8 @@ class BucketCollection {
   readonly freed = { chunks: 0, bytes: 0 };
   readonly waitsFor: string[] = [];
   readonly discarded: string[] = [];
+  /** The backups of the latest listing. */
+  private listed = new Set<string>();
 
   constructor(
     private readonly bucket: CollectedBucket,
@@ -52,31 +66,63 @@ class BucketCollection {
     const scanned = await bucket.exclusive((assertHeld) => this.listIndexes(assertHeld));
     if (!scanned) return false;
     const used = await this.chunksOf(scanned, bucket.indexCache);
-    const garbage: { readonly digest: string; readonly size: number }[] = [];
+    let garbage: UnusedChunk[] = [];
     await forEachChunk(bucket, this.signal, (digest, { size }) => {
       if (!used.has(digest) && garbage.length < maxChunksPerPass) garbage.push({ digest, size });
     });
-    if (garbage.length === 0) return false;
-    return bucket.exclusive(async (assertHeld) => {
-      const current = await this.listIndexes(assertHeld);
-      if (!current) return false;
-      const usedSince = await this.chunksOf(changedSince(scanned, current));
-      const unused = garbage.filter(({ digest }) => !usedSince.has(digest));
+    const hasMore = garbage.length === maxChunksPerPass;
+    while (garbage.length > 0 && this.waitsFor.length === 0)
+      garbage = await bucket.exclusive((assertHeld) => this.round(scanned, garbage, assertHeld));
+    return hasMore && this.waitsFor.length === 0;
+  }
+
+  /** Deletes chunks that are still unused, and returns those for which there was no time. */
+  private async round(
+    scanned: readonly StoredObject[],
+    garbage: UnusedChunk[],
+    assertHeld: () => void,
+  ): Promise<UnusedChunk[]> {
+    const { client, prefix } = this.bucket;
+    const startMs = performance.now();
+    const current = await this.listIndexes(assertHeld);
+    if (!current) return garbage;
+    const usedSince = await this.chunksOf(changedSince(scanned, current));
+    const unused = garbage.filter(({ digest }) => !usedSince.has(digest));
+    const endMs =
+      performance.now() + Math.max(minRoundMs, (performance.now() - startMs) * roundMsPerListingMs);
+    const remaining: UnusedChunk[] = [];
+    let hasDeleted = false;
+    try {
       await mapConcurrent(unused.length, maxConcurrentRequests, async (number) => {
         this.signal?.throwIfAborted();
-        const { digest, size } = unused[number] as (typeof unused)[number];
-        await bucket.client.remove(bucket.prefix + chunkKey(digest), assertHeld);
+        const chunk = unused[number] as UnusedChunk;
+        if (hasDeleted && performance.now() > endMs) return void remaining.push(chunk);
+        hasDeleted = true;
+        await client.remove(prefix + chunkKey(chunk.digest), assertHeld);
         this.freed.chunks++;
-        this.freed.bytes += size;
+        this.freed.bytes += chunk.size;
       });
-      return garbage.length === maxChunksPerPass;
-    });
+    } finally {
+      if (hasDeleted) await this.failNewBackups(assertHeld);
+    }
+    return remaining;
+  }
+
+  /** A new backup may rely on a deleted chunk. If it has already finished, the next check for lost data reports that. */
+  private async failNewBackups(assertHeld: () => void): Promise<void> {
+    for (const [name, files] of (await listAllBackups(this.bucket)).backups) {
+      const marker = files.get(startedMarkerFile);
+      if (!marker || this.listed.has(name) || !isUnfinished(files)) continue;
+      await this.bucket.client.remove(marker.key, assertHeld);
+      this.waitsFor.push(name);
+    }
   }
 
   /** Discards the abandoned backups and returns the indexes of all others, or undefined if one is running. */
   private async listIndexes(assertHeld: () => void): Promise<StoredObject[] | undefined> {
     const { bucket } = this;
     const { backups, otherObjects: kept } = await listAllBackups(bucket);
+    this.listed = new Set(backups.keys());
     for (const [name, files] of backups) {
       const activity = isUnfinished(files) ? await readActivity(bucket.client, name, files) : undefined;
       if (activity === 'running') this.waitsFor.push(name);
@@ -84,6 +130,7 @@ class BucketCollection {
         assertHeld();
         await bucket.discard(name, files.keys());
         this.discarded.push(name);
+        this.listed.delete(name);
       } else kept.push(...files.values());
     }
     return this.waitsFor.length > 0 ? undefined : kept.filter(isIndex);

@@ -6,7 +6,14 @@ import { encodeBlob } from '../blob.ts';
 import { vanishedChunk } from '../damage.ts';
 import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
 import { Heartbeat, heartbeatFile } from '../heartbeat.ts';
-import { type DynamicIndex, type FixedIndex, sha256, uniqueDigests, uuidOf } from '../index-file.ts';
+import {
+  checksumInHeader,
+  type DynamicIndex,
+  type FixedIndex,
+  sha256,
+  uniqueDigests,
+  uuidOf,
+} from '../index-file.ts';
 import {
   addMasterBlob,
   encodeManifest,
@@ -28,6 +35,14 @@ export const discardedBackup = (name: string): RyokanError =>
     msg(
       'backup.discarded',
     )`The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
+  );
+
+export const nameTaken = (name: string): RyokanError =>
+  new RyokanError(
+    'failed',
+    msg(
+      'backup.nameTakenByOtherSite',
+    )`Another site has started a backup with the name '${name}' at the same moment. Upgrade that site, and run the backup again`,
   );
 
 export class NewBucketBackup implements NewBackup {
@@ -109,7 +124,7 @@ export class NewBucketBackup implements NewBackup {
     await this.assertChunksPresent();
     const unprotected = immutableDays ? immutableFor(immutableDays) : {};
     const manifest = newManifest({ ...this.request, files: this.files, key, unprotected });
-    await this.store.complete(this.name, await encodeManifest(manifest), this.request);
+    await this.store.complete(this, await encodeManifest(manifest), this.request);
     this.heartbeat.stop();
     // The backup is complete, and its heartbeat no longer has any effect.
     await this.store.delete(`${this.name}/${heartbeatFile}`).catch(() => {});
@@ -131,7 +146,7 @@ export class NewBucketBackup implements NewBackup {
     const filename = `${name}.${'digests' in index ? 'fidx' : 'didx'}`;
     const file = index.encode(this.request.time, this.id);
     this.indexes.push(file);
-    await this.write(filename, file, index.size, index.checksum());
+    await this.write(filename, file, index.size, checksumInHeader(file));
   }
 
   private async write(filename: string, data: Buffer, size: number, csum: string): Promise<void> {

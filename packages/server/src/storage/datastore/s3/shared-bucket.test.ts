@@ -4,9 +4,10 @@
  * @module-tag safety
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { seededRandom } from '@ryokan/api/random.fixture.ts';
-import { beforeEach, expect, test, vi } from 'vitest';
-import { backUp, MemoryObjects, restore, siteOn } from './bucket-testbed.ts';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { backUp, MemoryObjects, restore, siteOn, writeBackup } from './bucket-testbed.ts';
 
 let bucket: MemoryObjects;
 beforeEach(() => {
@@ -127,4 +128,74 @@ test('lists and restores without writing, while another site holds the lock', as
   const reader = siteOn(bucket, (request) => expect(request).not.toMatch(/^(PUT|DELETE)/));
   expect(await reader.list()).toMatchObject([{ name }]);
   expect(await restore(reader, name)).toEqual(['one']);
+});
+
+function refuseWrites(request: string): void {
+  if (request.startsWith('PUT'))
+    throw new RyokanError('failed', 'QuotaExceeded', { context: { refused: 'PUT' } });
+}
+
+test.each([false, true])(
+  'frees the space of a removed backup in a full bucket (after a restart: %s)',
+  async (isRestarted) => {
+    const kept = await backUp(siteOn(bucket), ['kept']);
+    const site = siteOn(bucket, refuseWrites);
+    await site.remove(await backUp(siteOn(bucket), ['garbage']));
+    const collection = isRestarted ? siteOn(bucket, refuseWrites).collect(undefined, true) : site.collect();
+    expect(await collection).toMatchObject({ chunks: 1 });
+    expect(await site.list()).toMatchObject([{ name: kept }]);
+    expect(await restore(site, kept)).toEqual(['kept']);
+  },
+);
+
+test('deletes no chunk of a full bucket while a backup is running', async () => {
+  await createGarbage();
+  const running = await writeBackup(siteOn(bucket), ['garbage']);
+  expect(await siteOn(bucket, refuseWrites).collect()).toMatchObject({ chunks: 0, waitsFor: [running.name] });
+  await running.finish();
+});
+
+test('keeps a backup from finishing that a node has started without the lock while chunks were deleted', async () => {
+  await createGarbage();
+  // Version 0.2.0 writes this marker first, and fails the backup if it is gone at the end.
+  const marker = 'ct/200/2026-01-01T00:00:00Z/.begun';
+  await siteOn(
+    bucket,
+    (request) => request.startsWith('DELETE .chunks') && bucket.put(marker, Buffer.alloc(0)),
+  ).collect();
+  expect(await bucket.has(marker)).toBe(false);
+});
+
+test('deletes all garbage in several rounds if the service is slow', async () => {
+  const site = siteOn(bucket);
+  await site.remove(
+    await backUp(
+      site,
+      Array.from({ length: 150 }, (_, index) => `chunk ${index}`),
+    ),
+  );
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const slow = siteOn(bucket, (request) => {
+    if (request.startsWith('DELETE .chunks')) nowMs += 100;
+  });
+  expect(await slow.collect()).toMatchObject({ chunks: 150 });
+});
+
+test('reports in the next run that a node has deleted chunks without the lock, even if checks are slow', async () => {
+  const site = siteOn(bucket);
+  const name = await backUp(site, ['one']);
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => (nowMs += 10_000));
+  await site.findLostData().finally(() => clock.mockRestore());
+  for (const { key } of await bucket.list('.chunks/')) await bucket.remove(key);
+  expect(await site.findLostData()).toMatchObject({ found: [name] });
+});
+
+test('fails a backup whose name a node has taken without the lock', async () => {
+  const backup = await writeBackup(siteOn(bucket), ['one']);
+  onTestFinished(() => backup.close());
+  await bucket.put(`${backup.name}/.begun`, Buffer.alloc(0));
+  await expect(backup.finish()).rejects.toThrow(/Another site/);
 });
