@@ -111,6 +111,15 @@ test('restores the missing disks of all guests after restore-node, and continues
   await cli('pct stop 101');
   await cli('qm clone 900 103');
   expect(await cli('qm config 103')).toMatch(/^scsi0: local:900\/base-900-/m);
+  // The original node may still exist, so its backups are pruned only after an adoption.
+  await cli('pvesm set nas --prune-backups keep-last=1');
+  const countInDump = async (pattern: RegExp) =>
+    (await readdir(join(nas, 'dump'))).filter((name) => pattern.test(name)).length;
+  expect(await cli('vzdump 101 --storage nas --compress zstd')).toContain('pvesm adopt-backups nas 101');
+  expect([await countInDump(/lxc-101.*zst$/), await countInDump(/\.before-.*sealed$/)]).toEqual([2, 1]);
+  await cli('pvesm adopt-backups nas 101');
+  await cli('pvesm prune-backups nas --vmid 101');
+  expect(await countInDump(/lxc-101.*zst$/)).toBe(1);
   // Neither the interrupted nor the failed attempt has left a disk behind.
   expect([await json('pvesm set-aside local'), await json('pvesm set-aside nas')]).toEqual([[], []]);
 }, 900_000);

@@ -43,6 +43,9 @@ export async function restoreNode(args: string[]): Promise<number> {
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
   printLine(outdatedGuestsWarning);
   printLine(
+    "Retention keeps the backups of the original node. If that node is lost, adopt them with 'pvesm adopt-backups'.",
+  );
+  printLine(
     `Start the node with '${startCommand(paths)}', then restore the guests from their backups with 'vzdump restore-missing'.`,
   );
   return 0;

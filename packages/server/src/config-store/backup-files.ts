@@ -140,6 +140,15 @@ export const restoredAt = (root: string): number => statSync(restoreMark(root)).
 export const isRestored = (root: string): boolean => existsSync(restoreMark(root));
 export const removeRestoreMark = (root: string): Promise<void> => rm(restoreMark(root), { force: true });
 
+/** Stays for good in a data folder that `restore-node` has created, because the original node may still exist. */
+const nodeMark = (root: string): string => join(root, 'restored-node');
+
+export const markNodeRestored = (root: string): Promise<void> =>
+  writeFileAtomic(nodeMark(root), String(Date.now()));
+/** Returns the time of `restore-node` in ms since the epoch, or undefined for an original node. */
+export const nodeRestoredAt = (root: string): number | undefined =>
+  Number(readTextIfPresent(nodeMark(root))) || undefined;
+
 /** Exists from a restore on a cluster member until a start has checked that the backup has a cluster. */
 const memberMark = (paths: DataPaths): string => join(paths.root, 'restored-member');
 

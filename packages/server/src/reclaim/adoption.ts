@@ -1,9 +1,10 @@
-/** Puts the backups of earlier guests under the retention of the guest that has their VMID now. */
+/** Puts the backups of earlier guests and other sites under the retention of the guest that has their VMID now. */
 import { createHash } from 'node:crypto';
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { markBackups } from '@ryokan/api/retention.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { adoptionOf, updateBackupState } from '../backup/core/guest-state.ts';
+import { settleOwnership } from '../backup/core/ownership.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { identityOf } from '../guests/core/identity.ts';
@@ -38,7 +39,9 @@ export async function planAdoption(services: GuestServices, request: AdoptionReq
         'reclaim.adoptWithoutRetention',
       )`No retention applies to guest ${vmid} on storage '${storage}' of this node. Set one in its backup job first, or remove the backups`,
     );
-  const counted = all.filter(({ relation, isAdoptable }) => isAdoptable || relation !== 'earlier');
+  const counted = all.filter(
+    ({ relation, isAdoptable }) => isAdoptable || relation === 'own' || relation === 'adopted',
+  );
   const expiring = new Set(
     prunes.flatMap(({ retention, atMs }) => {
       // A prune follows a new backup, which takes one of the places.
@@ -62,6 +65,7 @@ export async function planAdoption(services: GuestServices, request: AdoptionReq
 
 export async function adopt(services: GuestServices, request: AdoptionRequest, signal: AbortSignal) {
   const { guest, preview } = await planAdoption(services, request, signal);
+  await settleOwnership(services, request.vmid);
   const earlier = adoptionOf(services.store, request.vmid)?.volumes ?? [];
   const volumes = [...new Set([...earlier, ...preview.backups.map(({ volid }) => volid)])];
   await updateBackupState(services.store, request.vmid, { adopted: { guest, volumes } });

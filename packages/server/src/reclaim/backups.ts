@@ -5,15 +5,14 @@ import type { RetentionCandidate } from '@ryokan/api/retention.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { adoptionOf, backupsInUse } from '../backup/core/guest-state.ts';
+import { ownershipOf } from '../backup/core/ownership.ts';
 import { ownerKey } from '../backup/keep/backup-identity.ts';
 import { BackupOwners } from '../backup/keep/backup-owner.ts';
 import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
 import { backupOf } from '../backup/keep/prune.ts';
-import { readMembers } from '../cluster/members-document.ts';
-import { salvageConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, guestPath } from '../guests/core/guest-store.ts';
-import { currentIdentity, type GuestIdentity, identityOf, isSameGuest } from '../guests/core/identity.ts';
+import { guestOwner } from '../guests/core/guest-store.ts';
+import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';
 import type { Volume } from '../storage/manager.ts';
 import type { VolumeCaller } from '../storage/volume-access.ts';
 import { mapConcurrent } from '../util/map-concurrent.ts';
@@ -22,15 +21,15 @@ import { upcomingPrunes } from './retentions.ts';
 export interface AttributedBackup extends RetentionCandidate {
   readonly used: number;
   /** How the backup relates to the guest that has its VMID now. With `deleted`, there is no such guest. */
-  readonly relation: 'own' | 'adopted' | 'earlier' | 'deleted';
+  readonly relation: 'own' | 'adopted' | 'earlier' | 'other-site' | 'deleted';
   /** True for the newest usable backup of its guest on the storage. */
   readonly isLast: boolean;
   readonly isAdoptable: boolean;
-  readonly identity: GuestIdentity;
+  /** See `Ownership.isOwn`. */
+  readonly isOwn: boolean;
 }
 
 const maxConcurrentReads = 4;
-const maxConfigVersions = 100;
 
 /** Takes the backups of one VMID. Returns the readable ones, newest first, and the problem of each other one. */
 export async function attributeBackups(
@@ -51,6 +50,7 @@ export async function attributeBackups(
   const present = currentIdentity(store, vmid);
   const presentType = guestOwner(store, vmid)?.type;
   const adopted = adoptionOf(store, vmid)?.volumes ?? [];
+  const ownership = await ownershipOf(services, vmid);
   const known = [...(present ? [present] : []), ...identities.values()];
   const seen = new Set<string>();
   const backups: AttributedBackup[] = [];
@@ -59,13 +59,19 @@ export async function attributeBackups(
     if (!identity) continue;
     const backup = backupOf(volume);
     const damaged = backup.damaged === true || incomplete.has(volume.volid);
-    const key = `${backup.type} ${ownerKey(identity, known)}`;
+    const isOfOtherSite = ownership.isOfOtherSite(identity, backup.ctime);
+    const key = `${backup.type} ${ownerKey(identity, known)} ${isOfOtherSite}`;
     const isLast = !damaged && !seen.has(key);
     if (isLast) seen.add(key);
     const hasSameType = backup.type === presentType;
-    const other = adopted.includes(volume.volid) ? 'adopted' : 'earlier';
-    const relation = !present ? 'deleted' : hasSameType && isSameGuest(identity, present) ? 'own' : other;
-    const isAdoptable = relation === 'earlier' && hasSameType && !backup.renamed && !backup.protected;
+    const unadopted = isOfOtherSite ? 'other-site' : 'earlier';
+    const other = adopted.includes(volume.volid) ? 'adopted' : unadopted;
+    const relation = !present
+      ? 'deleted'
+      : hasSameType && !isOfOtherSite && isSameGuest(identity, present)
+        ? 'own'
+        : other;
+    const isAdoptable = relation === unadopted && hasSameType && !backup.renamed && !backup.protected;
     backups.push({
       ...backup,
       damaged,
@@ -73,7 +79,7 @@ export async function attributeBackups(
       relation,
       isLast,
       isAdoptable,
-      identity,
+      isOwn: ownership.isOwn(identity, backup.ctime),
     });
   }
   return { backups, problems };
@@ -124,14 +130,11 @@ export async function uncoveredBackups(
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
     const { backups, problems } = await attributeBackups(services, storage, group, caller.signal);
     for (const [volid, problem] of problems) skip(volid, problem);
-    const isOfOther = ({ relation }: AttributedBackup) => relation === 'deleted' || relation === 'earlier';
-    const former =
-      vmid !== undefined && backups.some(isOfOther) ? await formerIdentities(services, vmid) : [];
     for (const backup of backups) {
-      const { volid, used, ctime, isLast, isAdoptable, identity } = backup;
+      const { volid, used, ctime, isLast, isAdoptable, isOwn, relation } = backup;
       const reason = whyUncovered(backup, isPruned, services.storage.config(storage).type === 'pbs');
       if (!reason || backup.protected || namesInUse.has(parseVolumeId(volid).name)) continue;
-      const isUnknown = isOfOther(backup) && !former.some((guest) => isSameGuest(guest, identity));
+      const isUnknown = !isOwn && relation !== 'adopted';
       (isUnknown ? unknown : items).push({
         kind: 'backup',
         name: volid,
@@ -142,7 +145,7 @@ export async function uncoveredBackups(
         ...(vmid === undefined ? {} : { vmid }),
         ...(isLast && vmid !== undefined ? { last: 1 } : {}),
         ...(isAdoptable && mayAdopt ? { adoptable: 1 } : {}),
-        ...withTexts({ reason: isUnknown ? unknownGuest : reason }),
+        ...withTexts({ reason: isUnknown && relation !== 'other-site' ? unknownGuest : reason }),
       });
     }
   };
@@ -154,16 +157,6 @@ export async function uncoveredBackups(
     else await check(vmid, group).catch((error: unknown) => skip(name, textOf(error)));
   }
   return { items, unknown, unchecked };
-}
-
-/** Returns the guests that have had this VMID in this cluster, as far back as the config history goes. */
-async function formerIdentities({ store, settings }: GuestServices, vmid: number): Promise<GuestIdentity[]> {
-  const identities: GuestIdentity[] = [];
-  for (const node of new Set([settings.node, ...Object.keys(readMembers(store)?.nodes ?? {})]))
-    for (const type of ['qemu', 'lxc'] as const)
-      for (const { text } of await store.history(guestPath(type, node, vmid), maxConfigVersions))
-        if (text) identities.push(identityOf(salvageConfigFile(text).file.properties));
-  return identities;
 }
 
 const unknownGuest = msg(
@@ -184,6 +177,8 @@ function whyUncovered(
   if (relation === 'deleted') return msg('reclaim.deletedGuest')`Its guest was deleted.`;
   if (relation === 'earlier')
     return msg('reclaim.earlierGuest')`It belongs to another guest that had this VMID.`;
+  if (relation === 'other-site')
+    return msg('reclaim.otherSite')`Another site has made it, and may still run this guest.`;
   if (isPruned) return undefined;
   return hasServer
     ? msg('reclaim.serverRetention')`No retention is set here. The backup server may have its own.`

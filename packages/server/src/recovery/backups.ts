@@ -2,6 +2,8 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { backupState, lastGoodTime } from '../backup/core/guest-state.ts';
+import { ancestryOf, instanceOf, ownershipOf } from '../backup/core/ownership.ts';
 import { withBackup } from '../backup/core/source.ts';
 import { configToRestore } from '../backup/restore/preflight.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
@@ -47,12 +49,20 @@ export async function listBackups({
   return (await Promise.all(lists)).flat().sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
 }
 
-/** Yields the backups of this very guest. Another guest may have had its VMID, here or on a host that shares the storage. */
+/**
+ * Yields the backups of this very guest. Another guest may have had its VMID, here or on a host that shares the storage.
+ * The backups of a copy at another site, as in a drill, come last.
+ */
 export async function* usableBackups(
   { services, signal, warn }: SearchContext,
   backups: readonly Volume[],
   guest: { readonly type: GuestType; readonly vmid: number; readonly properties: ConfigProperties },
 ): AsyncGenerator<UsableBackup, undefined> {
+  const ownership = await ownershipOf(services, guest.vmid);
+  const sinceMs = instanceOf(identityOf(guest.properties));
+  const origins = ancestryOf(services.store, guest.vmid);
+  const hasOwnBackup = (lastGoodTime(backupState(services.store, guest.vmid)) ?? 0) * 1000 > sinceMs;
+  const ofCopies: UsableBackup[] = [];
   for (const { volid, vmid, ctime = 0, verified } of backups) {
     if (vmid !== guest.vmid || isVmBackup(volid) !== (guest.type === 'qemu')) continue;
     if (verified === 'failed') {
@@ -69,9 +79,23 @@ export async function* usableBackups(
         )`The backup '${volid}' is skipped, because it cannot be read: ${textOf(error)}`,
       );
     });
-    if (properties && isSameGuest(identityOf(properties), identityOf(guest.properties)))
-      yield { volid, time: ctime, properties };
+    if (!properties) continue;
+    const identity = identityOf(properties);
+    if (!isSameGuest(identity, identityOf(guest.properties))) continue;
+    const backup = { volid, time: ctime, properties };
+    // The site that the guest was restored from may have gone on with its own copy.
+    const isOrigin =
+      origins.includes(instanceOf(identity)) &&
+      (instanceOf(identity) === sinceMs || !hasOwnBackup || ctime * 1000 <= sinceMs);
+    if (isOrigin || ownership.isOwn(identity, ctime)) yield backup;
+    else if (ofCopies.push(backup) === 1)
+      warn(
+        msg(
+          'diskRecovery.otherSite',
+        )`The backup '${volid}' was made at another site. It is used only if the guest has no other.`,
+      );
   }
+  yield* ofCopies;
 }
 
 export const damagedBackup = (volid: string): AnyText =>

@@ -1,6 +1,7 @@
 /**
  * Lets a second node, which is not in a cluster with the first, write to the same folder and bucket. Both have a VM with
- * the same VMID. Neither garbage collection nor retention may harm a backup of the other node.
+ * the same VMID, and in a drill the same uid. Neither garbage collection nor retention may harm
+ * a backup of the other node.
  */
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -52,6 +53,7 @@ export const shareDatastores: Step = async (simulation) => {
       await collectDuringBackup(simulation, storage, stall);
     await backUpAtBothSites(simulation, storage);
   }
+  for (const storage of datastores) await drill(simulation, storage);
   for (const backup of [...model.backups.values()].filter((candidate) => candidate.vmid === vmid)) {
     const run = () => other.run('DELETE', contentPath(backup));
     const description = `${backup.volid} at the second site`;
@@ -158,11 +160,15 @@ async function backUpAfter(client: NodeClient, storage: BackupStorage, earlier: 
 }
 
 /** Both nodes start a backup of their VM at the same moment, and keep only that one. */
-async function backUpAtBothSites(simulation: Simulation, storage: BackupStorage): Promise<void> {
+async function backUpAtBothSites(
+  simulation: Simulation,
+  storage: BackupStorage,
+  otherUid = 'second site',
+): Promise<void> {
   const { client, otherSite } = simulation.environment;
   const sites = [
     { client, data: ownVm(simulation) as BackupData },
-    { client: otherSite.client, data: writeOtherDisk(simulation, noise()) },
+    { client: otherSite.client, data: { ...writeOtherDisk(simulation, noise()), uid: otherUid } },
   ];
   const byName = new Map<string | undefined, BackupData>();
   await simulation.perform({
@@ -183,4 +189,15 @@ async function backUpAtBothSites(simulation: Simulation, storage: BackupStorage)
       retention: () => [{ storage, keepLast: 1, covers: (backup) => backup.vmid === vmid }],
     },
   });
+}
+
+/** The second node restores the first node's VM, while that VM lives on. For the model, the two are different guests. */
+async function drill(simulation: Simulation, storage: BackupStorage): Promise<void> {
+  const { client: other } = simulation.environment.otherSite;
+  const { uid } = ownVm(simulation);
+  const { volid } = simulation.model.backupsOn(storage).findLast((backup) => backup.uid === uid) as Backup;
+  await assertOk(other.run('DELETE', `qemu/${vmid}`));
+  await assertOk(other.run('POST', 'qemu', { vmid, archive: volid, storage: 'local' }));
+  // In the second round, each site has a backup of its own to prune.
+  for (let round = 0; round < 2; round++) await backUpAtBothSites(simulation, storage, 'drill');
 }

@@ -30,10 +30,19 @@ export interface BootTestRecord extends BackupRecord {
   readonly seconds?: number;
 }
 
-/** Backups of earlier guests with the same VMID, which the user has put under the retention of `guest`. */
+/** Backups of earlier guests or other sites with the same VMID, which the user has put under the retention of `guest`. */
 export interface Adoption {
   readonly guest: GuestIdentity;
   readonly volumes: readonly string[];
+}
+
+/** The predecessors of one instance of a guest, each given by its `rtime`. See ownership.ts. */
+export interface Lineage {
+  readonly rtime: number;
+  /** The instances that have ended in this cluster. 0 is the guest before it had a uid. */
+  readonly own: readonly number[];
+  /** The instances that this one was restored from, wherever they ran. */
+  readonly origins?: readonly number[];
 }
 
 /** The backups and copies of a guest to one storage. */
@@ -67,7 +76,8 @@ export interface BackupState {
   readonly excluded?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
   /** Config keys of the disks that the backup with the ID `volume` has covered. Absent for those of older releases. */
   readonly included?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
-  readonly adopted?: Adoption;
+  readonly adopted?: Adoption | undefined;
+  readonly lineage?: Lineage;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
   readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
   /** Volume IDs of the backups for which an unfinished restore may have removed the guest's disks. */
@@ -210,12 +220,6 @@ export function adoptionOf(store: ConfigStore, vmid: number): Adoption | undefin
   const guest = adopted && currentIdentity(store, vmid);
   return adopted && guest && isSameGuest(adopted.guest, guest) ? { ...adopted, guest } : undefined;
 }
-
-/** Returns the records that every prune has to respect. */
-export const pruneRecords = (store: ConfigStore) => ({
-  ...backupsInUse(store),
-  adoptionOf: (vmid: number) => adoptionOf(store, vmid),
-});
 
 /** Sets the fields of `change`. Rows of `destinations` are merged field by field, and `undefined` removes all rows. */
 export async function updateBackupState(

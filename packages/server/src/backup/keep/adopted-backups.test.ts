@@ -2,7 +2,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { identityOf } from '../../guests/core/identity.ts';
-import { pruneRecords, updateBackupState } from '../core/guest-state.ts';
+import { updateBackupState } from '../core/guest-state.ts';
+import { pruneRecords } from '../core/ownership.ts';
 import { markedBackups } from './prune.ts';
 
 test.each([
@@ -24,7 +25,7 @@ test.each([
   await updateBackupState(store, 100, {
     adopted: { guest: identityOf({ meta: `uid=${adopter}` }), volumes },
   });
-  const filter = { vmid: 100, guest: identityOf({ meta: 'uid=mine' }), ...pruneRecords(store) };
+  const filter = { vmid: 100, guest: identityOf({ meta: 'uid=mine' }), ...pruneRecords(bed.services) };
   const marked = await markedBackups(storage, 'local', { 'keep-last': 1 }, filter);
   expect(marked.map(({ mark }) => mark)).toEqual(newestFirst);
 });

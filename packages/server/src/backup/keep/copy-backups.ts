@@ -19,9 +19,9 @@ import type { Volume } from '../../storage/manager.ts';
 import type { StreamAddress } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { pruneRecords } from '../core/guest-state.ts';
 import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
+import { pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { identityIn, readBackupIdentity } from './backup-identity.ts';
 import { knownDamage } from './known-damage.ts';
@@ -192,7 +192,7 @@ async function copyFrom(
         type: guestTypeOf(name),
         vmid,
         sameGuestAs,
-        ...pruneRecords(services.store),
+        ...pruneRecords(services),
         knownDamage: knownDamage(services, task),
       };
       await pruneBackups(storages, to, retention, filter, task);

@@ -19,6 +19,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import type { Adoption } from '../core/guest-state.ts';
+import { instanceOf, type Ownership } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { ownerKey } from './backup-identity.ts';
 import { type DamageCheck, type Inspection, inspectBackups, maxConcurrentBackups } from './inspection.ts';
@@ -38,6 +39,7 @@ export interface PruneFilter {
   /** Returns true if it is unknown whether the backup is in use, so that it must be kept. */
   readonly mayBeInUse?: (backup: RetentionCandidate) => boolean;
   readonly adoptionOf?: (vmid: number) => Adoption | undefined;
+  readonly ownershipOf?: (vmid: number) => Promise<Ownership>;
   /** Replaces `StoredBackup.hasLostChunk` on a datastore that has no quarantine. */
   readonly knownDamage?:
     | ((storage: string, listed: readonly Volume[], signal: AbortSignal) => Promise<DamageCheck | undefined>)
@@ -53,6 +55,8 @@ export interface MarkedBackup extends RetentionCandidate {
   readonly problem?: AnyText;
   /** True if the backup is kept because it belongs to another guest than the one that is pruned. */
   readonly isOfOtherGuest?: true;
+  /** True if the backup is kept because this cluster is not known to have made it. */
+  readonly isOfOtherSite?: true;
   /** True if the backup has expired, and is kept only because of `PruneFilter.mayBeInUse`. */
   readonly mayBeInUse?: true;
 }
@@ -108,7 +112,8 @@ async function listAndMark(
   const revised = new Map<string, MarkedBackup>();
   for (const id of expiring) {
     const group = candidates.filter((backup) => backup.vmid === id);
-    for (const backup of markPerGuest(group, retention, filter, inspection))
+    const ownership = id === undefined ? undefined : await filter.ownershipOf?.(id);
+    for (const backup of markPerGuest(group, retention, filter, inspection, ownership))
       revised.set(backup.volid, backup);
   }
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
@@ -121,12 +126,13 @@ async function listAndMark(
     });
 }
 
-/** Applies the retention separately to each guest that has used the VMID of these backups. */
+/** Applies the retention separately to each guest that has used the VMID of these backups, and to each of its sites. */
 function markPerGuest(
   backups: readonly MarkedBackup[],
   retention: Retention,
   { sameGuestAs, guest, adoptionOf }: PruneFilter,
   { identities, problems, incomplete }: Inspection,
+  ownership: Ownership | undefined,
 ): MarkedBackup[] {
   // The backup of `sameGuestAs` says nothing about the guests of another VMID.
   const model = backups.find(({ volid }) => volid === sameGuestAs);
@@ -142,11 +148,17 @@ function markPerGuest(
   const isAdopted = ({ volid }: RetentionCandidate) => adoption?.volumes.includes(volid) === true;
   const ownerOf = (backup: MarkedBackup) =>
     isAdopted(backup) ? adoption?.guest : identities.get(backup.volid);
+  const isOfOtherSite = (backup: MarkedBackup) => {
+    const identity = ownerOf(backup);
+    return identity && ownership?.isOfOtherSite(identity, backup.ctime);
+  };
+  const seriesOf = (identity: GuestIdentity, { ctime }: MarkedBackup) =>
+    `${ownerKey(identity, known)} ${ownership?.isOwn(identity, ctime) === false ? instanceOf(identity) : 'own'}`;
   const covered = backups.flatMap((backup) => {
     const identity = ownerOf(backup);
-    if (!identities.has(backup.volid) || !isCovered(identity)) return [];
+    if (!identities.has(backup.volid) || !isCovered(identity) || isOfOtherSite(backup)) return [];
     const damaged = backup.damaged || incomplete.has(backup.volid);
-    return [{ ...backup, damaged, owner: identity && ownerKey(identity, known) }];
+    return [{ ...backup, damaged, owner: identity && seriesOf(identity, backup) }];
   });
   const expiredAmong = (candidates: readonly RetentionCandidate[]) => {
     const marks = markBackups(candidates, retention);
@@ -166,6 +178,7 @@ function markPerGuest(
       mark: expired.has(backup.volid) ? 'remove' : 'keep',
       ...(problem === undefined ? {} : { problem }),
       ...(owner && target && !isCovered(owner) ? { isOfOtherGuest: true } : {}),
+      ...(isOfOtherSite(backup) ? { isOfOtherSite: true } : {}),
     };
   });
 }
@@ -188,6 +201,12 @@ export async function pruneBackups(
       msg(
         'reclaim.skippedByPrune',
       )`retention skips the backups of other guests with this VMID (${uncovered}). To adopt or remove them, see: pvesm reclaimable`,
+    );
+  for (const vmid of new Set(marked.flatMap(({ isOfOtherSite, vmid }) => (isOfOtherSite && vmid) || [])))
+    task.log(
+      msg(
+        'reclaim.otherSiteSkipped',
+      )`retention skips the backups of guest ${vmid} that another site has made. If that site no longer needs them, run: pvesm adopt-backups ${storage} ${vmid}`,
     );
   if (marked.some(({ mayBeInUse }) => mayBeInUse))
     task.warn(

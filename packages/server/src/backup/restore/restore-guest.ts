@@ -16,6 +16,7 @@ import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { backupState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { recordRestore } from '../core/ownership.ts';
 import { volumesIn } from '../core/replaced-volumes.ts';
 import { withBackup } from '../core/source.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
@@ -177,6 +178,7 @@ export async function commitRestore(
   // If the replaced disks are gone already, a refusal would leave the guest without any.
   const recordsFact =
     present.file.properties.lock !== 'create' && restoreRecords(store, vmid).restoringFrom !== undefined;
+  await recordRestore(services, vmid, identityOf(properties), identity ?? identityOf(config.properties));
   await writeGuest(store, present, { ...kept, properties }, task.user, { recordsFact });
   if (firewall !== undefined)
     await store.commit([], [{ path: guestFirewall(vmid), text: firewall }], { author: task.user });

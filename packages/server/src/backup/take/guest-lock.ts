@@ -16,6 +16,7 @@ import { loadLocalGuest, withLockedGuest } from '../../guests/guest.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
+import { settleOwnership } from '../core/ownership.ts';
 
 /** Undo step that removes the `backup` lock from a guest's config. Arguments: `{ vmid }`. */
 export const unlockUndo = 'backup.unlock';
@@ -36,6 +37,7 @@ export async function whileLocked<T>(
   if (holder !== undefined)
     task.log(msg('backup.waitsForTask')`waiting for another task of the guest to end (${holder})`);
   const withConfigLock = async (guest: LockedGuest) => {
+    await settleOwnership(services, vmid);
     task.undo(unlockUndo, { vmid });
     await updateGuestConfigFile(services, vmid, task.user, (present) => {
       assertGuestUnlocked(present.properties, type);

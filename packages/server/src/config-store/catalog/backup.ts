@@ -44,6 +44,13 @@ export const backupDocuments = {
           volumes: Type.Array(Type.String()),
         }),
       ),
+      lineage: Type.Optional(
+        Type.Object({
+          rtime: Type.Number(),
+          own: Type.Array(Type.Number()),
+          origins: Type.Optional(Type.Array(Type.Number())),
+        }),
+      ),
       earlierTests: Type.Optional(Type.Array(Type.Object({}))),
     }),
     onDamage: 'refuse',

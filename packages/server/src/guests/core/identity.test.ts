@@ -15,7 +15,11 @@ test('a clone gets a new uid, and an older guest gets one without changing its f
     /^creation-qemu=7.2.0,ctime=\d{10},rtime=\d{13},uid=[a-z2-7]{20}$/,
   );
   const older = { hostname: 'web' };
-  expect(identityOf(withUid(store, older))).toEqual({ ...identityOf(older), uid: expect.any(String) });
+  expect(identityOf(withUid(store, older))).toEqual({
+    ...identityOf(older),
+    uid: expect.any(String),
+    rtime: expect.any(Number),
+  });
   expect(withUid(store, saved)).toEqual(saved);
 });
 

@@ -15,6 +15,8 @@ export interface GuestIdentity {
   readonly uid: string | undefined;
   /** Config values that rarely change and differ between guests. They attribute the backups that have no uid. */
   readonly fingerprint: string;
+  /** When the guest got its uid in its cluster, in ms. It tells apart the instances of one guest at several sites. */
+  readonly rtime?: number | undefined;
 }
 
 /** Reads one member of a property string. Unlike the schema, this tolerates members from later versions. */
@@ -36,7 +38,11 @@ export function uidFields(properties: ConfigProperties): { uid?: string; rtime?:
 export function identityOf(properties: ConfigProperties): GuestIdentity {
   const { meta, smbios1, net0, hostname, name } = properties;
   const distinctive = memberOf(smbios1, 'uuid') ?? memberOf(net0, 'hwaddr') ?? hostname ?? name;
-  return { uid: uidOf(properties), fingerprint: JSON.stringify([memberOf(meta, 'ctime'), distinctive]) };
+  return {
+    uid: undefined,
+    ...uidFields(properties),
+    fingerprint: JSON.stringify([memberOf(meta, 'ctime'), distinctive]),
+  };
 }
 
 /** Compares the uids, or the fingerprints if one of the two has no uid. */
@@ -118,6 +124,10 @@ export function withIdentityOf(
 /** Adds a uid to the config of an existing guest that has none. Its fingerprint stays the same. */
 export const withUid = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
   uidOf(properties) === undefined ? assignUid(store, properties) : properties;
+
+/** Returns the config for a new instance of the same guest, whose original may live on at another site. */
+export const withNewInstance = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
+  assignUid(store, properties, uidOf(properties));
 
 /**
  * Returns the config of a restored guest. A guest that is replaced by its own backup keeps its uid, as does any

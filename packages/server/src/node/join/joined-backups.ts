@@ -96,6 +96,7 @@ export function joinedBackupState(
     included: included && withVolume(included),
     excluded: excluded && withVolume(excluded),
     ...(state.replaced && { replaced: state.replaced.map(withVolume) }),
+    adopted: state.adopted && { ...state.adopted, volumes: state.adopted.volumes.map(renamed) },
     destinations: Object.fromEntries(Object.entries(destinations).map(([name, row]) => [renamed(name), row])),
     ...(earlierTests && { earlierTests: earlierTests.map(withVolume) }),
     test: test && withVolume(test),

@@ -57,8 +57,13 @@ test.each(['restore-config', 'restore-node'])(
       await store.close();
       return found;
     };
+    const takenOver = {
+      'backup-state/100.json': expect.stringMatching(/"replaced":\[\],"lineage":\{"rtime":\d+,"own":\[\]/),
+      'nodes/pve1/qemu-server/100.conf': expect.stringMatching(/meta: rtime=.*delete: sata0,sata1\n/s),
+    };
     expect(await start()).toEqual({
       ...documents([], 'sata0,sata1', 'local'),
+      ...(command === 'restore-node' ? takenOver : {}),
       'restore-time': expect.any(String),
     });
     await writePending(paths.configDb);

@@ -2,11 +2,15 @@
  * Applies the `onRestore` policy of each document, and cancels the `pendingDeletions` that it declares. The user may have
  * withdrawn such a request after the backup, and the volume may have newer data.
  */
-import { isRestored, removeRestoreMark } from '../../config-store/backup-files.ts';
+
+import { messageOf } from '@ryokan/api/errors.ts';
+import { takeOverGuest } from '../../backup/core/ownership.ts';
+import { isRestored, nodeRestoredAt, removeRestoreMark } from '../../config-store/backup-files.ts';
 import { identifyDocument } from '../../config-store/catalog/catalog.ts';
 import { restoreTimeWrite } from '../../config-store/documents/restore-time.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
+import { usedVmids } from '../../guests/core/guest-store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { DataPaths } from '../../host/paths.ts';
 
@@ -25,12 +29,29 @@ export async function reviseRestoredDocuments(paths: DataPaths, log: Pick<Logger
           'cancelled an operation that was pending in the restored configuration',
         );
       }
+      await takeOverGuests(store, paths, log);
       await store.commit([], [restoreTimeWrite()], { author });
     }
   } finally {
     await store.close();
   }
   await removeRestoreMark(paths.root);
+}
+
+async function takeOverGuests(
+  store: ConfigStore,
+  paths: DataPaths,
+  log: Pick<Logger, 'warn'>,
+): Promise<void> {
+  const restoredAtMs = nodeRestoredAt(paths.root);
+  if (restoredAtMs === undefined) return;
+  for (const vmid of usedVmids(store))
+    await takeOverGuest(store, vmid, restoredAtMs).catch((error: unknown) =>
+      log.warn(
+        { vmid, reason: messageOf(error) },
+        'a restored guest is taken over only with its next backup',
+      ),
+    );
 }
 
 function* cancellations(store: ConfigStore): Iterable<Write & { readonly what: string }> {

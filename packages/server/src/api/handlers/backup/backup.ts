@@ -18,9 +18,9 @@ import {
 import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/check/boot-test.ts';
-import { pruneRecords } from '../../../backup/core/guest-state.ts';
 import { isEmptySelection, type Selection, vmidsIn } from '../../../backup/core/job-selection.ts';
 import { retentionOf } from '../../../backup/core/options.ts';
+import { pruneRecords } from '../../../backup/core/ownership.ts';
 import { guestTypeOf, notBackupError, parseBackupVolume, withBackup } from '../../../backup/core/source.ts';
 import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/keep/copy-backups.ts';
 import { knownDamage } from '../../../backup/keep/known-damage.ts';
@@ -166,7 +166,7 @@ function pruneHandlers(table: HandlerTable, services: Services): void {
     type,
     vmid,
     guest: vmid === undefined ? undefined : currentIdentity(store, vmid),
-    ...pruneRecords(store),
+    ...pruneRecords(services),
     knownDamage: knownDamage(services),
   });
   table.on(prunePreview, async ({ storage: name, type, vmid, ...params }, call) => {

@@ -7,6 +7,7 @@ import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { nodeRestoredAt } from '../../../config-store/backup-files.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { update } from '../../../config-store/store.ts';
@@ -87,9 +88,16 @@ async function sendCopy(
   try {
     await writeCopy(services, path, publicKey, task);
     const sealed = await readFile(path);
-    const other = copyToPreserve(name, await datastore.keptFile?.(name), sealed);
+    const restoredAtMs = nodeRestoredAt(services.paths.root);
+    const other = await copyToPreserve(
+      name,
+      async (file) => datastore.keptFile?.(file),
+      sealed,
+      restoredAtMs,
+    );
     if (other) await datastore.keepFile?.(other.name, other.data, recoveryKeyIdOf(other.data));
-    await datastore.keepFile?.(name, sealed, recoveryKeyIdOf(sealed));
+    // A backup server prunes within a series, so a restored node starts its own.
+    await datastore.keepFile?.(name, sealed, `${recoveryKeyIdOf(sealed)}${restoredAtMs ?? ''}`);
   } finally {
     await rm(path, { force: true });
   }
@@ -128,7 +136,8 @@ async function writeCopy(
       ...present,
     ]);
     await sealFile(archive, staged, publicKey);
-    const other = copyToPreserve(target, await readFile(target).catch(ignoreMissing), await readFile(staged));
+    const read = (file: string) => readFile(file).catch(ignoreMissing);
+    const other = await copyToPreserve(target, read, await readFile(staged), nodeRestoredAt(paths.root));
     if (other) await writeFileAtomic(other.name, other.data, { mode: 0o600 });
     await rename(staged, target);
     await syncFolder(dirname(target));
@@ -140,15 +149,23 @@ async function writeCopy(
 
 /**
  * Returns the present copy with a new name if it was sealed for another recovery key. It may be from a lost node
- * with the same name, and hold the only copy of the keys to that node's backups.
+ * with the same name, and hold the only copy of the keys to that node's backups. A restored node also preserves
+ * the first copy that it replaces, because it may be only a drill.
  */
-function copyToPreserve(
+async function copyToPreserve(
   name: string,
-  present: Buffer | undefined,
+  read: (name: string) => Promise<Buffer | undefined>,
   sealed: Buffer,
-): { readonly name: string; readonly data: Buffer } | undefined {
-  if (!present || recoveryKeyIdOf(present) === recoveryKeyIdOf(sealed)) return undefined;
-  return { name: name.replace(/\.sealed$/, `.${recoveryKeyIdOf(present)}.sealed`), data: present };
+  restoredAtMs: number | undefined,
+): Promise<{ readonly name: string; readonly data: Buffer } | undefined> {
+  const data = await read(name);
+  if (!data) return undefined;
+  const nameWith = (part: string) => name.replace(/\.sealed$/, `.${part}.sealed`);
+  if (recoveryKeyIdOf(data) !== recoveryKeyIdOf(sealed))
+    return { name: nameWith(recoveryKeyIdOf(data)), data };
+  if (restoredAtMs === undefined) return undefined;
+  const original = nameWith(`before-${new Date(restoredAtMs).toISOString().replace(/[-:]|\.\d+/g, '')}`);
+  return (await read(original)) ? undefined : { name: original, data };
 }
 
 const exists = (path: string): Promise<boolean> =>

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { markRestored } from '../../../config-store/backup-files.ts';
+import { markNodeRestored, markRestored } from '../../../config-store/backup-files.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
@@ -45,6 +45,7 @@ export async function restoreNodeCopy(
     await stopNode?.();
     const replaced = await moveAside(await realpath(folder), basename(archive));
     await markRestored(folder);
+    await markNodeRestored(folder);
     await run('tar', ['--extract', '--gzip', `--file=${archive}`, `--directory=${folder}`]);
     return replaced;
   } finally {

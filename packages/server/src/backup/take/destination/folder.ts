@@ -8,8 +8,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { syncFolder } from '../../../host/files.ts';
 import { backupLogOf } from '../../../storage/backup-log.ts';
-import { pruneRecords } from '../../core/guest-state.ts';
 import type { BackupSettings } from '../../core/options.ts';
+import { pruneRecords } from '../../core/ownership.ts';
 import { pruneBackups } from '../../keep/prune.ts';
 import type { Destination } from './destination.ts';
 import { assertBelowRetentionLimit } from './retention-limit.ts';
@@ -43,7 +43,7 @@ export function folderDestination(
         storages,
         name,
         settings.retention,
-        { type, vmid, sameGuestAs, ...pruneRecords(store) },
+        { type, vmid, sameGuestAs, ...pruneRecords(services) },
         task,
       ),
   };

@@ -12,9 +12,9 @@ import { checkBackupStorage } from '../../../storage/datastore/integrity/report.
 import { prepareBackupKeys } from '../../../storage/driver-host.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { pruneRecords } from '../../core/guest-state.ts';
 import { notesFrom } from '../../core/notes.ts';
 import type { BackupSettings } from '../../core/options.ts';
+import { pruneRecords } from '../../core/ownership.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { assertNoInheritedDamage, knownDamage } from '../../keep/known-damage.ts';
 import { storeNodeCopy } from '../../keep/node-config/node-copy.ts';
@@ -88,7 +88,7 @@ export function storageDestination(
         storages,
         id,
         settings.retention,
-        { type, vmid, sameGuestAs, ...pruneRecords(store), knownDamage: knownDamage(services, task) },
+        { type, vmid, sameGuestAs, ...pruneRecords(services), knownDamage: knownDamage(services, task) },
         task,
       ),
 

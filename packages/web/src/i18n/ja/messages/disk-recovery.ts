@@ -12,6 +12,8 @@ export const diskRecovery = {
     'リンククローン「{0}」のベース「{1}」が失われています。そのボリュームのコピーを元の場所に戻すか、ゲストをバックアップから置き換えてください。',
   'diskRecovery.noBackup':
     'このノードのストレージには、このゲストの使用可能なバックアップがありません。バックアップのあるストレージを追加してください。',
+  'diskRecovery.otherSite':
+    'バックアップ「{0}」は別のサイトで作成されたものです。このゲストにほかのバックアップがない場合にのみ使用します。',
   'diskRecovery.noData': '{0}: バックアップにこのディスクのデータがありません',
   'diskRecovery.noTarget': '別のリストア先のストレージ (--target-storage) が必要です: {0}',
   'diskRecovery.notInBackup':

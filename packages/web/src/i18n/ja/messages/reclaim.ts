@@ -23,6 +23,10 @@ export const reclaim = {
   'reclaim.restoreRunning': '実行中のリストアがいずれかのバックアップを読み取っている可能性があります。',
   'reclaim.serverRetention':
     'ここでは保持ポリシーが設定されていません。バックアップサーバ側で設定されている可能性があります。',
+  'reclaim.otherSite':
+    '別のサイトが作成したものです。そのサイトでこのゲストがまだ稼働している可能性があります。',
+  'reclaim.otherSiteSkipped':
+    '別のサイトが作成したゲスト {0} のバックアップは保持ポリシーの対象外です。そのサイトで不要になった場合は次を実行してください: pvesm adopt-backups {1} {2}',
   'reclaim.silentNode': 'ノード「{0}」が応答しません。',
   'reclaim.skippedByPrune':
     '同じ VMID の別のゲストのバックアップ ({0} 件) は保持ポリシーの対象外です。引き継ぐか削除するには次を確認してください: pvesm reclaimable',
