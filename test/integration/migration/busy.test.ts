@@ -96,6 +96,8 @@ test('writes to the replica while the guest runs, and keeps it valid if the migr
   await first.cli('pvesr', 'create-local-job', '100-0', 'pve2', '--schedule', '*-02-29 03:00');
   const job = async () => (await first.get<{ last_sync: number; pid?: number }[]>('/cluster/replication'))[0];
   await vi.waitUntil(() => job().then((now) => now?.last_sync && !now.pid), waitOptions);
+  // A run would apply the rollback log before this test does.
+  await first.cli('pvesr', 'disable', '100-0');
   const failed = migrate('100', 1500).catch(() => 'failed');
   await vi.waitFor(
     () => expect(readFileSync(`${rollbackLog}.json`, 'utf8')).toContain('isRollback'),
@@ -146,4 +148,5 @@ test('loses no write of a replicated guest in the next migration', async () => {
   await second.cli('qm', 'stop', '100');
   expectNoGaps(second);
   expect(existsSync(`${rollbackLog}.json`)).toBe(false);
+  expect(readdirSync(join(second.data, 'storage/images/100'))).toEqual(['vm-100-disk-0.raw']);
 });

@@ -21,6 +21,8 @@ describe('VM replication', () => {
     const path = `/nodes/${node.name}/qemu/100/monitor`;
     return node.cli('pvesh', 'create', path, '--command', `qemu-io -d scsi0 "${pattern}"`);
   };
+  const staged = () => readdirSync(images(second)).filter((name) => name.includes('staged'));
+  const isSending = () => expect(staged()).not.toEqual([]);
   const replicate = () => first.cli('pvesr', 'schedule-now', '100-0');
   /**
    * Asserts that the disks are identical on both nodes. `-U` is needed because QEMU has the source images
@@ -60,7 +62,6 @@ describe('VM replication', () => {
     await write('write -P 0xcd 100M 64k');
     expect(await replicate()).toContain('scsi0: sent 64.00 KiB');
     await expectDisksIdentical();
-    expect(existsSync(join(second.data, 'replication/100-0/increment'))).toBe(false);
     expect(await replicate()).toContain('scsi0: sent 0 B');
   });
 
@@ -129,7 +130,6 @@ describe('VM replication', () => {
     await write('write -P 0x55 600M 60M');
     await first.cli('pvesr', 'update', '100-0', '--rate', '1');
     const outcome = replicate().catch(String);
-    const isSending = () => expect(existsSync(join(second.data, 'replication/100-0/increment'))).toBe(true);
     await vi.waitFor(isSending, waitOptions);
     await first.cli('qm', 'set', '100', '--description', 'changed');
     expect(await first.cli('pvesr', 'status')).toContain('SYNCING');
@@ -141,6 +141,30 @@ describe('VM replication', () => {
       await expectDisksIdentical();
     };
     await vi.waitFor(isRepeated, waitOptions);
+  });
+
+  test('stages changes unlisted on the storage of the replica, and removes them after its worker is killed', async () => {
+    await first.cli('qm', 'start', '100');
+    await write('write -P 0x56 600M 60M');
+    await first.cli('pvesr', 'update', '100-0', '--rate', '1');
+    const outcome = replicate().catch(() => 'failed');
+    await vi.waitFor(isSending, waitOptions);
+    expect(readdirSync(join(second.data, 'replication/100-0'))).toEqual(['replica.json']);
+    expect(await second.cli('pvesm', 'list', 'local')).not.toContain('staged');
+    const active = await second.cli(
+      'pvesh',
+      'get',
+      '/nodes/pve2/tasks',
+      '--source',
+      'active',
+      '--output-format',
+      'json',
+    );
+    for (const { pid } of JSON.parse(active) as { pid: number }[]) process.kill(pid, 'SIGKILL');
+    expect(await outcome).toBe('failed');
+    await vi.waitFor(() => expect(staged()).toEqual([]), waitOptions);
+    await run('qemu-io', ['-r', '-c', 'read -P 0x55 600M 60M', join(images(second), 'vm-100-disk-0.qcow2')]);
+    await first.cli('pvesr', 'update', '100-0', '--delete', 'rate');
   });
 
   test('skips a host disk with replicate=0, which still ties the VM to its node', async () => {
@@ -163,7 +187,7 @@ describe('VM replication', () => {
     await first.cli('qm', 'set', '100', '--delete', 'scsi2');
   });
 
-  test('applies an increment that was fully stored before the target node failed', async () => {
+  test('applies an increment that an earlier release had stored before the target node failed', async () => {
     await first.cli('qm', 'start', '100');
     await replicate();
     const folder = join(second.data, 'replication/100-0');

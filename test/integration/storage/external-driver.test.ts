@@ -2,6 +2,7 @@
  * Tests a storage driver from an npm package, as described in docs/adding-a-storage-driver.md. The driver is
  * loaded by package name and must pass the same conformance suite as the built-in drivers.
  */
+
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +14,8 @@ import { loadExternalDrivers } from '../../../packages/server/src/storage/extern
 import { requireStorageType, storageTypes } from '../../../packages/server/src/storage/registry.ts';
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { projectRoot, startNode } from '../../support/node/node.ts';
+import { checkReplicaStaging } from '../../support/storage/replica-staging.ts';
+import { servicesWithStorages } from '../../support/storage/storage-services.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 let folder: string;
@@ -34,6 +37,11 @@ afterAll(() => rm(folder, { recursive: true }));
 it('loads a driver by package name and logs a warning for a missing package', () => {
   expect(requireStorageType(storageTypes, 'folder')).toMatchObject({ required: ['path'], fixed: ['path'] });
   expect(problems).toEqual([expect.objectContaining({ package: 'ryokan-storage-missing' })]);
+});
+
+it('stages the changes to a replica', async () => {
+  const text = `folder: disks\n\tpath ${folder}/replicas\n\tcontent images\n`;
+  await checkReplicaStaging(await servicesWithStorages(text, folder), 'disks');
 });
 
 it('provides guest disks on a node after the documented installation steps', async () => {

@@ -2,6 +2,7 @@
  * Runs the storage driver conformance suite on backends that need a dedicated kernel. Runs in the lab guest
  * (see test/lab).
  */
+
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -25,7 +26,9 @@ import {
 } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { waitFor } from '../../support/node/wait.ts';
 import { killChecks } from '../../support/storage/driver-kills.ts';
+import { checkReplicaStaging } from '../../support/storage/replica-staging.ts';
 import { copyBetweenAllStorages } from '../../support/storage/storage-pairs.ts';
+import { servicesWithStorages } from '../../support/storage/storage-services.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 import {
   addLun,
@@ -313,4 +316,8 @@ it('copies between ZFS and other storage types', async () => {
   await makeVolumeGroup('data');
   await makePool();
   await copyPairs({ 'lvmthin: thin': 'vgname data, thinpool pool', 'zfspool: tank': 'pool tank, sparse' });
+  await checkReplicaStaging(
+    await servicesWithStorages('zfspool: tank\n\tpool tank\n', '/srv/staging'),
+    'tank',
+  );
 });

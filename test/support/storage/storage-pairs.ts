@@ -4,21 +4,16 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdir, open, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { approveFolders } from '../../../packages/server/src/config-store/documents/approvals.ts';
-import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
-import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { withPooledBuffer } from '../../../packages/server/src/host/native/buffer-pool.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
 import type { VolumeFormat } from '../../../packages/server/src/storage/driver.ts';
 import { withNewImage } from '../../../packages/server/src/storage/images/image-writer.ts';
 import { readsAsZeros } from '../../../packages/server/src/storage/images/new-image.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
 import {
   receiveFormats,
   receiveVolume,
@@ -26,6 +21,7 @@ import {
   sendFormats,
   sendVolume,
 } from '../../../packages/server/src/storage/streams/volume-streams.ts';
+import { servicesWithStorages } from './storage-services.ts';
 
 const mib = 1024 ** 2;
 const size = 8 * mib;
@@ -40,27 +36,9 @@ export async function copyBetweenAllStorages(
   folder: string,
   documents: Readonly<Record<string, string>> = {},
 ): Promise<string[]> {
-  const paths = {
-    root: join(folder, 'data'),
-    storage: join(folder, 'data/storage'),
-    run: join(folder, 'run'),
-    spool: join(folder, 'spool'),
-  };
-  for (const path of [paths.run, paths.spool]) await mkdir(path, { recursive: true });
-  const store = new MemoryStore();
-  const secrets = Object.entries(documents).map(([path, secret]) => ({ path, text: secret }));
-  await store.commit([], [{ path: 'storage.cfg', text }, ...secrets]);
+  const services = await servicesWithStorages(text, folder, documents);
+  const { storage } = services;
   const { storages } = parseStorageConfig(text);
-  for (const config of storages)
-    await approveFolders(
-      store,
-      'root@pam',
-      'storageFolders',
-      await authorizeStorageFolders({ store, paths }, config, 'root@pam'),
-    );
-  const log = createLogger('test', 'silent');
-  const storage = createStorageManager({ store, paths, node: 'test', log });
-  const services: StreamServices = { storage, paths };
   const done: string[] = [];
   for (const { storage: source } of storages) {
     const { capabilities } = await storage.driver(source);

@@ -27,6 +27,7 @@
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node
  *     selftest/               report of the last self-test, and what a running one has created
+ *     staged-volumes/         records of the volumes that hold changes to replicas
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/
  *     storage-state/          what storage drivers remember about their backends, such as the GUID of a ZFS pool
  *     spool/                  uploads in progress, owned by the gateway user

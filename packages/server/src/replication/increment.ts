@@ -1,5 +1,5 @@
 /**
- * Defines the increment format, which encodes the changes to a guest's disks both on the wire and in a file.
+ * Defines the increment format, which encodes the changes to a guest's disks on the wire and while they are staged.
  * An increment is a sequence of records, terminated by an end record. Each record has a big-endian header of
  * kind (1 byte), disk (2), offset (8) and length (4), followed by its data. The data of a snapshot mark is
  * JSON.

@@ -1,4 +1,5 @@
 /** Runs the replication jobs of this node's guests on schedule, one at a time unless a run is very long. */
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, hasRenamedConfig, lockOf } from '../guests/core/guest-store.ts';
@@ -15,9 +16,11 @@ import {
   replicationState,
 } from './jobs.ts';
 import { type RunOptions, runLock } from './run.ts';
+import { removeAbandonedSegments } from './staging/cleanup.ts';
 import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
 import { endReplica } from './target/removal.ts';
 import { reportLostVolumes } from './target/report.ts';
+import { requestRollback } from './target/rollback-log.ts';
 
 export interface ReplicationSchedulerParts {
   readonly services: GuestServices;
@@ -131,11 +134,15 @@ export class ReplicationScheduler {
           if (owner === settings.node) await this.reportIfOverdue(job, previous.get(job.id) ?? 0);
           else if (job.target !== settings.node) continue;
           else if (owner === undefined) await this.forget(job);
-          else if (checksReplicas) await reportLostVolumes(services, job);
+          else if (checksReplicas) {
+            await reportLostVolumes(services, job);
+            await requestRollback(services, job);
+          }
         } catch (error) {
           log.warn({ job: job.id, reason: messageOf(error) }, 'a replication job could not be checked');
         }
       }
+      if (checksReplicas) await removeAbandonedSegments(services);
     } catch (error) {
       log.warn({ reason: messageOf(error) }, 'replication jobs could not be checked');
     } finally {

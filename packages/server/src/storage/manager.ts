@@ -61,6 +61,7 @@ export interface StorageManager {
    * type.
    */
   assertContentAllowed(storage: string, content: ContentType): void;
+  /** Omits the volumes in which this node stages changes to replicas. */
   list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
   info(volid: string): Promise<Volume>;
   /**

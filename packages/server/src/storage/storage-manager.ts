@@ -25,6 +25,7 @@ import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
 import { FailedVerifications } from './datastore/failed-verifications.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
+import { fileNameOf, StagedVolumes } from './deletion/staged-volumes.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -151,7 +152,14 @@ class Manager implements StorageManager {
     const { content, vmid } = filter;
     // Drivers list VM and container disks together. Only the type of the owning guest distinguishes them.
     const driverContent = content === 'rootdir' ? 'images' : content;
-    const listing = () => driver.list({ content: driverContent, vmid });
+    const listing = async () => {
+      // Staged volumes may be created and removed during the listing.
+      const staged = new StagedVolumes(this.paths);
+      const before = staged.fileNames();
+      const all = await driver.list({ content: driverContent, vmid });
+      const hidden = new Set([...before, ...staged.fileNames()]);
+      return hidden.size === 0 ? all : all.filter(({ name }) => !hidden.has(fileNameOf(name)));
+    };
     const infos = await this.listings.run(JSON.stringify([storage, driverContent, vmid]), listing);
     // Look up each owner only once, because there may be thousands of volumes.
     const owners = new Map<number, boolean>();
@@ -201,6 +209,7 @@ class Manager implements StorageManager {
   async remove(volid: string, ground: VolumeDeletionGround): Promise<void> {
     assertNotDryRun(`a change of '${volid}'`);
     if (ground !== 'requested') assertDeletable(await this.info(volid), ground);
+    else new StagedVolumes(this.paths).assertNotStaged(volid);
     const { storage, driver, name } = await this.resolve(volid);
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {

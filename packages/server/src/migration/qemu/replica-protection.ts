@@ -26,10 +26,10 @@ export class ReplicaProtection {
   /** Call this after QEMU has exported the disks. Returns false if the source has not asked for protection. */
   async begin(qmp: QmpClient, { volumes, replication }: VmOffer): Promise<boolean> {
     if (!replication?.keepsReplica) return false;
-    const { services, vmid } = this.migration;
+    const { services, vmid, task } = this.migration;
     const replicas = volumes.filter(isWrittenReplica);
     const volids = replicas.map(({ volid }) => withoutBase(volid));
-    this.log = await RollbackLog.open(services.paths, replication.job, volids);
+    this.log = await RollbackLog.open(services, { job: replication.job, vmid, volids }, task);
     const path = join(services.paths.qemuRun, `${vmid}.overwritten`);
     this.server = await NbdServer.listen(path, this.disks);
     for (const [index, { key }] of replicas.entries()) {

@@ -5,20 +5,21 @@ import type { TLSSocket } from 'node:tls';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { type DataAddress, DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, isMark, readRecords, readSplitRecords } from '../increment.ts';
+import {
+  type IncrementPart,
+  isMark,
+  readRecords,
+  readSplitRecords,
+  type SnapshotMark,
+} from '../increment.ts';
 import { readLine } from '../lines.ts';
+import { commitIncrement } from '../staging/pending.ts';
+import { StagedIncrement } from '../staging/staged-increment.ts';
 import type { IncomingReplica } from '../strategy.ts';
 import { applyIncrement, fitVolumes, type ReplicaDisk, shrinkVolumes } from '../target/apply-increment.ts';
-import {
-  commitIncrement,
-  mergeIncrement,
-  replicaPaths,
-  withPointInTime,
-  writeReplica,
-} from '../target/replica.ts';
+import { mergeIncrement, withPointInTime, writeReplica } from '../target/replica.ts';
 import { withSource } from '../target/source-connection.ts';
 import { digestedParts, encodeDigests, withSize } from './compared-disk.ts';
-import { IncrementFile } from './increment-file.ts';
 import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
 export function receiveDisks(incoming: IncomingReplica): Promise<void> {
@@ -56,15 +57,16 @@ async function receiveIncrement(
   // An incomplete volume has no consistent state to protect, so its data is written directly instead of being
   // staged.
   const isDirect = (volid: string) => unfinished.includes(volid);
-  const file = volids.every(isDirect)
+  const staged = volids.every(isDirect)
     ? undefined
-    : new IncrementFile(replicaPaths(services.paths, job).increment);
+    : new StagedIncrement(services, { job, vmid: offer.vmid, volids }, task);
+  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
   try {
     const parts = (async function* () {
       yield* tailRecords;
       yield* data ? readSplitRecords(input, data.connections) : readRecords(input);
     })();
-    const direct = directParts(parts, volids, isDirect, file);
+    const direct = directParts(parts, volids, isDirect, staged);
     const newVolids = offer.volumes.flatMap(({ key, volid }) => (fresh.includes(key) ? [volid] : []));
     const compare = (disks: readonly ReplicaDisk[]) => {
       const comparing = sendDigests(connection, disks, head, task.signal);
@@ -72,39 +74,46 @@ async function receiveIncrement(
       return comparing;
     };
     await applyIncrement(services, volids, direct, task, compare, newVolids);
-    await file?.finish();
-  } catch (error) {
-    file?.abandon();
-    throw error;
+    if (staged) {
+      await staged.finish();
+      await commitIncrement(services.paths, job, { ...result, volumes: volids, segments: staged.segments });
+    }
+  } finally {
+    await staged?.close();
   }
-  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
-  if (file) {
-    await commitIncrement(services.paths, job, { ...result, volumes: volids });
-    await mergeIncrement(services, job, task);
-  } else await writeReplica(services.paths, job, withPointInTime(replica, result));
+  if (staged) await mergeIncrement(services, job, task);
+  else await writeReplica(services.paths, job, withPointInTime(replica, result));
   await shrinkVolumes(services, offer.volumes);
 }
 
-/** Yields the parts that are written directly to volumes, and stages all others in `file`. */
+/** Yields the parts that are written directly to volumes, and stages all others. */
 export async function* directParts(
   parts: AsyncIterable<IncrementPart>,
   volids: readonly string[],
   isDirect: (volid: string) => boolean,
-  file: Pick<IncrementFile, 'add'> | undefined,
+  staged: Pick<StagedIncrement, 'add'> | undefined,
 ): AsyncGenerator<IncrementPart> {
   for await (const part of parts) {
     if (!isMark(part)) {
       if (isDirect(volids[part.disk] ?? '')) yield part;
-      else await file?.add(part);
+      else await staged?.add(part);
       continue;
     }
-    await file?.add(part);
-    const { snapshot, sizes } = part;
-    const disks = snapshot.disks.filter(({ volid }) => isDirect(volid));
-    const own = sizes.map((size, number) => (isDirect(volids[number] ?? '') ? size : 0));
-    if (disks.length > 0) yield { snapshot: { ...snapshot, disks }, sizes: own };
+    // A direct volume is complete before the merge, which would zero it beyond the size of an earlier state.
+    await staged?.add(markFor(part, volids, (volid) => !isDirect(volid)));
+    const direct = markFor(part, volids, isDirect);
+    if (direct.snapshot.disks.length > 0) yield direct;
   }
 }
+
+const markFor = (
+  { snapshot, sizes }: SnapshotMark,
+  volids: readonly string[],
+  applies: (volid: string) => boolean,
+): SnapshotMark => ({
+  snapshot: { ...snapshot, disks: snapshot.disks.filter(({ volid }) => applies(volid)) },
+  sizes: sizes.map((size, number) => (applies(volids[number] ?? '') ? size : 0)),
+});
 
 /** Sends the digests of the disks in `compare` mode, so that the source can compare them with its own. */
 async function sendDigests(

@@ -136,6 +136,7 @@ async function sendIncrement(
     ...({ mode: 'snapshot', restart: false, disks } as const),
     skipsFreeze: job.skipsFreeze,
     scratch: parseVolumeId(volumes[0]?.volid ?? '').storage,
+    prefersOwnStorage: true,
     tracking: { storage: series, uuid: head.moment, since, granularity },
   };
   await readVm(services, guest, options, task, async ({ open }) => {

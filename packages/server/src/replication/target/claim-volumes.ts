@@ -2,6 +2,7 @@
  * Frees the volume names that a replication run needs. A run overwrites only its own unchanged replica. Anything else
  * under these names is set aside, or makes the run fail if its origin is unknown.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -11,6 +12,7 @@ import { setAsideVolume } from '../../guests/core/set-aside.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isFirstRun, replicationState } from '../jobs.ts';
 import type { ReplicaOffer } from '../protocol.ts';
+import { removeUncommittedData } from '../staging/cleanup.ts';
 import {
   assertNotInUse,
   failoverReason,
@@ -39,6 +41,8 @@ export async function claimVolumes(
   task: ClaimTask,
 ): Promise<void> {
   const { paths, storage, settings } = services;
+  // An earlier release may have filled the data folder, which the following steps write to.
+  await removeUncommittedData(services, job);
   await setOtherReplicasAside(services, job, offer, task);
   const setAside = async (volid: string, reason: Text) =>
     warnSetAside(task, await setAsideVolume(services, volid, { reason, freeName: true }), reason);

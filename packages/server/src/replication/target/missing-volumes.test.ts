@@ -14,9 +14,11 @@ import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/storage-manager.ts';
 import { bytesOf, endRecord } from '../increment.ts';
+import { replicaPaths } from '../replica-files.ts';
+import { commitIncrement } from '../staging/pending.ts';
 import { forgetMissingReplicaVolumes } from './missing-volumes.ts';
 import { promoteReplica } from './promote.ts';
-import { commitIncrement, readReplica, replicaPaths, writeReplica } from './replica.ts';
+import { readReplica, writeReplica } from './replica.ts';
 
 const job = '100-0';
 const first = 'local:100/vm-100-disk-0.raw';

@@ -1,10 +1,12 @@
 /** Ends a replica on this node after the user has removed its job or destroyed its guest. */
+
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { removeVolumeIfExists } from '../../guests/core/owned-volumes.ts';
 import { findReference } from '../../guests/core/undo-volume.ts';
 import { isFirstRun, replicationState } from '../jobs.ts';
+import { removeUncommittedData } from '../staging/cleanup.ts';
 import {
   assertNotInUse,
   isOwnReplica,
@@ -41,6 +43,7 @@ export function endReplica(services: GuestServices, job: string, { keep = false 
     if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
     for (const volid of replica?.volumes ?? []) await removeReplicaVolume(services, volid);
     await removeReplicaMetadata(paths, job);
+    await removeUncommittedData(services, job);
     return true;
   });
 }

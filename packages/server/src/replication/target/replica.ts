@@ -2,30 +2,28 @@
  * Manages the local replica of another node's guest. Its volumes have the same names as on the source, so the
  * guest's config is also valid here. DATA/replication/JOB contains:
  * - replica.json: the points in time that the volumes correspond to.
- * - increment: the changes since then for all disks. It is complete once `increment.json` exists.
- * - increment.json: the volumes that the increment applies to.
+ * - increment.json: a committed increment, whose data is on the storages of the volumes. See ../staging/.
  *
  * An increment is merged only after it is complete and on disk, and an interrupted merge is repeated. The
  * volumes therefore always match one point in time, or can be brought to one without the source node.
  */
-import { createReadStream, existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { Type } from '@ryokan/api/schema/types.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
 import { guestDriver } from '../../guests/drivers.ts';
-import { syncFolder, writeFileAtomic } from '../../host/files.ts';
+import { writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { defineStateFile } from '../../host/records/state-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { ByteReader } from '../../util/byte-reader.ts';
-import { readLoggedRecords, readRecords } from '../increment.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
 import type { ReplicaGuest } from '../protocol.ts';
-import { applyIncrement, partsForVolumes } from './apply-increment.ts';
+import { inDataFolder, readReplicaFile, replicaPaths, replicationFolder } from '../replica-files.ts';
+import { removeUncommittedData } from '../staging/cleanup.ts';
+import { applyPendingIncrement } from '../staging/merge.ts';
+import { dropPendingIncrement, type ReplicaPointInTime, readPendingIncrement } from '../staging/pending.ts';
+import { LostSegmentError } from '../staging/segment.ts';
 import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
 import { removeReplicaCheckpoint, rollBackToReplicaCheckpoint } from './tree-snapshots.ts';
 
@@ -69,53 +67,16 @@ export interface Replica {
  */
 const maxPointsInTime = 5;
 
-interface ReplicaPointInTime {
-  readonly moment: string;
-  readonly snapshots?: readonly ReplicaSnapshot[];
-}
-
-/** A rollback leads back to the replica's present point in time. See rollback-log.ts. */
-type PendingIncrement = (ReplicaPointInTime | { readonly isRollback: true }) & {
-  /** Volume IDs in the order of the increment's disk numbers. */
-  readonly volumes: readonly string[];
-};
-
 /** Name of the lock for a replica and its record. A run holds it in the background. */
 export const replicaLock = (job: string): string => `replica-${job}`;
 
-const replicationFolder = (paths: DataPaths): string => join(paths.root, 'replication');
-
-export function replicaPaths(paths: DataPaths, job: string) {
-  const folder = join(replicationFolder(paths), job);
-  return {
-    folder,
-    replica: join(folder, 'replica.json'),
-    increment: join(folder, 'increment'),
-    pending: join(folder, 'increment.json'),
-  };
-}
-
-const read = <T>(file: string): T | undefined =>
-  defineStateFile<T, void>({ path: () => file, schema: Type.Object({}), onDamage: 'refuse' }).read();
-
 export const readReplica = (paths: DataPaths, job: string): Replica | undefined =>
-  read<Replica>(replicaPaths(paths, job).replica);
+  readReplicaFile<Replica>(replicaPaths(paths, job).replica);
 
 export async function writeReplica(paths: DataPaths, job: string, replica: Replica): Promise<void> {
   const files = replicaPaths(paths, job);
-  await mkdir(files.folder, { recursive: true, mode: 0o700 });
-  await writeFileAtomic(files.replica, JSON.stringify(replica), { mode: 0o600 });
-}
-
-/**
- * Marks an increment as completely written to disk. From this point on it will be merged, even after a crash.
- */
-export async function commitIncrement(
-  paths: DataPaths,
-  job: string,
-  pending: PendingIncrement,
-): Promise<void> {
-  await writeFileAtomic(replicaPaths(paths, job).pending, JSON.stringify(pending), { mode: 0o600 });
+  await inDataFolder(paths, mkdir(files.folder, { recursive: true, mode: 0o700 }));
+  await inDataFolder(paths, writeFileAtomic(files.replica, JSON.stringify(replica), { mode: 0o600 }));
 }
 
 /**
@@ -128,26 +89,31 @@ export async function mergeIncrement(
   task: Pick<TaskContext, 'signal' | 'undo'>,
 ): Promise<void> {
   const { paths } = services;
-  const files = replicaPaths(paths, job);
-  const pending = read<PendingIncrement>(files.pending);
+  const pending = readPendingIncrement(paths, job);
   const replica = readReplica(paths, job);
   if (replica?.trees === 'syncing') {
     await rollBackToReplicaCheckpoint(services, job, replica.volumes, replica.snapshots ?? []);
     await writeReplica(paths, job, { ...replica, trees: 'whole' });
   } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
+  let loss: LostSegmentError | undefined;
   if (pending && replica) {
-    const input = new ByteReader(createReadStream(files.increment, { highWaterMark: 1024 ** 2 }));
-    const parts = 'isRollback' in pending ? readLoggedRecords(input) : readRecords(input);
+    // The writes of an interrupted merge must not be taken for those of another program.
+    const merging = { ...replica, modified: undefined };
+    if (replica.modified) await writeReplica(paths, job, merging);
     // The name of a volume that was freed in the meantime may belong to another disk now.
     const kept = pending.volumes.filter((volid) => replica.volumes.includes(volid));
-    await applyIncrement(services, kept, partsForVolumes(parts, pending.volumes, kept), task);
-    const merged =
-      'isRollback' in pending ? { ...replica, modified: undefined } : withPointInTime(replica, pending);
-    await writeReplica(paths, job, merged);
+    try {
+      await applyPendingIncrement(services, job, pending, kept, task);
+      if (!('isRollback' in pending)) await writeReplica(paths, job, withPointInTime(merging, pending));
+    } catch (error) {
+      if (!(error instanceof LostSegmentError)) throw error;
+      loss = error;
+      await writeReplica(paths, job, { ...merging, moments: [], unfinished: replica.volumes });
+    }
   }
-  await rm(files.pending, { force: true });
-  if (pending) await syncFolder(files.folder);
-  await rm(files.increment, { force: true });
+  if (pending) await dropPendingIncrement(paths, job);
+  await removeUncommittedData(services, job);
+  if (loss) throw loss;
 }
 
 export const withPointInTime = (

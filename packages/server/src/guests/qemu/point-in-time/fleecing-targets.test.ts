@@ -42,3 +42,27 @@ test('watches an image file on another storage than its disk', async () => {
   await targets.add({ key: 'scsi0', volid }, { scratch: 'other' });
   expect(await Promise.all(targets.spaceChecks.map((check) => check.isLow()))).toEqual([false]);
 }, 60_000);
+
+test('puts each image on the storage of its disk, and names only the storage that fills up', async () => {
+  const free: Record<string, number> = { system: 200, data: 200 };
+  const services = testServices({
+    storage: {
+      info: async () => ({ size: 100 }),
+      driver: async (id: string) => ({
+        capabilities: { thin: true },
+        status: async () => ({ total: 1000, available: free[id] ?? 0 }),
+      }),
+      allocate: async (id: string) => `${id}:vm-100-disk-9`,
+      imageSource: async () => ({}),
+    },
+  });
+  const targets = new FleecingTargets(services, 100, 2, testTask());
+  for (const id of ['system', 'data'])
+    await targets.add(
+      { key: id, volid: `${id}:vm-100-disk-0` },
+      { scratch: 'system', prefersOwnStorage: true },
+    );
+  free.data = 10;
+  expect(await Promise.all(targets.spaceChecks.map((check) => check.isLow()))).toEqual([false, true]);
+  expect(JSON.stringify(targets.failure)).not.toContain('system');
+});

@@ -1,7 +1,7 @@
 /** Provides the places to which QEMU copies the blocks that a guest overwrites: an image, or else a buffer in memory. */
 import { stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { textOf } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { NbdServer } from '../../../storage/nbd/server.ts';
@@ -24,6 +24,8 @@ const bufferWaitSeconds = 10;
 export interface FleecingPlaces {
   /** Storage for the temporary images. */
   readonly scratch: string;
+  /** Uses `scratch` only for a disk whose own storage has no space for the image. For tasks without `--fleecing`. */
+  readonly prefersOwnStorage?: boolean | undefined;
   /**
    * Yields the storages to try for a disk's fleecing image, instead of `scratch`. If none takes the image, the disk is
    * not fleeced, and the reader must follow its `ChunkOrder`.
@@ -43,8 +45,10 @@ export class FleecingTargets {
   readonly buffers = new Map<string, OverwriteBuffer>();
   hasStalled = false;
   private readonly images: string[] = [];
-  private readonly fileChecks: SpaceCheck[] = [];
+  private readonly fileChecks: [storage: string, check: SpaceCheck][] = [];
   private readonly poolChecks = new Map<string, PoolSpaceCheck>();
+  private readonly lowStorages = new Set<string>();
+  private isOnOwnStorage = false;
   private server: NbdServer | undefined;
 
   constructor(
@@ -54,7 +58,11 @@ export class FleecingTargets {
     private readonly task: TaskContext,
   ) {}
 
-  async add(disk: GuestDisk, { scratch, fleecingStorages }: FleecingPlaces): Promise<FleecingTarget> {
+  async add(
+    disk: GuestDisk,
+    { scratch, prefersOwnStorage, fleecingStorages }: FleecingPlaces,
+  ): Promise<FleecingTarget> {
+    if (prefersOwnStorage) return this.addOwnImage(disk, scratch);
     if (!fleecingStorages) return this.addImage(disk, scratch);
     const { task } = this;
     for await (const storage of fleecingStorages(disk)) {
@@ -85,14 +93,26 @@ export class FleecingTargets {
       return msg(
         'backup.targetTooSlow',
       )`the backup was given up so that the guest can keep writing, because the backup storage did not keep up. Check that storage, or use a fleecing image: --fleecing 1,storage=NAME`;
-    const storages = [...new Set(this.images.map((volid) => parseVolumeId(volid).storage))].join("', '");
+    const all = new Set(this.images.map((volid) => parseVolumeId(volid).storage));
+    const storages = [...(this.lowStorages.size > 0 ? this.lowStorages : all)].join("', '");
+    if (this.isOnOwnStorage)
+      return msg(
+        'replication.sourceFull',
+      )`Storage '${storages}' on node '${this.services.settings.node}' could not hold what the guest overwrote during the run. Free up space there`;
     return msg(
       'backup.momentLost',
     )`the temporary image on storage '${storages}' could not hold what the guest overwrites. Choose another storage for it: --fleecing storage=NAME`;
   }
 
   get spaceChecks(): SpaceCheck[] {
-    return [...this.fileChecks, ...this.poolChecks.values()];
+    return [...this.fileChecks, ...this.poolChecks].map(([storage, check]) => ({
+      intervalMs: check.intervalMs,
+      isLow: async () => {
+        const isLow = await check.isLow();
+        if (isLow) this.lowStorages.add(storage);
+        return isLow;
+      },
+    }));
   }
 
   /** Lets all waiting guest writes continue. The disks cannot be read afterward. */
@@ -110,6 +130,15 @@ export class FleecingTargets {
       await this.services.storage
         .remove(volid, 'created-by-task')
         .catch((error) => this.task.warn(textOf(error)));
+  }
+
+  private addOwnImage(disk: GuestDisk, fallback: string): Promise<FleecingTarget> {
+    this.isOnOwnStorage = true;
+    const own = parseVolumeId(disk.volid).storage;
+    return this.addImage(disk, own).catch((error: unknown) => {
+      if (own === fallback || !(error instanceof RyokanError) || error.code !== 'no-space') throw error;
+      return this.addImage(disk, fallback);
+    });
   }
 
   private async addImage({ volid }: GuestDisk, storageId: string): Promise<FleecingTarget> {
@@ -130,7 +159,7 @@ export class FleecingTargets {
     const path = grows ? await storage.path(allocated) : undefined;
     if (path !== undefined && (await stat(path)).isFile()) {
       await truncate(path, size);
-      this.fileChecks.push(fileSpaceCheck(path));
+      this.fileChecks.push([storageId, fileSpaceCheck(path)]);
     } else if (capabilities.thin) {
       if (grows && size > initialImageBytes) await storage.resize(allocated, size);
       const check = this.poolChecks.get(storageId) ?? new PoolSpaceCheck(driver, await driver.status());

@@ -106,6 +106,7 @@ export async function readVm(
   };
   const fleecingOptions = {
     scratch,
+    prefersOwnStorage: options.prefersOwnStorage,
     fleecingStorages: options.fleecingStorages,
     tracking,
     ...(mode === 'snapshot' && !options.skipsFreeze ? {} : { hold }),

@@ -91,8 +91,6 @@ export const migration = {
   'migration.disksTooBusy':
     'ゲストのディスクへの書き込みに転送が追いつきません。ゲストの負荷を下げるか、帯域幅の上限を引き上げてください。',
   'migration.writesThrottled': 'ゲストのディスクへの書き込みに転送が追いつかないため、書き込みを減速します。',
-  'migration.noRollbackSpace':
-    'マイグレーションで上書きされるレプリカのデータを保存する空き容量が「{0}」にありません。空き容量を確保するか、ゲストの書き込みが少ないときにマイグレーションしてください。',
   'migration.peerDead':
     '転送中に、ノード「{0}」({1}) が応答しなくなりました。そのノードとネットワークを確認してから、もう一度実行してください。',
   'migration.asideInterrupted':
