@@ -59,6 +59,10 @@ class ArgumentReader implements ParsedArguments {
   read(): void {
     while (this.position < this.argv.length) {
       const word = this.argv[this.position++] as string;
+      if (this.spec.endsWithCommand && this.positional.length === this.spec.args.length) {
+        this.positional.push(word, ...this.argv.slice(this.position));
+        break;
+      }
       if (word === '--') {
         this.positional.push(...this.argv.slice(this.position));
         break;

@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
-import type { ParamValues } from '../../arguments.ts';
+import { type ParamValues, parseArguments } from '../../arguments.ts';
 import { ApiError } from '../../errors.ts';
 import type { System } from '../../system.ts';
 import { runTest } from '../../test-support.ts';
 import { UnixTransport } from '../../transport.ts';
+import { sshCommand } from './ssh.ts';
 
 const guests = [
   { type: 'qemu', vmid: 100, node: 'pve1', name: 'web', status: 'running', uid: 'a' },
@@ -71,6 +72,38 @@ test('waits until HA has stopped a guest, and sends HA a start even if the guest
   expect(waits).toBe(3);
 });
 
+test.each([
+  ['db', '/nodes/pve2/lxc/101', { frozen: 1 }],
+  ['web', '/nodes/pve1/qemu/100', { qmpstatus: 'io-error' }],
+])('resumes the paused guest %s, and does not wait for its SSH', async (name, path, state) => {
+  const responses = {
+    [`${path}/status/current`]: { status: 'running', ...state },
+    [`${path}/connection`]: { state: 'waiting' },
+  };
+  expect((await run(`ryokan start ${name}`, responses)).changes).toEqual([`POST ${path}/status/resume`]);
+  expect((await run(`ryokan ssh ${name} --timeout 0`, responses)).err).toContain('is paused');
+});
+
+test('leaves the options of a remote command to that command', async () => {
+  expect(parseArguments(sshCommand.spec, 'web --user ann rm -i a -- b'.split(' ')).params).toEqual({
+    guest: 'web',
+    user: 'ann',
+    command: ['rm', '-i', 'a', '--', 'b'],
+  });
+  const stopped = { '/nodes/pve1/qemu/100/connection': { state: 'stopped' } };
+  expect((await run('ryokan ssh web df -h', stopped)).err).toContain('is stopped');
+});
+
+test('removes a hibernated VM', async () => {
+  const state = { status: 'stopped', lock: 'suspended' };
+  const path = '/nodes/pve1/qemu/100';
+  const { changes } = await run('ryokan remove web --yes', {
+    [`${path}/config`]: state,
+    [`${path}/status/current`]: state,
+  });
+  expect(changes).toEqual([`DELETE ${path} purge=1&skiplock=1`]);
+});
+
 test('suggests a similar name, but does not act on it', async () => {
   expect(await run('ryokan stop wbe')).toMatchObject({ changes: [], err: expect.stringContaining("'web'") });
 });
@@ -129,6 +162,42 @@ test('restores the newest backup of a guest that has had two VMIDs, with its MAC
     '/nodes/pve2/vzdump/extractconfig new': 'meta: ctime=1,uid=m\nname: mail\n',
   });
   expect(changes).toEqual(['POST /nodes/pve2/qemu archive=new&vmid=105']);
+});
+
+test.each([
+  ['has another name', 'meta: uid=m\nname: post\n', ['POST /nodes/pve2/qemu archive=new&vmid=105']],
+  ['cannot be read', '', []],
+])('does not restore an older backup if the newest one %s', async (_, config, expected) => {
+  const { changes } = await run('ryokan restore mail', {
+    ...backups,
+    '/nodes/pve2/vzdump/extractconfig old': 'meta: uid=m\nname: mail\n',
+    '/nodes/pve2/vzdump/extractconfig new': config,
+  });
+  expect(changes).toEqual(expected);
+});
+
+test('restores a shared backup on a node with the storage and the bridge of the guest', async () => {
+  const status = 'available';
+  const responses = {
+    '/cluster/resources storage': [
+      ...['pve1', 'pve2', 'pve3'].map((node) => ({
+        node,
+        status,
+        storage: 'nas',
+        content: 'backup',
+        shared: 1,
+      })),
+      ...['pve2', 'pve3'].map((node) => ({ node, status, storage: 'ssd' })),
+    ],
+    '/nodes/pve1/storage/nas/content': [{ volid: 'a', vmid: 200, format: 'vma', ctime: 1 }],
+    '/nodes/pve1/vzdump/extractconfig a': 'name: mail\nnet0: virtio,bridge=vmbr1\nscsi0: ssd:disk\n',
+    '/nodes/pve2/network any_bridge': [],
+    '/nodes/pve3/network any_bridge': [{ iface: 'vmbr1' }],
+  };
+  const restore = async (words: string) => (await run(`ryokan restore ${words}`, responses)).changes;
+  expect(await restore('mail')).toEqual(['POST /nodes/pve3/qemu archive=a&vmid=200']);
+  expect(await restore('mail --node pve2')).toEqual(['POST /nodes/pve2/qemu archive=a&vmid=200']);
+  expect(await restore('mail --node pve4')).toEqual([]);
 });
 
 test('advises replacing a guest only with its own backup', async () => {

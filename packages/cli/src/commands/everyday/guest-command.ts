@@ -41,6 +41,8 @@ export function note({ system, output }: Session, line: string): void {
 export interface GuestStatus {
   readonly status: 'running' | 'stopped';
   readonly qmpstatus?: string;
+  readonly lock?: string;
+  readonly frozen?: 0 | 1;
   readonly uptime?: number;
   readonly ha?: { readonly managed?: 0 | 1; readonly state?: string };
 }
@@ -48,6 +50,9 @@ export interface GuestStatus {
 /** Asks the guest's node, because the resource list can be a few seconds old. */
 export const currentStatus = async ({ api }: Session, guest: GuestRow): Promise<GuestStatus> =>
   (await api.call('GET', `${guestPath(guest)}/status/current`, {})).data as GuestStatus;
+
+export const isPaused = ({ qmpstatus = '', frozen }: GuestStatus): boolean =>
+  frozen === 1 || ['paused', 'suspended', 'prelaunch', 'io-error'].includes(qmpstatus);
 
 /** HA can wait for a shutdown, and try a start on several nodes. */
 const haWaitMs = 600_000;

@@ -10,6 +10,7 @@ import {
   type GuestStatus,
   guestHelp,
   guestSpec,
+  isPaused,
   namedGuests,
   note,
   runTask,
@@ -42,8 +43,6 @@ async function power(
   return code;
 }
 
-const isPaused = ({ qmpstatus = '' }: GuestStatus): boolean => ['paused', 'suspended'].includes(qmpstatus);
-
 function unchanged(session: Session, guest: GuestRow, { status }: GuestStatus): number {
   note(session, `${guestLabel(guest)} is already ${status}`);
   return exitCode.ok;
@@ -60,6 +59,8 @@ const start: LocalCommand = {
   run: async (session, parsed) =>
     forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
       const status = await currentStatus(session, guest);
+      // A backup of a stopped VM also runs QEMU in the state `prelaunch`, and must not be resumed.
+      if (status.qmpstatus === 'prelaunch' && status.lock) return power(session, guest, status, 'start');
       if (status.status === 'running' && isPaused(status)) return power(session, guest, status, 'resume');
       // HA may be about to stop a running guest, and must still get the request.
       const isNeeded = status.status === 'stopped' || status.ha?.managed;

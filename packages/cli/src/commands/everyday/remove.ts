@@ -16,6 +16,9 @@ import {
 
 const spec = guestSpec('remove', 'several', { yes: { type: 'boolean' } });
 
+/** The lock of a hibernated VM. Unlike the others, it belongs to no operation that will end. */
+const hibernated = 'suspended';
+
 /** The node checks this too, but only after the guest has been powered off. */
 async function assertRemovable({ api }: Session, guest: GuestRow): Promise<void> {
   const { data } = await api.call('GET', `${guestPath(guest)}/config`, {});
@@ -26,7 +29,7 @@ async function assertRemovable({ api }: Session, guest: GuestRow): Promise<void>
       500,
       `${guestLabel(guest)} is protected, so nothing was removed. To allow it, run '${program} set ${guest.vmid} --protection 0' on ${guest.node}.`,
     );
-  if (lock !== undefined)
+  if (lock !== undefined && lock !== hibernated)
     throw new ApiError(
       500,
       `${guestLabel(guest)} is locked (${lock}), so nothing was removed. Wait until that operation has ended.`,
@@ -58,7 +61,7 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
 
 async function remove(session: Session, guest: GuestRow): Promise<number> {
   const path = guestPath(guest);
-  const { status, ha } = await currentStatus(session, guest);
+  const { status, ha, lock } = await currentStatus(session, guest);
   if (status === 'running') {
     note(session, `Stopping ${guestLabel(guest)}`);
     const code = await runTask(
@@ -72,7 +75,7 @@ async function remove(session: Session, guest: GuestRow): Promise<number> {
     if (ha?.managed) await waitForHa(session, guest, 'stopped');
   }
   note(session, `Removing ${guestLabel(guest)}`);
-  return runTask(session, 'DELETE', path, { purge: '1' });
+  return runTask(session, 'DELETE', path, { purge: '1', ...(lock === hibernated ? { skiplock: '1' } : {}) });
 }
 
 export const removeCommand: LocalCommand = {

@@ -10,6 +10,8 @@ import { apiParams, guestSpec, note, runTask } from './guest-command.ts';
 interface Backup {
   /** A node that can read the backup. */
   readonly node: string;
+  /** All nodes that have its storage. */
+  readonly nodes: readonly string[];
   readonly volid: string;
   readonly vmid: number;
   readonly format: string;
@@ -23,21 +25,34 @@ interface StorageRow {
   readonly storage: string;
   readonly content?: string;
   readonly shared?: 0 | 1;
+  readonly status?: string;
 }
+
+const listStorages = async ({ api }: Session) =>
+  (await api.call('GET', '/cluster/resources', { type: 'storage' })).data as StorageRow[];
+
+const nodesWith = (rows: readonly StorageRow[], id: string): string[] =>
+  rows.filter(({ storage, status }) => storage === id && status === 'available').map(({ node }) => node);
 
 /** Returns the backups of all nodes, newest first. A source that cannot be read is reported. */
 async function listBackups(session: Session): Promise<Backup[]> {
   const { api, localNode } = session;
-  const rows = (await api.call('GET', '/cluster/resources', { type: 'storage' })).data as StorageRow[];
+  const rows = await listStorages(session);
   const storages = rows
     .filter(({ content }) => content?.split(',').includes('backup'))
     .sort((a, b) => Number(b.node === localNode) - Number(a.node === localNode))
+    .sort((a, b) => Number(b.status === 'available') - Number(a.status === 'available'))
     .filter(
       (row, index, all) => !row.shared || all.findIndex(({ storage }) => storage === row.storage) === index,
     );
-  const lists = storages.map(({ node, storage }) =>
+  const lists = storages.map(({ node, storage, shared }) =>
     api.call('GET', `/nodes/${node}/storage/${storage}/content`, { content: 'backup' }).then(
-      ({ data }) => (data as Backup[]).map((backup) => ({ ...backup, node })),
+      ({ data }) =>
+        (data as Backup[]).map((backup) => ({
+          ...backup,
+          node,
+          nodes: [...new Set([node, ...(shared ? nodesWith(rows, storage) : [])])],
+        })),
       (error: unknown) => {
         session.system.err(`The storage ${storage} on ${node} may have newer backups: ${errorText(error)}`);
         return [];
@@ -51,6 +66,8 @@ async function listBackups(session: Session): Promise<Backup[]> {
 }
 
 interface IdentifiedBackup extends Backup {
+  /** Empty if the backup cannot be read. */
+  readonly config: string;
   readonly name: string | undefined;
   /** The guest's permanent ID, which outlasts a change of its VMID. Backups of Proxmox VE have none. */
   readonly uid: string | undefined;
@@ -68,6 +85,7 @@ async function identify(session: Session, backup: Backup): Promise<IdentifiedBac
   );
   return {
     ...backup,
+    config,
     name: /^(?:host)?name: *(.*)$/m.exec(config)?.[1],
     uid: /^meta:.*\buid=([^,\n]+)/m.exec(config)?.[1],
   };
@@ -104,6 +122,19 @@ async function backupsNamed(
   return [...found.values()];
 }
 
+/** The guest may have been renamed later. A later backup that cannot be read may be its newest one, too. */
+async function newestOfGuest(
+  session: Session,
+  backups: readonly Backup[],
+  named: IdentifiedBackup,
+): Promise<IdentifiedBackup> {
+  for (const backup of backups.filter(({ vmid, ctime }) => vmid === named.vmid && ctime > named.ctime)) {
+    const later = await identify(session, backup);
+    if (later.config === '' || (later.uid !== undefined && later.uid === named.uid)) return later;
+  }
+  return named;
+}
+
 const typeOf = (format: string) => (/^(?:vma|pbs-vm)/.test(format) ? 'qemu' : 'lxc');
 
 const describe = ({ format, vmid, ctime, volid, node }: Backup): string =>
@@ -114,17 +145,18 @@ async function findBackup(session: Session, typed: string): Promise<IdentifiedBa
   const backups = await listBackups(session);
   const byVmid = backups.find(({ vmid }) => String(vmid) === foldName(typed));
   const matches = byVmid ? [await identify(session, byVmid)] : await backupsNamed(session, backups, typed);
-  const [backup, other] = matches;
-  if (!backup) throw new ApiError(404, `No backup has a guest with the name or VMID '${printable(typed)}'.`);
+  const [match, other] = matches;
+  if (!match) throw new ApiError(404, `No backup has a guest with the name or VMID '${printable(typed)}'.`);
   if (other)
     throw new ApiError(
       400,
       `Several guests were named '${printable(typed)}', so nothing was restored. Use the VMID of one:\n${matches.map((match) => `  ${describe(match)}`).join('\n')}`,
     );
-  if (backup.damaged || backup.verification?.state === 'failed')
+  const backup = await newestOfGuest(session, backups, match);
+  if (backup.config === '' || backup.damaged || backup.verification?.state === 'failed')
     throw new ApiError(
       500,
-      `The newest backup is damaged: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'.`,
+      `The newest backup is damaged or unreadable: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'.`,
     );
   return backup;
 }
@@ -151,9 +183,35 @@ function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): v
     );
 }
 
+/** Of the nodes that share the backup, prefers one with the guest's storages, and then one with its bridges too. */
+async function chooseNode(
+  session: Session,
+  { node, nodes, config }: IdentifiedBackup,
+  storage: string | undefined,
+): Promise<string> {
+  if (nodes.length === 1) return node;
+  const namesIn = (pattern: RegExp) => [...config.matchAll(pattern)].map(([, name = '']) => name);
+  const storages = storage
+    ? [storage]
+    : namesIn(/^(?:rootfs|(?:mp|ide|sata|scsi|virtio|efidisk|tpmstate)\d+): ([\w.-]+):/gm);
+  const bridges = namesIn(/^net\d+:.*\bbridge=([^,\n]+)/gm);
+  const rows = await listStorages(session);
+  const candidates = nodes.filter((name) => storages.every((id) => nodesWith(rows, id).includes(name)));
+  for (const candidate of candidates) {
+    const present = await session.api.call('GET', `/nodes/${candidate}/network`, { type: 'any_bridge' }).then(
+      ({ data }) => (data as { iface: string }[]).map(({ iface }) => iface),
+      () => undefined,
+    );
+    if (present && bridges.every((bridge) => present.includes(bridge))) return candidate;
+  }
+  return candidates[0] ?? node;
+}
+
 export const restoreCommand: LocalCommand = {
   spec: guestSpec('restore', 'one', {
     storage: { type: 'string', format: 'pve-storage-id' },
+    node: { type: 'string', format: 'pve-node' },
+    pool: { type: 'string', format: 'pve-poolid' },
     start: { type: 'boolean' },
   }),
   description:
@@ -161,6 +219,8 @@ export const restoreCommand: LocalCommand = {
   paramHelp: {
     guest: { description: 'Name or VMID that the guest had.' },
     storage: { description: 'Storage for all disks.', default: 'the original storages' },
+    node: { description: 'Node for the guest.', default: 'one with its storages and bridges' },
+    pool: { description: 'Pool to add the guest to.' },
     start: { description: 'Start the guest afterwards.' },
   },
   async run(session, parsed) {
@@ -168,18 +228,34 @@ export const restoreCommand: LocalCommand = {
     const guests = await listGuests(session);
     const backup = await findBackup(session, typed);
     assertRemoved(guests, backup);
-    const { node, volid } = backup;
+    const { volid, nodes } = backup;
+    const { node: _node, ...options } = apiParams(parsed);
+    const node =
+      singleParam(parsed, 'node') ?? (await chooseNode(session, backup, singleParam(parsed, 'storage')));
+    if (!nodes.includes(node))
+      throw new ApiError(
+        400,
+        `'${printable(node)}' cannot read the newest backup. Choose ${nodes.join(' or ')}.`,
+      );
     const type = typeOf(backup.format);
     const isTaken = guests.some(({ vmid }) => vmid === backup.vmid);
     const vmid = String(isTaken ? (await session.api.call('GET', '/cluster/nextid', {})).data : backup.vmid);
-    note(session, `Restoring ${describe(backup)}${isTaken ? `, with the new VMID ${vmid}` : ''}`);
+    note(
+      session,
+      `Restoring ${describe({ ...backup, node })}${isTaken ? `, with the new VMID ${vmid}` : ''}`,
+    );
     const code = await runTask(session, 'POST', `/nodes/${node}/${type}`, {
-      ...apiParams(parsed),
+      ...options,
       ...(type === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
       // Without a permanent ID, the guest with the old VMID may be the original, with the same MAC addresses.
       ...(isTaken && backup.uid === undefined ? { unique: '1' } : {}),
       vmid,
     });
+    if (code === exitCode.ok)
+      note(
+        session,
+        `A backup does not include the guest's pool, permissions, HA or jobs. Check them for ${guestLabel({ type, vmid: Number(vmid), name: backup.name ?? '' })}.`,
+      );
     if (code === exitCode.ok && singleParam(parsed, 'start') !== '1')
       note(session, `To start it: ryokan start ${vmid}`);
     return code;

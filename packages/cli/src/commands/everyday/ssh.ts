@@ -7,7 +7,7 @@ import { runProgram } from '../../run-program.ts';
 import type { Session } from '../../session.ts';
 import { readConnection } from './connection.ts';
 import { findGuest, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
-import { currentStatus, guestHelp, guestSpec, note } from './guest-command.ts';
+import { currentStatus, guestHelp, guestSpec, isPaused, note } from './guest-command.ts';
 import { identityFiles } from './ssh-keys.ts';
 
 /** A guest whose SSH server does not respond counts as booting for this long after its start. */
@@ -22,7 +22,11 @@ async function waitForConnection(
 ): Promise<GuestConnection> {
   let connection = await readConnection(session, guest);
   if (connection.state !== 'waiting') return connection;
-  const seconds = timeoutSeconds ?? bootSeconds - ((await currentStatus(session, guest)).uptime ?? 0);
+  const status = await currentStatus(session, guest);
+  // A task that has locked the guest resumes it by itself.
+  if (isPaused(status) && !status.lock)
+    throw new ApiError(500, `${guestLabel(guest)} is paused. Resume it with 'ryokan start ${guest.vmid}'.`);
+  const seconds = timeoutSeconds ?? bootSeconds - (status.uptime ?? 0);
   const deadline = Date.now() + seconds * 1000;
   if (seconds > 0) note(session, `Waiting for SSH in ${guestLabel(guest)}; Ctrl-C ends only the wait`);
   while (connection.state === 'waiting' && Date.now() < deadline) {
@@ -78,12 +82,12 @@ const spec = guestSpec('ssh', 'one', {
 });
 
 export const sshCommand: LocalCommand = {
-  spec: { ...spec, args: ['guest', 'command'] },
+  spec: { ...spec, args: ['guest', 'command'], endsWithCommand: true },
   description:
     'Logs in to a guest with SSH, or runs a command there and returns its exit code. Example: ryokan ssh demo -- uname -r',
   paramHelp: {
     ...guestHelp,
-    command: { description: "Command for the guest's shell, as with ssh. Put '--' before it." },
+    command: { description: "Command for the guest's shell, as with ssh. Put the options before it." },
     user: { description: 'Login name. USER@GUEST works too.', default: 'that of the guest' },
     identity: { description: 'File with a private key to try first.' },
     timeout: { description: 'Seconds to wait for SSH.', default: 'while the guest is booting' },
