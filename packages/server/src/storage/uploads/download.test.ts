@@ -43,6 +43,17 @@ describe('download', () => {
     },
   );
 
+  it('asks the publisher again after a redirect to a bad mirror', async () => {
+    const mirrors = ['/missing', '/error', '/good.iso'];
+    const publisher = createServer((_, response) =>
+      response.writeHead(302, { location: base + mirrors.shift() }).end(),
+    ).listen(0, '127.0.0.1');
+    onTestFinished(() => void publisher.close());
+    await once(publisher, 'listening');
+    const url = `http://127.0.0.1:${(publisher.address() as AddressInfo).port}/a.iso`;
+    expect(await download(url, { target: join(folder, 'file'), maxBytes: 10 ** 7 })).toBe(file.length);
+  });
+
   it('sends its request to the HTTP proxy', async () => {
     const proxy = createServer(({ url }, response) => response.end(url)).listen(0, '127.0.0.1');
     onTestFinished(() => void proxy.close());

@@ -29,6 +29,7 @@ export interface FetchOptions {
   readonly proxy?: string | undefined;
   /** Idle timeout in ms. Defaults to one minute. */
   readonly idleTimeoutMs?: number;
+  /** A caller that sets this asks for another mirror itself. */
   readonly onRedirect?: () => void;
 }
 
@@ -58,6 +59,7 @@ export interface UrlMetadata {
 }
 
 const maxRedirects = 10;
+const maxMirrors = 4;
 
 /**
  * Downloads a URL to a new file and returns its size in bytes. Rejects with 'failed' on network or server
@@ -151,12 +153,30 @@ class BadStatus extends RyokanError {
   }
 }
 
+/** Some publishers redirect each request to a random mirror, so asking again gets past one that is down or outdated. */
+async function openUrl(text: string, method: 'GET' | 'HEAD', options: FetchOptions, offset = 0) {
+  for (let attempt = 1; ; attempt++) {
+    let wasRedirected = false;
+    const onRedirect =
+      options.onRedirect ??
+      (() => {
+        wasRedirected = true;
+      });
+    try {
+      return await followRedirects(text, method, { ...options, onRedirect }, offset);
+    } catch (error) {
+      const isFailure = error instanceof RyokanError && error.code === 'failed';
+      if (!wasRedirected || !isFailure || attempt === maxMirrors || options.signal?.aborted) throw error;
+    }
+  }
+}
+
 /** Sends a request and follows redirects. Throws unless the final response has status 200, or answers the range from `offset`. */
-async function openUrl(
+async function followRedirects(
   text: string,
   method: 'GET' | 'HEAD',
   options: FetchOptions,
-  offset = 0,
+  offset: number,
 ): Promise<{ response: IncomingMessage; url: URL }> {
   let url = parseUrl(text);
   for (let hops = 0; hops <= maxRedirects; hops++) {
