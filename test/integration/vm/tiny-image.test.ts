@@ -92,6 +92,14 @@ test('launches a container that takes the key, keeps its host key and shuts down
   expect(await hostKeyOf(address)).toBe(hostKey);
 }, 600_000);
 
+test('finds the address of a guest that has sent no packet', async () => {
+  await lab.run('ip', 'link', 'add', 'lan0', 'up', 'type', 'bridge');
+  await cli('pct set 101 --net0 name=eth0,bridge=lan0,ip=manual');
+  await cli('pct exec 101 -- ip -4 address flush dev eth0');
+  await cli('pct exec 101 -- ip address add 192.168.7.50/24 dev eth0');
+  expect((await cli('list box')).stdout).toContain('root@192.168.7.50');
+});
+
 test('saves the running demo VM as an image, whose clone boots with its files and a new host key', async () => {
   const original = await addressOf('qemu', 100);
   const hostKey = await hostKeyOf(original);

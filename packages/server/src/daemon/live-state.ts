@@ -18,7 +18,7 @@ import { containerInterfaces } from '../guests/lxc/interfaces.ts';
 import { containerRuntime } from '../guests/lxc/lifecycle/runtime.ts';
 import { LxcMonitor } from '../guests/lxc/monitor.ts';
 import { findGuestAddresses } from '../guests/network/addresses.ts';
-import { withGuestAgent } from '../guests/qemu/agent/agent.ts';
+import { agentInterfaces } from '../guests/qemu/agent/interfaces.ts';
 import { Balancer } from '../guests/qemu/balloon/balancer.ts';
 import { QemuMonitor } from '../guests/qemu/monitor/monitor.ts';
 import { dropBitmaps } from '../guests/qemu/saved-bitmaps/save-restore.ts';
@@ -117,7 +117,9 @@ export function createLiveState(services: Services, events: EventHub): LiveState
         (await findGuestAddresses(services, vmid)).map(({ address }) => ({
           'ip-addresses': [{ 'ip-address': address }],
         }));
-      return guest?.agent ? agentInterfaces(services, monitor, vmid).catch(withoutAgent) : withoutAgent();
+      return guest?.agent
+        ? agentInterfaces(services, vmid, () => monitor.connection(vmid)).catch(withoutAgent)
+        : withoutAgent();
     },
     (vmid) => resources.updateGuest(vmid),
   );
@@ -207,24 +209,6 @@ async function startAfterReboot(
     msg(
       'health.rebootFailed',
     )`The container did not start after its reboot: ${failure}. Remove the cause and start it`,
-  );
-}
-
-/**
- * Queries the guest agent for its network interfaces. Gives up quickly if the agent is busy, because the next
- * poll retries.
- */
-function agentInterfaces(
-  services: Services,
-  monitor: QemuMonitor,
-  vmid: number,
-): Promise<readonly InterfaceAddresses[]> {
-  return withGuestAgent(
-    services,
-    vmid,
-    (agent) =>
-      agent.call<readonly InterfaceAddresses[]>('guest-network-get-interfaces', {}, { timeout: 2_000 }),
-    { lockTimeoutMs: 100, qmp: () => monitor.connection(vmid) },
   );
 }
 

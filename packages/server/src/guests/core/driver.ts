@@ -26,8 +26,15 @@ export interface GuestDriver {
   readonly cloning: CloneOperations;
   readonly lifecycle: Lifecycle;
   readonly permissions: PermissionRules;
+  /** Asks a running guest for its network interfaces. Rejects if a VM has no responding guest agent. */
+  interfaces(services: GuestServices, vmid: number): Promise<readonly GuestInterface[]>;
   /** Registers the undos that only tasks of this guest type record. */
   registerUndos(undos: UndoTable, services: GuestServices): void;
+}
+
+export interface GuestInterface {
+  readonly 'hardware-address'?: string;
+  readonly 'ip-addresses'?: readonly { readonly 'ip-address': string }[];
 }
 
 /** A volume-backed disk: a VM disk, or a container's root file system or mount point. */

@@ -4,6 +4,7 @@ import type { GuestDriver } from '../core/driver.ts';
 import { containerConfigRules } from './config-rules.ts';
 import { containerCloning } from './copy/clone.ts';
 import { containerVolumes } from './copy/volume-operations.ts';
+import { containerInterfaces } from './interfaces.ts';
 import { assertContainerRemovable } from './lifecycle/destroy.ts';
 import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
@@ -34,5 +35,6 @@ export const lxcDriver: GuestDriver = {
     },
   },
   permissions: containerPermissions,
+  interfaces: ({ paths }, vmid) => containerInterfaces(paths, vmid),
   registerUndos: containerUndos,
 };

@@ -1,4 +1,5 @@
-/** Finds the IP addresses of a local guest without its cooperation, and without sending a packet. */
+/** Finds the IP addresses of a local guest without sending a packet. */
+import { isIP } from 'node:net';
 import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { isBridge, type Neighbor, neighbors } from '../../network/bridge.ts';
 import type { Lease } from '../../network/dhcp-server.ts';
@@ -65,6 +66,37 @@ export async function findGuestAddresses(
       : [];
   });
   return [...seen, ...known];
+}
+
+/**
+ * Returns the address for a login to a running guest. Asks the guest if the node has seen none, as on Open vSwitch or
+ * before the guest's first ARP request. The guest's users choose that address, so it counts as a configured one.
+ */
+export async function findLoginAddress(
+  services: GuestServices,
+  vmid: number,
+): Promise<GuestAddress | undefined> {
+  const [seen] = await findGuestAddresses(services, vmid);
+  const { config, driver } = loadGuest(services, vmid);
+  const devices = netDevicesOf(config.properties).filter(
+    ({ bridge }) => bridge !== natBridge(services)?.name,
+  );
+  if (seen || devices.length === 0) return seen;
+  const reported = await driver
+    .interfaces(services, vmid)
+    .then((interfaces) =>
+      devices.map((device) => ({
+        ...device,
+        addresses: interfaces
+          .filter((entry) => entry['hardware-address']?.toLowerCase() === device.mac?.toLowerCase())
+          .flatMap((entry) => entry['ip-addresses'] ?? [])
+          .map((entry) => entry['ip-address'])
+          .filter((address) => typeof address === 'string' && isIP(address)),
+      })),
+    )
+    // The agent may be missing, still starting, or send malformed data.
+    .catch(() => []);
+  return addressesIn({ leases: new Map(), neighbors: [] }, reported)[0];
 }
 
 /** Lets `findGuestAddresses` find the addresses that the guest gets from a DHCP server other than the node. */

@@ -9,7 +9,7 @@ import { interfaceAddresses } from '../../network/bridge.ts';
 import { natBridge } from '../../network/nat-bridge.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { type Guest, loadGuest } from '../guest.ts';
-import { findGuestAddresses, type GuestAddress, watchGuestAddresses } from './addresses.ts';
+import { findLoginAddress, type GuestAddress, watchGuestAddresses } from './addresses.ts';
 import { type Asker, describeConnection, type GuestFacts } from './connection-advice.ts';
 import { netDevicesOf } from './net-devices.ts';
 import { listPortForwards } from './port-forwards.ts';
@@ -75,7 +75,7 @@ export class GuestConnections {
     if (netDevicesOf(config.properties).length === 0) return { ...known, state: 'running', lacks: 'network' };
     if (!hasSsh) return { ...known, state: 'running', lacks: 'ssh' };
     await watchGuestAddresses(this.services, vmid);
-    const [found] = await findGuestAddresses(this.services, vmid);
+    const found = await findLoginAddress(this.services, vmid);
     if (!found) return { ...known, state: 'waiting' };
     const { address, source } = found;
     const privateNetwork = this.privateNetworkOf(found);

@@ -1,6 +1,7 @@
 /** The guest driver for VMs. */
 
 import type { GuestDriver } from '../core/driver.ts';
+import { agentInterfaces } from './agent/interfaces.ts';
 import { vmConfigRules } from './config-rules.ts';
 import { vmCloning } from './copy/clone.ts';
 import { switchInProgress } from './copy/copy-undos.ts';
@@ -42,5 +43,6 @@ export const qemuDriver: GuestDriver = {
     },
   },
   permissions: vmPermissions,
+  interfaces: agentInterfaces,
   registerUndos: vmUndos,
 };

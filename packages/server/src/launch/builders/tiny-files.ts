@@ -67,6 +67,8 @@ esac
 if ! ip -4 address show dev "$interface" | grep -qF "inet $ip/$mask "; then
   ip -4 address flush dev "$interface"
   ip address add "$ip/$mask" dev "$interface"
+  # The node learns an address from another DHCP server through this announcement (RFC 5227).
+  arping -q -U -c 2 -I "$interface" "$ip" &
 fi
 for gateway in $router; do ip route replace default via "$gateway" dev "$interface" && break; done
 touch /etc/resolv.conf

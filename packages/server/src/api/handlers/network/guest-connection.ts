@@ -9,7 +9,7 @@ import {
 } from '@ryokan/api/methods/network/guest-connection.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
-import { findGuestAddresses } from '../../../guests/network/addresses.ts';
+import { findLoginAddress } from '../../../guests/network/addresses.ts';
 import { GuestConnections, sshPort } from '../../../guests/network/connection.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
@@ -29,7 +29,7 @@ export function guestConnectionHandlers(table: HandlerTable, services: DaemonSer
     });
     table.on(sshWebsocket, async ({ vmid }, call) => {
       const isRunning = loadLocalGuest(services, type, vmid).isRunning();
-      const [found] = isRunning ? await findGuestAddresses(services, vmid) : [];
+      const found = isRunning ? await findLoginAddress(services, vmid) : undefined;
       if (!found)
         throw new RyokanError(
           'state',
