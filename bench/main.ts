@@ -17,6 +17,7 @@ import { backupScale } from './backup/scale.ts';
 import { clone } from './clone.ts';
 import { cluster } from './cluster.ts';
 import { commands } from './commands.ts';
+import { demo } from './demo.ts';
 import { failover } from './failover.ts';
 import { fastifyRole } from './fastify-server.ts';
 import { firstPaint, firstPaintSideBySide } from './first-paint.ts';
@@ -50,6 +51,7 @@ const benches: Readonly<Record<string, Bench>> = {
   lxc,
   clone,
   launch,
+  demo,
   mirror,
   migration,
   transfer,
