@@ -2,10 +2,10 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { run } from '../packages/server/src/host/process/exec.ts';
-import { rebuildTiny } from '../packages/server/src/launch/builders/tiny-store.ts';
-import { projectRoot, ryokanProgram, startNode } from '../test/support/node/node.ts';
-import { type BenchContext, CannotMeasure, type Measured, spread } from './lib/figure.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { rebuildTiny } from '../../packages/server/src/launch/builders/tiny-store.ts';
+import { projectRoot, ryokanProgram, startNode } from '../../test/support/node/node.ts';
+import { type BenchContext, CannotMeasure, type Measured, spread } from '../lib/figure.ts';
 
 const rounds = 3;
 

@@ -1,9 +1,9 @@
 /** Benchmarks a launch from a cached image, against starting the same VM when it already exists. */
-import { type ImageServer, startImageServer } from '../test/support/images/image-server.ts';
-import { startNode } from '../test/support/node/node.ts';
-import { sleep } from '../test/support/node/wait.ts';
-import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
-import { TaskEnds } from './lib/task-ends.ts';
+import { type ImageServer, startImageServer } from '../../test/support/images/image-server.ts';
+import { startNode } from '../../test/support/node/node.ts';
+import { sleep } from '../../test/support/node/wait.ts';
+import { asDifference, type BenchContext, type Measured, pairwise, spread } from '../lib/figure.ts';
+import { TaskEnds } from '../lib/task-ends.ts';
 
 const rounds = 5;
 const maxOverheadMs = 1000;
