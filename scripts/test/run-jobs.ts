@@ -74,7 +74,9 @@ export async function runJobs(
     printLine(`${verdict.padEnd(7)} ${label}, ${Math.round((Date.now() - startedAtMs) / 1000)} s`);
     // Unit tests are deterministic, and safety tests exist to find rare failures.
     if (failure && !firstResult && job.suite.needsRoot && !job.isSafety && context.options.length === 0) {
-      queue.unshift({ batch, firstResult: failure });
+      // Retrying at once would leave a core idle until the other file has ended. Optional files must not delay the retry.
+      const firstOptional = queue.findIndex((other) => other.batch[0].isOptional);
+      queue.splice(firstOptional < 0 ? queue.length : firstOptional, 0, { batch, firstResult: failure });
       return;
     }
     if (outcome.length === 0 && !firstResult) omitted.push(...batch);
