@@ -2,6 +2,7 @@
 import { spawn } from 'node:child_process';
 import { mkdir, symlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { packageCache } from '@ryokan/admin/lab/lab-network.ts';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -49,8 +50,9 @@ async function withTestSystem<T>(
   { mounts, packages }: Additions,
   use: (system: Debian13) => Promise<T>,
 ): Promise<T> {
-  await mkdir(imageCacheFolder, { recursive: true });
-  const folders = [projectRoot, testCacheDir(), imageCacheFolder, ...(await gitFolder()), ...mounts];
+  const caches = [testCacheDir(), imageCacheFolder, packageCache];
+  for (const folder of caches) await mkdir(folder, { recursive: true });
+  const folders = [projectRoot, ...caches, ...(await gitFolder()), ...mounts];
   const options = { root: 'tests', mounts: Object.fromEntries(folders.map((path) => [path, path])) } as const;
   return withDebian13(options, async (system) => {
     if (packages.length > 0) await install(system, packages);

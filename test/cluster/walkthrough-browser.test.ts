@@ -4,12 +4,11 @@
  *
  * @module-tag safety
  */
-import { cpSync, existsSync, readdirSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
-import { ifupdown2Folder } from '@ryokan/admin/lab/lab-network.ts';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
@@ -24,7 +23,6 @@ import {
 } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildInstallerIso } from '../support/images/installer-iso.ts';
-import { packageFiles } from '../support/network/network-machine.ts';
 import { projectRoot } from '../support/node/node.ts';
 
 const folder = join(tmpdir(), `ryw-${process.pid}`);
@@ -42,9 +40,6 @@ let page: Page;
 let problems: string[];
 
 beforeAll(async () => {
-  // The lab would download this package, but the Debian 13 test system has no network.
-  if (!existsSync(ifupdown2Folder()))
-    cpSync(await packageFiles(['ifupdown2']), ifupdown2Folder(), { recursive: true, verbatimSymlinks: true });
   await lab('up');
   browser = await openBrowser();
   ({ page, problems } = await openPage(browser, { viewport: { width: 1440, height: 900 } }));

@@ -13,7 +13,8 @@ shift
 ! mountpoint -q /sys/fs/cgroup || umount --lazy /sys/fs/cgroup
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 
-folder=/run/ryokan-test-cgroup2
+# Some test nodes have a /run of their own.
+folder=/var/cache/ryokan-test-cgroup2
 if [ ! -e $folder/lxc-start ]; then
   mkdir -p $folder
   mount -t tmpfs -o mode=755 tmpfs $folder

@@ -7,6 +7,7 @@
  * The other arguments are the files that the tests import. An asset is built only if its builder is among them.
  */
 import { dirname } from 'node:path';
+import { unpackIfupdown2 } from '@ryokan/admin/lab/lab-network.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
 import { ensureTiny } from '../images/built-in-image.ts';
 import { buildDebianImage } from '../images/debian-image.ts';
@@ -29,6 +30,8 @@ if (step === 'guests') {
   if (isImported('images/debian-image')) folders.push(dirname((await buildDebianImage(cache)).path));
   if (isImported('lab/user-mode-lab')) folders.push(await userModeKernel(cache));
   process.stdout.write(folders.join(':'));
-} else if (isImported('network/network-machine')) {
-  for (const name of ['ifupdown2', 'isc-dhcp-client']) await packageFiles([name]);
+} else {
+  await unpackIfupdown2();
+  if (isImported('network/network-machine'))
+    for (const name of ['ifupdown2', 'isc-dhcp-client']) await packageFiles([name]);
 }

@@ -25,7 +25,7 @@ import type { Machine } from './lab-machine.ts';
 export const spareInterfaces = ['eno1', 'eno2'] as const;
 
 /** Holds the unpacked package for later labs. Installing it would replace the host's ifupdown. */
-const packageCache = '/var/cache/ryokan-lab';
+export const packageCache = '/var/cache/ryokan-lab';
 const downloadTimeoutMs = 15_000;
 
 const initialInterfaces = (address: string) => `auto lo
@@ -112,13 +112,13 @@ export async function provideIfupdown2(folder: string, networks: readonly NodeNe
 }
 
 /** Returns the folder in which labs cache the files of the package. */
-export function ifupdown2Folder(): string {
+function ifupdown2Folder(): string {
   // A version that is older than the host's Python may not run.
   const release = /^VERSION_CODENAME="?(\w+)/m.exec(readTextIfPresent('/etc/os-release') ?? '')?.[1];
   return join(packageCache, `ifupdown2-${release ?? 'unknown'}`);
 }
 
-async function unpackIfupdown2(): Promise<string> {
+export async function unpackIfupdown2(): Promise<string> {
   if (!hasProgram('python3')) throw new Problem('ifupdown2 needs the package python3');
   const root = ifupdown2Folder();
   if (existsSync(root)) return root;
