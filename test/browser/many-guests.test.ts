@@ -117,9 +117,8 @@ test('lists no cluster features on a single node, but opens links to them', asyn
   await page.goto(`${node.url}/datacenter/replication`);
   const views = page.getByRole('navigation', { name: 'Views' });
   await views.getByRole('link', { name: 'Replication' }).waitFor();
-  await views.getByRole('link', { name: 'Cluster' }).click();
-  await page.getByRole('button', { name: 'Join cluster' }).waitFor();
-  expect(await views.textContent()).not.toMatch(/Replication|High availability|Ceph/);
+  await views.getByRole('link', { name: 'Backups' }).click();
+  await views.getByRole('link', { name: 'Replication' }).waitFor({ state: 'detached' });
 });
 
 test('finds guests, pages, settings and manual topics in both languages', async () => {

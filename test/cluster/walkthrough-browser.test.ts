@@ -17,6 +17,7 @@ import {
   chooseInMenu,
   connectedScreen,
   logInByForm,
+  openSection,
   openView,
   pressInDialog,
   uploadInDialog,
@@ -106,7 +107,7 @@ async function createRecoveryKeyAsRoot(): Promise<void> {
 }
 
 async function addBackupStorage(): Promise<void> {
-  await openView(page, 'Storage');
+  await openSection(page, 'Storage');
   await button('Add storage').click();
   await button('Next').click();
   await dialog().locator('#storage-name').fill('backups');
@@ -184,6 +185,7 @@ async function failOver(): Promise<void> {
   await expect.poll(() => runningOn(100), { ...slow, interval: 1000 }).toMatch(/pve[13]/);
   await text('1 at risk').waitFor(slow);
   await inspect('07-node-down');
+  await openSection(page, 'Cluster');
   await openView(page, 'High availability');
   const row = page.getByRole('row').filter({ hasText: 'web' });
   // The two remaining nodes would lose their quorum in another failure.

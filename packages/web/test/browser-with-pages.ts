@@ -16,7 +16,12 @@ export interface BrowserWithPages {
   readonly dist: string;
   readonly browser: Browser;
   /** Opens a logged-in page. Layout shifts are counted from the start of each page load. */
-  open(server: MockServer, path: string, size?: { width: number; height: number }): Promise<ObservedPage>;
+  open(
+    server: MockServer,
+    path: string,
+    size?: { width: number; height: number },
+    locale?: string,
+  ): Promise<ObservedPage>;
   /** Runs `use` with a mock server, then closes all pages and stops the server. */
   withServer(guests: number, use: (server: MockServer) => Promise<void>): Promise<void>;
 }
@@ -36,7 +41,8 @@ export function browserWithPages(): BrowserWithPages {
     get browser() {
       return browser;
     },
-    open: (server, path, size = { width: 1440, height: 900 }) => open(browser, server, path, size),
+    open: (server, path, size = { width: 1440, height: 900 }, locale = 'en-US') =>
+      open(browser, server, path, size, locale),
     async withServer(guests, use) {
       const server = await startMockServer({ guests, dist });
       try {
@@ -54,8 +60,9 @@ async function open(
   server: MockServer,
   path: string,
   size: { width: number; height: number },
+  locale: string,
 ): Promise<ObservedPage> {
-  const context = await browser.newContext({ viewport: size, locale: 'en-US' });
+  const context = await browser.newContext({ viewport: size, locale });
   await context.addCookies([{ name: 'PVEAuthCookie', value: 'mock', url: server.url }]);
   await context.addInitScript(() => {
     localStorage.setItem(

@@ -1,7 +1,7 @@
-/** Browser tests of the side navigation, the datacenter options and the node header, on the mock server. */
+/** Browser tests of the sidebar, the datacenter options and the node header, on the mock server. */
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
-import { openView, pressInDialog } from '../../../test/support/browser/web-ui.ts';
+import { openSection, pressInDialog } from '../../../test/support/browser/web-ui.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -18,8 +18,7 @@ async function submitted(page: Page, button: string, path: string): Promise<Reco
 test('reaches the options on a phone, saves one and resets it', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/tasks', { width: 390, height: 844 });
-    await openView(page, 'Options');
-    await page.getByRole('button', { name: 'Settings / Options', expanded: false }).waitFor();
+    await openSection(page, 'Settings');
     const edit = page.getByRole('button', { name: 'Edit: Replication' });
     await edit.click();
     await page.getByLabel('Maximum age').fill('15');

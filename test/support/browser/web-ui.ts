@@ -17,13 +17,20 @@ export async function logInByForm(page: Page, node: Pick<TestNode, 'url' | 'admi
   await page.waitForURL('**/datacenter/**');
 }
 
-/** Opens a view of the current object by its link in the side navigation or tab bar, at any screen width. */
+/** Opens a tab of the current object or section. */
 export async function openView(page: Page, name: string): Promise<void> {
-  const views = page.getByRole('navigation', { name: 'Views' });
-  await views.waitFor();
-  const unfold = views.getByRole('button', { expanded: false });
-  if (await unfold.isVisible()) await unfold.click();
-  await views.getByRole('link', { name, exact: true }).click();
+  await page
+    .getByRole('navigation', { name: 'Views', exact: true })
+    .getByRole('link', { name, exact: true })
+    .click();
+}
+
+/** Opens a section of the sidebar, at any screen width. */
+export async function openSection(page: Page, name: string): Promise<void> {
+  await page.getByRole('main').waitFor();
+  const sections = page.getByRole('navigation', { name: 'Datacenter' });
+  if (!(await sections.isVisible())) await page.getByRole('button', { name: 'Show sidebar' }).click();
+  await sections.getByRole('link', { name, exact: true }).click();
 }
 
 /** Uploads a file through the open dialog. Resolves once the file is stored and the dialog has closed. */

@@ -1,15 +1,15 @@
 import { type ReactNode, Suspense, useEffect } from 'react';
+import { useT } from '../i18n/index.ts';
 import { Loading } from './feedback/loading.tsx';
-import { type PageTab, SideNavigation, TabBar } from './page-navigation.tsx';
+import { type PageTab, TabBar } from './page-navigation.tsx';
 
 export type { PageTab };
 
-/**
- * Page layout for a single resource, with a title, actions and tabs. Each tab has its own URL. Tabs that
- * belong to groups are shown as a side navigation.
- */
+const groupOf = ({ group, title }: PageTab) => group ?? title;
+
+/** Page layout for an object or a section: a title, actions, a tab for each group, and the views of the open group. */
 export function ObjectPage(props: {
-  icon: ReactNode;
+  icon?: ReactNode;
   title: string;
   /** Details shown next to the title, such as the state and tags. */
   facts?: ReactNode;
@@ -19,14 +19,21 @@ export function ObjectPage(props: {
   tab: string;
   children: ReactNode;
 }) {
-  const tabTitle = props.tabs.find((tab) => tab.key === props.tab)?.title;
+  const t = useT();
+  const { basePath, tab } = props;
+  const listed = props.tabs.filter(({ key, unlisted }) => !unlisted || key === tab);
+  const open = listed.find(({ key }) => key === tab);
+  const groupWith = (view: PageTab) => listed.filter((other) => groupOf(other) === groupOf(view));
+  const groups = listed
+    .filter((view) => groupWith(view)[0] === view)
+    .map((view) => ({ key: view.key, title: groupOf(view) }));
+  const siblings = open ? groupWith(open) : [];
+  const tabTitle = open?.title === props.title ? undefined : open?.title;
   useEffect(() => {
     document.title = `${props.title}${tabTitle ? ` · ${tabTitle}` : ''} – Ryokan`;
   }, [props.title, tabTitle]);
-  const grouped = props.tabs.some((tab) => tab.group !== undefined);
-  const Navigation = grouped ? SideNavigation : TabBar;
   return (
-    <div className={grouped ? 'ry-page ry-with-side-nav' : 'ry-page'}>
+    <div className="ry-page">
       <header className="ry-page-header">
         <div className="ry-page-title">
           {props.icon}
@@ -35,7 +42,18 @@ export function ObjectPage(props: {
         </div>
         <div className="ry-page-actions">{props.actions}</div>
       </header>
-      <Navigation basePath={props.basePath} tabs={props.tabs} tab={props.tab} />
+      {groups.length > 1 ? (
+        <TabBar label={t('nav.tabs')} basePath={basePath} tabs={groups} tab={siblings[0]?.key} />
+      ) : null}
+      {open && siblings.length > 1 ? (
+        <TabBar
+          isSecondary
+          label={t('nav.subtabs', { name: groupOf(open) })}
+          basePath={basePath}
+          tabs={siblings}
+          tab={tab}
+        />
+      ) : null}
       <div className="ry-page-body">
         <Suspense fallback={<Loading />}>{props.children}</Suspense>
       </div>

@@ -1,107 +1,59 @@
-/** Navigation between the views of one object: a tab bar, or a grouped side navigation for many views. */
-import { type RefObject, useEffect, useId, useRef, useState } from 'react';
-import { NavLink } from 'react-router';
-import { useT } from '../i18n/index.ts';
+/**
+ * The navigation model of all objects: a list of views, each with its own URL, in groups. The groups of the
+ * datacenter are the sections of the sidebar. Those of any other object are its tabs.
+ */
+import { useEffect, useRef } from 'react';
+import { Link, useParams, useSearchParams } from 'react-router';
 
 export interface PageTab {
+  /** The end of the URL, such as `disks` or `disks?part=pools`. */
   readonly key: string;
   readonly title: string;
-  /** Heading under which the side navigation lists the tab. Tabs without a group come first. */
+  /** Title of the group. Without one, the view forms a group of its own. */
   readonly group?: string;
+  /** Lists the view only while it is open. Links still lead to it. */
+  readonly unlisted?: boolean;
 }
 
-interface NavigationProps {
-  readonly basePath: string;
-  readonly tabs: readonly PageTab[];
-  readonly tab: string;
+/** Assigns the views to a group, and drops those that a condition has replaced with `false`. */
+export function tabGroup(group: string, tabs: readonly (PageTab | false)[]): PageTab[] {
+  return tabs.filter((tab) => tab !== false).map((tab) => ({ ...tab, group }));
 }
 
-/** Assigns the tabs to a group, and drops those that a condition has replaced with `false`. */
-export function tabGroup(group: string | undefined, tabs: readonly (PageTab | false)[]): PageTab[] {
-  return tabs.filter((tab) => tab !== false).map((tab) => (group === undefined ? tab : { ...tab, group }));
+/** Returns the key in `pages` that the URL names, or '' if there is none. */
+export function useOpenTab(pages: object): string {
+  const { tab = '' } = useParams();
+  const part = useSearchParams()[0].get('part');
+  return [`${tab}?part=${part}`, tab].find((key) => Object.hasOwn(pages, key)) ?? '';
 }
 
-export function TabBar({ basePath, tabs, tab }: NavigationProps) {
-  const t = useT();
-  const bar = useOpenTabInView(tab);
+export function TabBar(props: {
+  label: string;
+  basePath: string;
+  tabs: readonly PageTab[];
+  tab: string | undefined;
+  isSecondary?: boolean;
+}) {
+  const { tab } = props;
+  const bar = useRef<HTMLElement>(null);
+  // A phone scrolls the bar sideways, so center the open tab.
+  useEffect(() => {
+    const open = bar.current?.querySelector('[aria-current]');
+    if (!tab || !bar.current || !open) return;
+    const [outer, link] = [bar.current.getBoundingClientRect(), open.getBoundingClientRect()];
+    bar.current.scrollLeft += link.x + link.width / 2 - (outer.x + outer.width / 2);
+  }, [tab]);
   return (
-    <nav ref={bar} className="ry-tabs" aria-label={t('nav.tabs')}>
+    <nav ref={bar} className={props.isSecondary ? 'ry-tabs ry-subtabs' : 'ry-tabs'} aria-label={props.label}>
       <ul>
-        {tabs.map(({ key, title }) => (
+        {props.tabs.map(({ key, title }) => (
           <li key={key}>
-            <NavLink to={`${basePath}/${key}`}>{title}</NavLink>
+            <Link to={`${props.basePath}/${key}`} aria-current={key === tab ? 'page' : undefined}>
+              {title}
+            </Link>
           </li>
         ))}
       </ul>
     </nav>
   );
-}
-
-/** On small screens, the links fold away behind a button that names the open view. */
-export function SideNavigation({ basePath, tabs, tab }: NavigationProps) {
-  const t = useT();
-  const id = useId();
-  const toggle = useRef<HTMLButtonElement>(null);
-  const nav = useOpenTabInView(tab);
-  // Remember where the list was unfolded, so that any navigation folds it again.
-  const [unfoldedAt, setUnfoldedAt] = useState<string>();
-  if (unfoldedAt !== undefined && unfoldedAt !== tab) setUnfoldedAt(undefined);
-  const unfolded = unfoldedAt === tab;
-  const fold = () => {
-    if (unfolded) toggle.current?.focus();
-    setUnfoldedAt(undefined);
-  };
-  const current = tabs.find(({ key }) => key === tab);
-  const groups = [...new Set(tabs.map(({ group }) => group))];
-  return (
-    <nav
-      ref={nav}
-      className="ry-side-nav"
-      aria-label={t('nav.tabs')}
-      onKeyDown={(event) => event.key === 'Escape' && fold()}
-    >
-      <button
-        ref={toggle}
-        type="button"
-        className="ry-side-nav-toggle"
-        aria-expanded={unfolded}
-        aria-controls={id}
-        onClick={() => setUnfoldedAt(unfolded ? undefined : tab)}
-      >
-        {current?.group ? <span className="ry-side-nav-trail">{current.group} / </span> : null}
-        {current?.title ?? t('nav.tabs')}
-      </button>
-      <div id={id} className="ry-side-nav-groups">
-        {groups.map((group, at) => (
-          <div key={group ?? ''}>
-            {group ? <p id={`${id}-${at}`}>{group}</p> : null}
-            <ul aria-labelledby={group ? `${id}-${at}` : undefined}>
-              {tabs
-                .filter((entry) => entry.group === group)
-                .map(({ key, title }) => (
-                  <li key={key}>
-                    <NavLink to={`${basePath}/${key}`} onClick={fold}>
-                      {title}
-                    </NavLink>
-                  </li>
-                ))}
-            </ul>
-          </div>
-        ))}
-      </div>
-    </nav>
-  );
-}
-
-/** Scrolls the link of the open view into sight: sideways in a tab bar, down in a side navigation. */
-function useOpenTabInView(tab: string): RefObject<HTMLElement | null> {
-  const nav = useRef<HTMLElement>(null);
-  useEffect(() => {
-    const open = nav.current?.querySelector(`a[href$="/${CSS.escape(tab)}"]`);
-    if (!nav.current || !open) return;
-    const [outer, link] = [nav.current.getBoundingClientRect(), open.getBoundingClientRect()];
-    nav.current.scrollLeft += link.x + link.width / 2 - (outer.x + outer.width / 2);
-    nav.current.scrollTop += Math.max(0, link.bottom - outer.bottom) + Math.min(0, link.top - outer.top);
-  }, [tab]);
-  return nav;
 }

@@ -17,6 +17,7 @@ import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';
 import { AppMasthead } from './masthead.tsx';
+import { SectionLinks } from './section-links.tsx';
 import { TaskDrawer } from './task-drawer.tsx';
 import { useTaskLink } from './task-link.ts';
 import { ResourceTree } from './tree.tsx';
@@ -24,6 +25,9 @@ import { ResourceTree } from './tree.tsx';
 const Palette = lazyPage('palette', () => import('./palette/palette.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
 const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
+
+/** Width of the sidebar in CSS pixels while the tree is hidden. */
+const iconColumnWidth = 40;
 
 /**
  * The app shell for logged-in users. Other users are redirected to the login page and return here afterward.
@@ -63,7 +67,9 @@ function Workspace() {
     [task.open, navigate],
   );
   const question = useGuestDialogRequest();
-  const { pathname } = useLocation();
+  const { pathname, key: visit } = useLocation();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: each navigation closes the sidebar of a phone
+  useEffect(() => setTreeShown(false), [visit]);
   useEffect(() => closeGuestDialogOnNavigation(pathname), [pathname]);
   useEffect(() => {
     const onKeyDown = (event: KeyboardEvent) => {
@@ -81,18 +87,23 @@ function Workspace() {
   return (
     <div
       className="ry-frame"
-      style={{ ['--ry-tree-width' as string]: showTree && !narrow ? `${treeWidth}px` : '0px' }}
+      style={{ ['--ry-tree-width' as string]: `${narrow ? 0 : treeOpen ? treeWidth : iconColumnWidth}px` }}
     >
       <a className="ry-skip" href="#main" onClick={() => main.current?.focus()}>
         {t('nav.skip')}
       </a>
       <AppMasthead treeShown={showTree} onToggleTree={toggleTree} onSearch={() => setPalette(true)} />
       <QuorumBanner />
-      {showTree ? (
-        <nav className={narrow ? 'ry-sidebar ry-over' : 'ry-sidebar'} aria-label={t('tree.label')}>
-          <ResourceTree {...(narrow ? { onChosen: () => setTreeShown(false) } : {})} />
-          {narrow ? null : <Splitter width={treeWidth} />}
-        </nav>
+      {showTree || !narrow ? (
+        <div className={narrow ? 'ry-sidebar ry-over' : 'ry-sidebar'}>
+          <SectionLinks iconsOnly={!showTree} />
+          {showTree ? (
+            <section className="ry-tree" aria-label={t('tree.label')}>
+              <ResourceTree />
+              {narrow ? null : <Splitter width={treeWidth} />}
+            </section>
+          ) : null}
+        </div>
       ) : null}
       <main id="main" ref={main} tabIndex={-1} className="ry-main">
         <ConnectionBanner />

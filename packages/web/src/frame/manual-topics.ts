@@ -23,6 +23,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/import': 'import-assistant',
   'datacenter/mappings': 'vms#hardware',
   'datacenter/metrics': 'metrics',
+  'datacenter/network': 'network#host-network',
   'datacenter/notifications': 'notifications',
   'datacenter/options': 'reference#datacenter-options',
   'datacenter/permissions': 'users#roles',

@@ -20,7 +20,7 @@ const rowHeight = 28;
 const typeaheadMs = 800;
 
 /** The virtualized resource tree. It is a single tab stop and supports arrow keys and typeahead. */
-export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
+export function ResourceTree() {
   const t = useT();
   const { rows: resources, loaded } = useResources();
   const { collapsed, treeView } = usePreferences();
@@ -33,7 +33,7 @@ export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
       : groupedRows(resources, treeView, t(ungroupedLabels[treeView]), options);
   }, [resources, collapsed, shownFilter, treeView, t]);
   return (
-    <div className="ry-tree">
+    <>
       <div className="ry-tree-filter">
         <SearchInput
           aria-label={t('tree.filter')}
@@ -56,7 +56,7 @@ export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
           <option value="tag">{t('tree.byTag')}</option>
         </select>
       </div>
-      <TreeList rows={rows} {...(onChosen ? { onChosen } : {})} />
+      <TreeList rows={rows} />
       {loaded && shownFilter && rows.length === 1 ? (
         <p className="ry-tree-empty">
           {t('tree.nothing')}{' '}
@@ -65,7 +65,7 @@ export function ResourceTree({ onChosen }: { onChosen?: () => void }) {
           </Button>
         </p>
       ) : null}
-    </div>
+    </>
   );
 }
 
@@ -75,7 +75,7 @@ function toggle(row: TreeRow, collapsed: readonly string[]): void {
   });
 }
 
-function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () => void }) {
+function TreeList({ rows }: { rows: readonly TreeRow[] }) {
   const t = useT();
   const navigate = useNavigate();
   const { pathname, search } = useLocation();
@@ -125,8 +125,7 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
     if (!row) return;
     setActiveKey(row.key);
     setOpenedKey(row.key);
-    navigate(row.group ? row.path : pathFor(row, pathname));
-    onChosen?.();
+    navigate(row.group ? row.path : pathFor(row, pathname, search));
   };
 
   const onKeyDown = (event: KeyboardEvent) => {
@@ -238,11 +237,14 @@ function TreeList({ rows, onChosen }: { rows: readonly TreeRow[]; onChosen?: () 
  * Returns the row's path. Keeps the current tab when moving between resources of the same type, and otherwise
  * opens the first tab.
  */
-export function pathFor(row: Pick<TreeRow, 'path'>, pathname: string): string {
+export function pathFor(row: Pick<TreeRow, 'path'>, pathname: string, search: string): string {
   const [, fromKind, ...fromRest] = pathname.split('/');
   const [, kind] = row.path.split('/');
-  const tab = fromRest[kind === 'storage' ? 2 : kind === 'datacenter' ? 0 : 1];
-  return fromKind === kind && tab ? `${row.path}/${tab}` : row.path;
+  const tab = fromRest[kind === 'storage' ? 2 : 1];
+  const part = new URLSearchParams(search).get('part');
+  return fromKind === kind && tab
+    ? `${row.path}/${tab}${part ? `?${new URLSearchParams({ part })}` : ''}`
+    : row.path;
 }
 
 function Twisty({ row, onToggle }: { row: TreeRow; onToggle: () => void }) {

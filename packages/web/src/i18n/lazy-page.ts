@@ -6,9 +6,16 @@ import type { Part } from './parts.ts';
 export function lazyPage<P extends object>(
   parts: Part | Part[],
   load: () => Promise<{ default: ComponentType<P> }>,
-): LazyExoticComponent<ComponentType<P>> {
+): LazyExoticComponent<ComponentType<P>>;
+/** Loads the named export instead of the default one. */
+export function lazyPage<M extends object, N extends keyof M & string>(
+  parts: Part | Part[],
+  load: () => Promise<M>,
+  name: N,
+): M[N];
+export function lazyPage(parts: Part | Part[], load: () => Promise<object>, name = 'default'): unknown {
   return lazy(async () => {
-    const [page] = await Promise.all([load(), ...[parts].flat().map((part) => loadTexts(part))]);
-    return page;
+    const [module] = await Promise.all([load(), ...[parts].flat().map((part) => loadTexts(part))]);
+    return { default: Reflect.get(module, name) };
   });
 }

@@ -7,7 +7,6 @@ import './tokens.css';
 import './controls.css';
 import './frame.css';
 import './page.css';
-import './side-nav.css';
 import './states.css';
 import './figures.css';
 import './table.css';

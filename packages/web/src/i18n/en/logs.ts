@@ -1,6 +1,5 @@
 /** English strings for the logs and the timeline. */
 export const logs = {
-  'logs.access': 'Access log',
   'logs.allPriorities': 'All priorities',
   'logs.allRequests': 'All requests',
   'logs.allUnits': 'All units',
@@ -22,12 +21,10 @@ export const logs = {
   'logs.older': 'Load older entries',
   'logs.priority': 'Priority',
   'logs.reboot': 'Reboot',
-  'logs.report': 'System report',
   'logs.reportNote': 'Passwords, keys and notes are omitted. Names and addresses are included.',
   'logs.request': 'Request',
   'logs.search': 'Search',
   'logs.since': 'From',
-  'logs.system': 'System log',
   'logs.time': 'Time',
   'logs.unit': 'Unit',
   'logs.until': 'To',

@@ -23,7 +23,6 @@ export const san = {
   'san.eraseData': 'All data on this LUN will be permanently destroyed.',
   'san.typeWwid': 'To erase the LUN, type its WWID',
   'san.wrongWwid': 'This is not the WWID of the selected LUN.',
-  'san.multipath': 'Multipath',
   'san.optimal': 'Optimal',
   'san.degraded': 'Degraded',
   'san.missing': 'Missing',

@@ -121,7 +121,6 @@ export const storages = {
   'disks.hasVolumes_other': 'It contains {{count}} volumes',
   'disks.noPools': 'No pools or volume groups',
   'disks.noPoolsBody': 'To create one, select Create storage in the menu of an unused disk.',
-  'disks.pools': 'Pools and volume groups',
   'disks.removeKeeps': 'It is unmounted. The data on the disk is kept.',
   'disks.removeLoses': 'All data in it is lost.',
   'disks.removeStorages': 'Remove the storages that use it',

@@ -1,7 +1,5 @@
 /** English strings for updates, repositories and cluster updates. */
 export const updates = {
-  'updates.available': 'Available',
-  'updates.history': 'History',
   'updates.package': 'Package',
   'updates.installed': 'Installed version',
   'updates.candidate': 'New version',

@@ -1,6 +1,5 @@
 /** Japanese strings for the logs and the timeline. */
 export const logs = {
-  'logs.access': 'アクセスログ',
   'logs.allPriorities': 'すべての優先度',
   'logs.allRequests': 'すべてのリクエスト',
   'logs.allUnits': 'すべてのユニット',
@@ -22,12 +21,10 @@ export const logs = {
   'logs.older': '古い記録を読み込む',
   'logs.priority': '優先度',
   'logs.reboot': '再起動',
-  'logs.report': 'システムレポート',
   'logs.reportNote': 'パスワード、鍵、メモは含まれません。名前とアドレスは含まれます。',
   'logs.request': 'リクエスト',
   'logs.search': '検索',
   'logs.since': '開始日時',
-  'logs.system': 'システムログ',
   'logs.time': '日時',
   'logs.unit': 'ユニット',
   'logs.until': '終了日時',

@@ -26,7 +26,6 @@ export const san = {
   'san.eraseData': 'この LUN のデータはすべて完全に失われます。',
   'san.typeWwid': '消去するには LUN の WWID を入力',
   'san.wrongWwid': '選択した LUN の WWID と一致しません。',
-  'san.multipath': 'マルチパス',
   'san.optimal': '正常',
   'san.degraded': '縮退',
   'san.missing': '未検出',

@@ -121,7 +121,6 @@ export const storages = {
   'disks.hasVolumes_other': 'ボリュームが {{count}} 個あります',
   'disks.noPools': 'プールやボリュームグループはありません',
   'disks.noPoolsBody': '作成するには、未使用のディスクのメニューから「ストレージを作成」を選択します。',
-  'disks.pools': 'プールとボリュームグループ',
   'disks.removeKeeps': 'マウントを解除します。ディスクのデータは残ります。',
   'disks.removeLoses': '中のデータはすべて失われます。',
   'disks.removeStorages': '使用しているストレージも削除',

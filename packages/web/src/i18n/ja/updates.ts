@@ -1,7 +1,5 @@
 /** Japanese strings for updates, repositories and cluster updates. */
 export const updates = {
-  'updates.available': '利用可能',
-  'updates.history': '履歴',
   'updates.package': 'パッケージ',
   'updates.installed': '現在のバージョン',
   'updates.candidate': '新しいバージョン',

@@ -1,8 +1,8 @@
 import { type ComponentType, lazy, useMemo } from 'react';
-import { Navigate, useParams } from 'react-router';
+import { Navigate } from 'react-router';
 import { useResources } from '../../api/hooks.ts';
-import { DatacenterIcon } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
+import { useOpenTab } from '../../components/page-navigation.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
 import { datacenterTabs, unusedClusterTabs } from './tabs.ts';
@@ -28,12 +28,16 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   options: lazyPage('options', () => import('./options/options-page.tsx')),
   notifications: lazyPage('notifications', () => import('./notifications/notifications.tsx')),
   metrics: lazyPage('metrics', () => import('./metrics/metrics-page.tsx')),
-  users: lazyPage('rights', () => import('./access/users.tsx')),
+  users: lazyPage('rights', () => import('./access/users.tsx'), 'UserTable'),
+  'users?part=groups': lazyPage('rights', () => import('./access/group-table.tsx'), 'GroupTable'),
+  'users?part=tokens': lazyPage('rights', () => import('./access/users.tsx'), 'TokenTable'),
   realms: lazyPage('realms', () => import('./realms/realms.tsx')),
-  permissions: lazyPage('rights', () => import('./access/permissions.tsx')),
+  permissions: lazyPage('rights', () => import('./access/permissions.tsx'), 'RuleTable'),
+  'permissions?part=roles': lazyPage('rights', () => import('./access/permissions.tsx'), 'RoleTable'),
   pools: lazyPage(['rights', 'quotas'], () => import('../permissions/pools.tsx')),
   mappings: lazyPage('guests', () => import('./mappings/mappings.tsx')),
   acme: lazyPage('certificates', () => import('./acme/acme-page.tsx')),
+  network: lazyPage('hostNetwork', () => import('./node-networks.tsx')),
   sdn: lazyPage(['sdn', 'guests', 'rights'], () => import('./sdn/sdn-page.tsx')),
   import: ImportAssistant,
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
@@ -44,25 +48,20 @@ const tabs: Readonly<Record<string, ComponentType>> = {
 
 export default function DatacenterPage() {
   const t = useT();
-  const { tab = '' } = useParams();
+  const tab = useOpenTab(tabs);
   const Tab = tabs[tab];
   // The same element keeps the page from rendering at each change of a resource.
   const content = useMemo(() => Tab && <Tab />, [Tab]);
-  const { rows, loaded, error } = useResources();
+  const { rows } = useResources();
   const offered = datacenterTabs(t);
-  if (!Tab || !offered.some(({ key }) => key === tab)) return <Navigate to="/datacenter/summary" replace />;
-  const unused = unusedClusterTabs(rows).filter((key) => key !== tab);
-  // Until the nodes are known, the list ends before the first link that depends on them, so that no link moves.
-  const end = loaded || error ? -1 : offered.findIndex(({ key }) => unused.includes(key));
-  const listed = end < 0 ? offered.filter(({ key }) => !unused.includes(key)) : offered.slice(0, end);
+  const section = offered.find(({ key }) => key === tab)?.group;
+  if (!section) return <Navigate to="/datacenter/summary" replace />;
+  const unused = unusedClusterTabs(rows);
+  const views = offered
+    .filter(({ group }) => group === section)
+    .map(({ key, title }) => ({ key, title, unlisted: unused.includes(key) }));
   return (
-    <ObjectPage
-      icon={<DatacenterIcon />}
-      title={t('nav.datacenter')}
-      basePath="/datacenter"
-      tabs={listed}
-      tab={tab}
-    >
+    <ObjectPage key={section} title={section} basePath="/datacenter" tabs={views} tab={tab}>
       {content}
     </ObjectPage>
   );

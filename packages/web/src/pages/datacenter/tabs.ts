@@ -3,42 +3,50 @@ import { hasAnyAreaPrivilege, hasAreaPrivilege } from '../../api/session.ts';
 import { type PageTab, tabGroup } from '../../components/page-navigation.tsx';
 import type { Translate } from '../../i18n/index.ts';
 
-/**
- * Returns the tabs that the user has permission to use. For example, a user with only guest permissions does
- * not see the user and permission tabs, which would be empty.
- */
+/** Returns the views that the user may open, grouped by the sections of the sidebar (frame/section-links.tsx). */
 export function datacenterTabs(t: Translate): PageTab[] {
   const audits = hasAreaPrivilege('dc', 'Sys.Audit');
   const access = audits || hasAnyAreaPrivilege('access');
   const mappings = audits || hasAnyAreaPrivilege('mapping');
+  const storage = audits || hasAnyAreaPrivilege('storage');
   return [
-    ...tabGroup(undefined, [
+    ...tabGroup(t('nav.overview'), [
       { key: 'summary', title: t('tab.summary') },
       audits && { key: 'health', title: t('tab.health') },
-      { key: 'search', title: t('tab.search') },
     ]),
-    ...tabGroup(t('nav.group.infrastructure'), [
-      audits && { key: 'cluster', title: t('tab.cluster') },
-      (audits || hasAnyAreaPrivilege('storage')) && { key: 'storage', title: t('tab.storage') },
-      (audits || hasAnyAreaPrivilege('storage')) && { key: 'reclaim', title: t('tab.reclaim') },
+    ...tabGroup(t('tab.guests'), [
+      { key: 'search', title: t('tab.guests') },
+      hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
+    ]),
+    ...tabGroup(t('nav.images'), []),
+    ...tabGroup(t('tab.storage'), [
+      storage && { key: 'storage', title: t('tab.storage') },
+      storage && { key: 'reclaim', title: t('tab.reclaim') },
       audits && { key: 'ceph', title: 'Ceph' },
-      mappings && { key: 'mappings', title: t('tab.mappings') },
+    ]),
+    ...tabGroup(t('nav.networks'), [
+      hasAreaPrivilege('nodes', 'Sys.Audit') && { key: 'network', title: t('tab.nodeNetworks') },
       (audits || hasAreaPrivilege('sdn', 'SDN.Allocate')) && { key: 'sdn', title: 'SDN' },
       audits && { key: 'firewall', title: t('tab.firewall') },
-      audits && { key: 'updates', title: t('tab.updates') },
-      hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
     ...tabGroup(t('nav.group.protection'), [
       audits && { key: 'backups', title: t('tab.backups') },
       audits && { key: 'snapshots', title: t('tab.snapshots') },
       audits && { key: 'replication', title: t('tab.replication') },
+    ]),
+    ...tabGroup(t('tab.cluster'), [
+      audits && { key: 'cluster', title: t('tab.cluster') },
       audits && { key: 'ha', title: t('tab.ha') },
+      audits && { key: 'updates', title: t('tab.updates') },
     ]),
     ...tabGroup(t('nav.group.access'), [
       access && { key: 'users', title: t('tab.users') },
+      access && { key: 'users?part=groups', title: t('access.groups') },
+      access && { key: 'users?part=tokens', title: t('access.tokens') },
       access && { key: 'permissions', title: t('tab.permissions') },
-      access && { key: 'realms', title: t('tab.realms') },
+      access && { key: 'permissions?part=roles', title: t('access.roles') },
       { key: 'pools', title: t('tab.pools') },
+      access && { key: 'realms', title: t('tab.realms') },
     ]),
     ...tabGroup(t('nav.group.activity'), [
       { key: 'tasks', title: t('tab.tasks') },
@@ -50,6 +58,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       mappings && { key: 'notifications', title: t('tab.notifications') },
       audits && { key: 'metrics', title: t('tab.metrics') },
       audits && { key: 'acme', title: t('tab.acme') },
+      mappings && { key: 'mappings', title: t('tab.mappings') },
     ]),
   ];
 }

@@ -9,6 +9,7 @@ import { DataTable } from '../../components/tables/data-table.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { Choice, SearchFilter, TimeFilter, type TimeRange } from './filters.tsx';
+import './logs.css';
 
 type Row = ResultOf<typeof nodeAccessLog>['entries'][number] & { readonly index: number };
 

@@ -12,6 +12,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { Choice, SearchFilter, TimeFilter, type TimeRange } from './filters.tsx';
 import type { JournalLine } from './journal-pages.ts';
 import { useJournal } from './use-journal.ts';
+import './logs.css';
 
 /** Not a valid unit name, so it cannot collide with one. */
 const kernel = '/kernel';

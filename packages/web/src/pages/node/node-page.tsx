@@ -5,6 +5,7 @@ import { Loading } from '../../components/feedback/loading.tsx';
 import { UnlessOffline } from '../../components/feedback/unless-offline.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
+import { useOpenTab } from '../../components/page-navigation.tsx';
 import { useT } from '../../i18n/index.ts';
 import { lazyPage } from '../../i18n/lazy-page.ts';
 import { unusedClusterTabs } from '../datacenter/tabs.ts';
@@ -22,29 +23,36 @@ const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
   network: lazyPage('hostNetwork', () => import('./network/network.tsx')),
   certificates: lazyPage('certificates', () => import('./certificates/certificates-page.tsx')),
   system: lazyPage('system', () => import('./system/system-page.tsx')),
-  disks: lazyPage(['storages', 'san'], () => import('./disks/disks-page.tsx')),
+  disks: lazyPage(['storages', 'san'], () => import('./disks/disks.tsx')),
+  'disks?part=pools': lazyPage(['storages', 'san'], () => import('./disks/pools.tsx'), 'Pools'),
+  'disks?part=multipath': lazyPage(['storages', 'san'], () => import('../san/multipath.tsx')),
   ceph: lazyPage('ceph', () => import('../ceph/ceph-page.tsx')),
-  updates: lazyPage('updates', () => import('./updates/updates-page.tsx')),
+  updates: lazyPage('updates', () => import('./updates/available.tsx'), 'Available'),
+  'updates?part=history': lazyPage('updates', () => import('./updates/history.tsx'), 'History'),
   repositories: lazyPage('updates', () => import('./updates/repositories.tsx')),
   firewall: lazyPage('guests', () => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
-  logs: lazyPage('logs', () => import('../logs/node-logs.tsx')),
+  logs: lazyPage('logs', () => import('../logs/system-log.tsx'), 'SystemLog'),
+  'logs?part=access': lazyPage('logs', () => import('../logs/access-log.tsx'), 'AccessLog'),
+  'logs?part=report': lazyPage('logs', () => import('../logs/system-report.tsx')),
 };
 
 const NodeActions = lazyPage('system', () => import('./system/node-actions.tsx'));
-const MaintenanceBadge = lazyPage('system', async () => ({
-  default: (await import('./system/node-actions.tsx')).MaintenanceBadge,
-}));
+const MaintenanceBadge = lazyPage('system', () => import('./system/node-actions.tsx'), 'MaintenanceBadge');
 
 export default function NodePage() {
   const t = useT();
-  const { node = '', tab = '' } = useParams();
+  const { node = '' } = useParams();
+  const tab = useOpenTab(tabs);
   const { rows, loaded } = useResources();
   const row = rows.find((resource) => resource.type === 'node' && resource.node === node);
   if (!row) return loaded ? <NotFound what={t('node.notFound', { node })} /> : <Loading />;
   const Tab = tabs[tab];
   if (!Tab) return <Navigate to={`/node/${node}/summary`} replace />;
-  const hidesCeph = tab !== 'ceph' && unusedClusterTabs(rows).includes('ceph');
+  const offered = nodeTabs(t, unusedClusterTabs(rows).includes('ceph'));
+  // A user who may not read the system log gets the report instead.
+  const allowed = offered.find(({ key }) => key.startsWith(tab))?.key ?? tab;
+  if (allowed !== tab) return <Navigate to={`/node/${node}/${allowed}`} replace />;
   return (
     <ObjectPage
       key={node}
@@ -64,7 +72,7 @@ export default function NodePage() {
         </Suspense>
       }
       basePath={`/node/${node}`}
-      tabs={nodeTabs(t).filter(({ key }) => !(hidesCeph && key === 'ceph'))}
+      tabs={offered}
       tab={tab}
     >
       <UnlessOffline key={tab} node={tab === 'guests' ? undefined : node}>

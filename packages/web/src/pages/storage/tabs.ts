@@ -1,6 +1,6 @@
 import { hasAreaPrivilege } from '../../api/session.ts';
 import type { ContentType } from '../../api/volumes.ts';
-import type { PageTab } from '../../components/object-page.tsx';
+import { type PageTab, tabGroup } from '../../components/page-navigation.tsx';
 import type { PlainKey, Translate } from '../../i18n/index.ts';
 
 /** Content types in tab order. */
@@ -14,18 +14,18 @@ export const contentTypes: readonly { readonly type: ContentType; readonly title
   { type: 'import', title: 'content.import' },
 ];
 
-/** Returns the tabs of a storage: Summary, one tab per enabled content type, Set aside, and Permissions. */
+/** Returns the tabs of a storage: one for each enabled content type, with the disks of all guests in one group. */
 export function storageTabs(t: Translate, content: string): PageTab[] {
   const allowed = content.split(',');
-  const holdsDisks = allowed.includes('images') || allowed.includes('rootdir');
+  const views = contentTypes
+    .filter(({ type }) => allowed.includes(type))
+    .map(({ type, title }) => ({ key: type, title: t(title) }));
+  const disks = views.filter(({ key }) => key === 'images' || key === 'rootdir');
+  const setsAside = disks.length > 0 && hasAreaPrivilege('storage', 'Datastore.Allocate');
   return [
     { key: 'summary', title: t('tab.summary') },
-    ...contentTypes
-      .filter((entry) => allowed.includes(entry.type))
-      .map((entry) => ({ key: entry.type, title: t(entry.title) })),
-    ...(holdsDisks && hasAreaPrivilege('storage', 'Datastore.Allocate')
-      ? [{ key: 'set-aside', title: t('setAside.title') }]
-      : []),
+    ...tabGroup(t('tab.disks'), [...disks, setsAside && { key: 'set-aside', title: t('setAside.title') }]),
+    ...views.filter((view) => !disks.includes(view)),
     { key: 'permissions', title: t('tab.permissions') },
   ];
 }

@@ -15,25 +15,11 @@ import { useGroupLabel } from '../../permissions/group-label.ts';
 import { roleText } from '../../permissions/names.ts';
 import { RoleDetails } from '../../permissions/role-details.tsx';
 import { RoleDialog } from '../../permissions/role-dialog.tsx';
-import { Sections } from '../section.tsx';
 
 type Rule = ResultOf<typeof aclList>[number];
 type Role = ResultOf<typeof roleList>[number];
 
-export default function Permissions() {
-  const t = useT();
-  return (
-    <Sections
-      label={t('tab.permissions')}
-      sections={[
-        { key: 'rules', title: t('tab.permissions'), content: <RuleTable /> },
-        { key: 'roles', title: t('access.roles'), content: <RoleTable /> },
-      ]}
-    />
-  );
-}
-
-function RuleTable() {
+export function RuleTable() {
   const t = useT();
   const groupLabel = useGroupLabel();
   const answer = useCall(aclList, {});
@@ -125,7 +111,7 @@ function RuleTable() {
   );
 }
 
-function RoleTable() {
+export function RoleTable() {
   const t = useT();
   const [shown, setShown] = useState<Role>();
   const [edited, setEdited] = useState<Role | 'new'>();

@@ -17,29 +17,13 @@ import { useComment } from '../../../util/use-comment.ts';
 import { useGroupLabel } from '../../permissions/group-label.ts';
 import { AddTokenDialog, SecretDialog } from '../../permissions/token-dialogs.tsx';
 import { type Removal, RemovalDialog } from '../removal.tsx';
-import { Sections } from '../section.tsx';
 import { AddUserDialog, PasswordDialog } from './access-dialogs.tsx';
 import { EditUserDialog, UserFactorsDialog } from './edit-dialogs.tsx';
-import { GroupTable } from './group-table.tsx';
 
 type User = ResultOf<typeof userList>[number];
 type Token = NonNullable<User['tokens']>[number] & { readonly userid: string };
 
-export default function Users() {
-  const t = useT();
-  return (
-    <Sections
-      label={t('tab.users')}
-      sections={[
-        { key: 'users', title: t('tab.users'), content: <UserTable /> },
-        { key: 'tokens', title: t('access.tokens'), content: <TokenTable /> },
-        { key: 'groups', title: t('access.groups'), content: <GroupTable /> },
-      ]}
-    />
-  );
-}
-
-function UserTable() {
+export function UserTable() {
   const t = useT();
   const groupLabel = useGroupLabel();
   const commentText = useComment();
@@ -155,7 +139,7 @@ function UserDialog({ open, onClose }: { open: OpenUser; onClose: () => void }) 
   return <UserFactorsDialog userid={user.userid} onClose={onClose} />;
 }
 
-function TokenTable() {
+export function TokenTable() {
   const t = useT();
   const answer = useCall(userList, { full: true });
   const [removal, setRemoval] = useState<Removal>();

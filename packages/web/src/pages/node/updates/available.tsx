@@ -28,6 +28,7 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { CleanupDialog } from './cleanup-dialog.tsx';
 import { useUpdateTasks } from './use-update-tasks.ts';
+import './updates.css';
 
 type Update = ResultOf<typeof nodeAptUpdates>[number];
 type Status = ResultOf<typeof nodeAptStatus>;

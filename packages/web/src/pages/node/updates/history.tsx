@@ -17,6 +17,7 @@ import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { useUpdateTasks } from './use-update-tasks.ts';
+import './updates.css';
 
 type Transaction = ResultOf<typeof nodeAptHistory>[number];
 

@@ -1,36 +1,13 @@
-/** The logs tab of a node: system log, access log and system report. */
 import './logs.css';
 import { Button } from '@patternfly/react-core';
 import { nodeReport } from '@ryokan/api/methods/node/logs.ts';
 import { useCall } from '../../api/query.ts';
-import { hasAreaPrivilege } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useT } from '../../i18n/index.ts';
 import { saveFile } from '../../util/save-file.ts';
-import { Sections } from '../datacenter/section.tsx';
 import type { NodeTabProps } from '../node/node-page.tsx';
-import { AccessLog } from './access-log.tsx';
-import { SystemLog } from './system-log.tsx';
 
-export default function NodeLogs({ node }: NodeTabProps) {
-  const t = useT();
-  const logs = [
-    { key: 'system', title: t('logs.system'), content: <SystemLog node={node} /> },
-    { key: 'access', title: t('logs.access'), content: <AccessLog node={node} /> },
-  ];
-  const report = { key: 'report', title: t('logs.report'), content: <Report node={node} /> };
-  return (
-    <Sections
-      label={t('tab.logs')}
-      sections={[
-        ...(hasAreaPrivilege('nodes', 'Sys.Syslog') ? logs : []),
-        ...(hasAreaPrivilege('nodes', 'Sys.Audit') ? [report] : []),
-      ]}
-    />
-  );
-}
-
-function Report({ node }: NodeTabProps) {
+export default function SystemReport({ node }: NodeTabProps) {
   const t = useT();
   const save = (text: string) => {
     saveFile(`${node}-report-${new Date().toISOString().slice(0, 10)}.txt`, text, 'text/plain');
