@@ -13,6 +13,7 @@ import {
 } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { readCommand, receiveTree } from '../../../packages/server/src/guests/lxc/copy/rsync.ts';
 import { TreeReceiver } from '../../../packages/server/src/guests/lxc/copy/tree-receiver.ts';
@@ -49,10 +50,14 @@ describe('updating a tree in a small volume', () => {
     const path = join(folder, 'socket');
     const server = createServer(accept ?? receiver.accept).listen(path);
     const tree = { namespace: process.pid, folder: source(), key: 'rootfs', isInUse: false };
-    const sender = new TreeSender(async () => connect(path), tree, { signal, onProgress: () => {} });
+    const sender = new TreeSender(async () => connect(path), tree, {
+      signal,
+      isExactCopy: true,
+      onProgress: () => {},
+    });
     await sender.update(since).finally(() => server.close());
     await receiver.drain();
-    execFileSync('diff', ['--recursive', '--brief', source(), copy()]);
+    execFileSync('diff', ['--recursive', '--brief', '--no-dereference', source(), copy()]);
   }
 
   test('updates a file that is larger than the free space in place', async () => {
@@ -64,6 +69,51 @@ describe('updating a tree in a small volume', () => {
       await sync(since);
       expect(statSync(copy('db')).ino).toBe(ino);
     }
+  });
+
+  test('sends every kind of change without visiting the unchanged directories again', async () => {
+    const cases = [
+      'echo new > f; touch -r d/f f',
+      'rm f',
+      'rm -r d; echo file > d',
+      'rm -r d; ln -s /usr d',
+      'rm f; mkdir -p f/x; echo deep > f/x/y',
+      'rm symlink; mkdir symlink; echo other > symlink/f',
+      'mv d moved',
+      'mv d x; mv e d; mv x e',
+      'ln f d/link',
+      'cp -p linked x; mv x linked',
+      'echo more >> linked',
+      'chmod 700 d; chown 5:6 f',
+      'ln -sfn e symlink',
+      'mkdir "#台帳 *\n"; echo x > "#台帳 *\n/;a:b"',
+      'echo new > ../top',
+    ];
+    const shell = (cwd: string, script: string) => execFileSync('sh', ['-ec', script], { cwd });
+    const fill =
+      'mkdir d e; echo old | tee f d/f d/g ../top; echo odd > e/f; touch -r f d/f e/f; ln d/g linked; ln -s d symlink';
+    for (const name of [...cases.keys(), 'damaged', 'unchanged']) {
+      mkdirSync(source(`${name}`));
+      shell(source(`${name}`), fill);
+    }
+    await sync();
+    await sleep(1100);
+    const since = Date.now() / 1000;
+    for (const [index, script] of cases.entries()) shell(source(`${index}`), script);
+    shell(copy('damaged'), 'rm d/g; echo longer > f; mkdir e/stray; touch e/stray/f');
+    const senders: string[][] = [];
+    const receiver = new TreeReceiver(place, signal, () => {});
+    await sync(since, (connection) => {
+      void readCommand(connection).then((command) => {
+        if (command[1] === 'rsync') senders.push(command);
+        connection.unshift(`${command.join('\n')}\n\n`);
+        receiver.accept(connection);
+      });
+    });
+    const compare = ['-aHAXnci', '--modify-window=-1', '--delete', `${source()}/`, `${volume}/`];
+    expect(String(execFileSync('nsenter', ['-t', `${namespace.pid}`, '-m', 'rsync', ...compare]))).toBe('');
+    // The short options before `e` would include `r` for a recursive pass.
+    expect(senders.map((command) => /^-[^e]*r/.test(command[3] ?? ''))).toEqual([false, false]);
   });
 
   test('updates a file with hard links and unusual names', async () => {

@@ -153,6 +153,8 @@ export async function openStream(
 function closeWhenPeerIsGone(socket: TLSSocket): void {
   // Readers and writers receive the error too. This listener covers the time in which there is neither.
   socket.on('error', () => {});
+  // rsync exchanges many small messages, each of which could wait 40 ms for a delayed ACK.
+  socket.setNoDelay();
   socket.setKeepAlive(true, keepAliveDelayMs);
   socket.setTimeout(stallTimeoutMs);
   socket.on('timeout', () => {

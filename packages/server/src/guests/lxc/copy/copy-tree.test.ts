@@ -17,8 +17,9 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { copyTree } from './copy-tree.ts';
-import { findHiddenChanges } from './hidden-changes.ts';
 import { readCommand, receiveTree, sendTree } from './rsync.ts';
+import { findChanges } from './tree-changes.ts';
+import { nulTerminated } from './tree-files.ts';
 
 const options = { signal: new AbortController().signal, onProgress: () => {} };
 const namespace = process.pid;
@@ -104,7 +105,8 @@ test.skipIf(process.getuid?.() !== 0)(
     writeFileSync(join(source, 'live/log'), '');
     write('my file', 'new', future);
     writeFileSync(join(source, 'rest/deep/log'), '');
-    const only = await findHiddenChanges({ namespace, folder: source }, since, options.signal);
+    const { files } = await findChanges({ namespace, folder: source }, since, undefined, options.signal);
+    const only = nulTerminated([...files]);
     expect(only.toString().split('\0').sort()).toEqual([
       '',
       './live/app',

@@ -41,6 +41,11 @@ export interface SentTree extends TreePlace {
 export interface SyncPass {
   /** NUL-terminated paths. If given, only these files are compared, and none is created on the target. */
   readonly only?: Buffer;
+  /**
+   * NUL-terminated paths. If given, only these entries are created or updated. A trailing slash includes the direct
+   * contents of a directory, and deletes what only the target has in it.
+   */
+  readonly entries?: Buffer;
   /** Compares files by content instead of by size and mtime. */
   readonly comparesContent?: boolean;
   /** Overwrites the changed blocks instead of building a new file. */
@@ -52,6 +57,8 @@ export interface SyncPass {
 }
 
 export interface SyncOptions {
+  /** True if the transfer of the baseline ended without errors, so that rsync need not visit the unchanged entries. */
+  readonly isExactCopy?: boolean;
   /** Rate limit in bytes per second. */
   readonly rateLimit?: number | undefined;
   /** Pauses the copy while the target is low on free space. */
@@ -97,6 +104,7 @@ export async function sendTree(
   const skipped = (await hasRecoveredFiles(tree.namespace, tree.folder)) ? [] : ['--exclude=/lost+found'];
   const args = [
     ...(pass.only ? ['--existing', '--force', '--from0', '--files-from=-'] : skipped),
+    ...(pass.entries ? ['--force', '--from0', '--files-from=-'] : []),
     ...(pass.comparesContent ? ['--checksum'] : []),
     // With `--sparse`, rsync would punch out every run of zeros, and thus write to unchanged blocks.
     ...(pass.isInPlace ? ['--inplace', '--no-sparse'] : []),
@@ -116,7 +124,7 @@ function outdatedPath(line: string): string | undefined {
 async function runSender(
   connection: Duplex,
   tree: SentTree,
-  { only, isInPlace, onOutdated }: SyncPass,
+  { only, entries, isInPlace, onOutdated }: SyncPass,
   options: SyncOptions,
   { filter, args }: { readonly filter: number; readonly args: readonly string[] },
 ): Promise<void> {
@@ -129,7 +137,7 @@ async function runSender(
     'sender',
     filter,
   );
-  child.stdin?.on('error', () => {}).end(only);
+  child.stdin?.on('error', () => {}).end(only ?? entries);
   if (mustWait) pauseProcessWhile(child, mustWait);
   if (onOutdated && child.stdout)
     createInterface({ input: child.stdout.setEncoding('latin1') }).on('line', (line) => {

@@ -16,16 +16,26 @@ export interface LargeFile {
 export const nulTerminated = (paths: readonly string[]): Buffer =>
   Buffer.from(paths.map((path) => `${path}\0`).join(''), 'latin1');
 
-const enter = ({ namespace, folder }: TreePlace): string[] => [
+export const enterTree = ({ namespace, folder }: TreePlace): string[] => [
   ...['--target', String(namespace), '--mount', '--'],
   ...enterRoot(folder),
 ];
 
-/** Returns the files above 8 MiB that have no other hard link. Omits files that vanish or cannot be read. */
-export async function findLargeFiles(place: TreePlace, signal: AbortSignal): Promise<LargeFile[]> {
+/**
+ * Returns the files above 8 MiB that have no other hard link. Omits files that vanish or cannot be read. With `among`,
+ * only these paths are checked, and the tree is not walked.
+ */
+export async function findLargeFiles(
+  place: TreePlace,
+  signal: AbortSignal,
+  among?: readonly string[],
+): Promise<LargeFile[]> {
+  if (among?.length === 0) return [];
+  const start = among ? ['-files0-from', '-', '-maxdepth', '0'] : ['/rootfs'];
   const chunks: string[] = [];
-  const expression = ['-type', 'f', '-links', '1', '-size', '+8M', '-printf', '%s %b ./%P\\0'];
-  await run('nsenter', [...enter(place), '/usr/bin/find', '/rootfs', ...expression], {
+  const expression = ['-type', 'f', '-links', '1', '-size', '+8M', '-printf', '%s %b %p\\0'];
+  await run('nsenter', [...enterTree(place), '/usr/bin/find', ...start, ...expression], {
+    inputFrom: Readable.from([nulTerminated(among?.map((path) => `/rootfs${path.slice(1)}`) ?? [])]),
     onData: async (bytes: Buffer) => void chunks.push(bytes.toString('latin1')),
     okCodes: [0, 1],
     signal,
@@ -33,7 +43,11 @@ export async function findLargeFiles(place: TreePlace, signal: AbortSignal): Pro
   const lines = chunks.join('').split('\0').slice(0, -1);
   return lines.map((line) => {
     const [bytes, blocks, ...path] = line.split(' ');
-    return { path: path.join(' '), bytes: Number(bytes), allocatedBytes: Number(blocks) * 512 };
+    return {
+      path: path.join(' ').replace('/rootfs', '.'),
+      bytes: Number(bytes),
+      allocatedBytes: Number(blocks) * 512,
+    };
   });
 }
 
@@ -42,7 +56,7 @@ export async function removeFiles(
   paths: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  await run('nsenter', [...enter(place), '/usr/bin/xargs', '--null', 'rm', '--force', '--'], {
+  await run('nsenter', [...enterTree(place), '/usr/bin/xargs', '--null', 'rm', '--force', '--'], {
     inputFrom: Readable.from([nulTerminated(paths.map((path) => `/rootfs/${path}`))]),
     waitForExitOnAbort: true,
     signal,

@@ -5,10 +5,12 @@
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { flushTree, forwardErrorsOption, readCommand, receiveTree, type TreePlace } from './rsync.ts';
+import { summarizeTree, type TreeSummary } from './tree-changes.ts';
 import { findLargeFiles, type LargeFile, removeFiles } from './tree-files.ts';
 
 export interface ReceiverResponses {
   'large-files': LargeFile[];
+  summary: TreeSummary;
   /** The argument is a JSON array of paths. */
   remove: true;
   /** The error output of the previous command. */
@@ -50,6 +52,7 @@ export class TreeReceiver {
     if (command === 'last-error') return respond(this.lastError);
     const place = this.placeOf(key);
     if (command === 'large-files') return respond(await findLargeFiles(place, signal));
+    if (command === 'summary') return respond(await summarizeTree(place, signal));
     if (command === 'remove') {
       await removeFiles(place, JSON.parse(args[0] ?? '') as string[], signal);
       // The quotas of btrfs and ZFS count a removed file until the next commit.

@@ -9,9 +9,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import { isNoSpaceOutput } from './copy-tree.ts';
-import { findHiddenChanges } from './hidden-changes.ts';
 import { type SentTree, type SyncOptions, type SyncPass, sendTree } from './rsync.ts';
-import { findLargeFiles, nulTerminated } from './tree-files.ts';
+import { findChanges } from './tree-changes.ts';
+import { findLargeFiles, type LargeFile, nulTerminated } from './tree-files.ts';
 import type { ReceiverResponses } from './tree-receiver.ts';
 
 /**
@@ -32,32 +32,60 @@ export class TreeSender {
 
   /** Unless `since` is 0, also sends changed files with an equal size and mtime. */
   async update(since: TreeBaseline): Promise<void> {
-    const hasTime = since !== 'unrelated' && since > 0;
-    const found = hasTime ? await findHiddenChanges(this.tree, since, this.options.signal) : undefined;
-    const changed = new Set(found?.toString('latin1').split('\0').slice(0, -1));
-    const large = await this.filesToUpdateInPlace(hasTime ? changed : undefined);
-    for (const path of large) changed.delete(path);
-    // The full pass comes last, because it restores removed files, hard links and the times of directories.
-    if (large.length > 0)
-      await this.sendOrRemove({ only: nulTerminated(large), comparesContent: since !== 0, isInPlace: true });
-    if (changed.size > 0)
-      await this.sendOrRemove({ only: nulTerminated([...changed]), comparesContent: true });
-    if ((await this.sendOrRemove({ comparesContent: since === 'unrelated' })) === 'removed')
-      await this.send({ deletesFirst: true });
+    const { tree, options } = this;
+    if (since !== 'unrelated' && since > 0) return this.sendChanges(since);
+    const theirs = (await this.request('large-files')) ?? [];
+    const own = await findLargeFiles(
+      tree,
+      options.signal,
+      theirs.map(({ path }) => path),
+    );
+    await this.updateInPlace(own, theirs, since !== 0);
+    await this.sendLast({ comparesContent: since === 'unrelated' });
   }
 
-  /** Only the target knows whether its file has other hard links, whose content a write in place would change too. */
-  private async filesToUpdateInPlace(changed: ReadonlySet<string> | undefined): Promise<string[]> {
-    if (changed?.size === 0) return [];
-    const large = await findLargeFiles(this.tree, this.options.signal);
-    const own = large.filter(({ path }) => changed?.has(path) ?? true);
-    if (own.length === 0) return [];
-    const sizes = new Map((await this.request('large-files'))?.map(({ path, bytes }) => [path, bytes]));
-    return own.flatMap(({ path, bytes, allocatedBytes }) => {
+  private async sendChanges(since: number): Promise<void> {
+    const { tree, options } = this;
+    const requested = options.isExactCopy ? this.request('summary') : undefined;
+    const { files, large, entries, directories } = await findChanges(tree, since, requested, options.signal);
+    const summary = await requested;
+    const theirs = summary?.large ?? (large.length > 0 ? await this.request('large-files') : undefined);
+    const updated = await this.updateInPlace(large, theirs ?? [], true);
+    for (const path of updated) files.delete(path);
+    // rsync restores the times of an entry's parents, except for the root. Naming the root includes its contents.
+    if (entries.some((path) => path.lastIndexOf('/') === 1)) directories.push('./');
+    // One pass is enough unless it would also read files that are up to date.
+    const comparesContent = summary !== undefined && updated.length === 0 && directories.length === 0;
+    if (files.size > 0 && !comparesContent)
+      await this.sendOrRemove({ only: nulTerminated([...files]), comparesContent: true });
+    const paths = [...entries, ...directories];
+    if (!summary) await this.sendLast({});
+    else if (paths.length > 0) await this.sendLast({ entries: nulTerminated(paths), comparesContent });
+  }
+
+  /** The last pass restores removed files, hard links and the times of directories. */
+  private async sendLast(pass: SyncPass): Promise<void> {
+    if ((await this.sendOrRemove(pass)) === 'removed') await this.send({ deletesFirst: true });
+  }
+
+  /**
+   * Updates the files that are large on both nodes, and returns their paths. Only the target knows whether its file has
+   * other hard links, whose content a write in place would change too.
+   */
+  private async updateInPlace(
+    own: readonly LargeFile[],
+    theirs: readonly LargeFile[],
+    comparesContent: boolean,
+  ): Promise<string[]> {
+    const sizes = new Map(theirs.map(({ path, bytes }) => [path, bytes]));
+    const paths = own.flatMap(({ path, bytes, allocatedBytes }) => {
       const before = sizes.get(path);
       // A write in place would fill a hole by which the file has grown.
       return before !== undefined && bytes - before <= allocatedBytes ? [path] : [];
     });
+    if (paths.length > 0)
+      await this.sendOrRemove({ only: nulTerminated(paths), comparesContent, isInPlace: true });
+    return paths;
   }
 
   /** Runs a pass. If the target fills up, removes the files there that the pass has yet to update. */
