@@ -12,13 +12,15 @@ import { containerRuntime } from './lifecycle/runtime.ts';
 import { thawAfterSnapshot, thawAfterSnapshotUndo } from './snapshot/hold.ts';
 import { unmountAll, unmountUndo } from './volumes/task-mount.ts';
 
+const keyList = (keys: unknown) => (typeof keys === 'string' ? keys.split(' ') : undefined);
+
 export function containerUndos(undos: UndoTable, services: GuestServices): void {
   const { controlGroup } = services.settings;
   undos.on(dropPointInTimeUndo, (args) =>
-    dropPointInTime(services, Number(args.vmid), textArg(args, 'name')),
+    dropPointInTime(services, Number(args.vmid), textArg(args, 'name'), keyList(args.keys)),
   );
   undos.onLocal(thawAfterSnapshotUndo, (args) =>
-    thawAfterSnapshot(services, Number(args.vmid), args.processes === 1),
+    thawAfterSnapshot(services, Number(args.vmid), args.processes === 1, keyList(args.keys)),
   );
   undos.onLocal(unmountUndo, (args) => unmountAll(services.paths, Number(args.vmid)));
   undos.onLocal(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());

@@ -38,7 +38,11 @@ export const templateText = (vmid: number): Text =>
 export const noVolumesText = (vmid: number): Text =>
   msg('replication.noVolumes')`Guest ${vmid} has no disks on local storages that could be replicated`;
 
-function localVolumesOf({ storage }: GuestServices, { driver, config: file }: Guest): ConfiguredVolume[] {
+function localVolumesOf(
+  { storage }: GuestServices,
+  { driver, config: file }: Guest,
+  includeAll = false,
+): ConfiguredVolume[] {
   const strategy = replicationStrategies[driver.type];
   const found = new Map<string, ConfiguredVolume>();
   // The current config comes first, so its options take precedence over those in snapshots.
@@ -46,12 +50,15 @@ function localVolumesOf({ storage }: GuestServices, { driver, config: file }: Gu
     const volid = withoutBase(candidate.volid);
     if (!found.has(volid)) found.set(volid, { ...candidate, volid });
   }
-  return [...found.values()].filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
+  // The storage of an excluded volume may no longer be defined.
+  return [...found.values()]
+    .filter(({ isWanted }) => isWanted || includeAll)
+    .filter(({ volid }) => !isShared(storage.config(parseVolumeId(volid).storage)));
 }
 
 /** Returns false if a job has nothing to copy, for example after the guest's disks have moved to shared storage. */
 export const hasReplicableVolumes = (services: GuestServices, guest: Guest): boolean =>
-  localVolumesOf(services, guest).some(({ isWanted }) => isWanted);
+  localVolumesOf(services, guest).length > 0;
 
 /**
  * Returns the guest's volumes on non-shared storage and the snapshots that contain them. `includeAll` also
@@ -64,7 +71,7 @@ export async function replicaContents(
 ): Promise<ReplicaContents> {
   const { vmid, driver, config: file } = guest;
   if (file.properties.template === '1') throw new RyokanError('unsupported', templateText(vmid));
-  const local = localVolumesOf(services, guest).filter(({ isWanted }) => isWanted || includeAll);
+  const local = localVolumesOf(services, guest, includeAll);
   if (local.length === 0) throw new RyokanError('state', noVolumesText(vmid));
   const volumes: ReplicaVolume[] = [];
   for (const { key, volid } of local) {

@@ -61,7 +61,9 @@ export const containerCloning: CloneOperations = {
     );
     const bytes = plan.copies.reduce((sum, { source }) => sum + (source.used || source.size), 0);
     const copySeconds = bytes / Math.min(rateLimit ?? Infinity, slowCopyBytesPerSecond);
-    await withContainerFrozen(services, vmid, task, () => copy(undefined), Math.ceil(copySeconds));
+    await withContainerFrozen(services, vmid, task, () => copy(undefined), {
+      extraSeconds: Math.ceil(copySeconds),
+    });
   },
   async finish(services, request, plan, volumes, task) {
     const values = cloneValues(plan.properties, request, services.store);

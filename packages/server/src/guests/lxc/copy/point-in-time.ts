@@ -14,12 +14,12 @@ import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
 import { snapshotVolumes } from '../snapshot/snapshot.ts';
 
-/** Undo that removes the temporary snapshots, with arguments `{ vmid, name }`. */
+/** Undo that removes the temporary snapshots, with arguments `{ vmid, name, keys }`. Older records lack `keys`. */
 export const dropPointInTimeUndo = 'lxc.drop-moment';
 
 /**
  * Runs `work` with temporary snapshots and passes their name, which starts with `purpose`. The caller must hold the
- * container's lock.
+ * container's lock. `whileFrozen` can capture further subvolumes at the same point in time.
  */
 export async function withPointInTime(
   services: GuestServices,
@@ -28,14 +28,20 @@ export async function withPointInTime(
   disks: readonly GuestDisk[],
   task: TaskContext,
   work: (snapshot: string) => Promise<void>,
+  whileFrozen?: () => Promise<void>,
 ): Promise<void> {
   // Avoid the names of the user's snapshots, because the cleanup removes snapshots by name.
   const taken = tryReadGuest(services, 'lxc', vmid)?.file.snapshots ?? {};
   let name = purpose;
   for (let number = 2; name in taken; number++) name = `${purpose}-${number}`;
-  task.undo(dropPointInTimeUndo, { vmid, name });
+  const keys = disks.map(({ key }) => key);
+  task.undo(dropPointInTimeUndo, { vmid, name, keys: keys.join(' ') });
+  const capture = async () => {
+    await snapshotVolumes(services, disks, name);
+    await whileFrozen?.();
+  };
   try {
-    await withContainerFrozen(services, vmid, task, () => snapshotVolumes(services, disks, name));
+    await withContainerFrozen(services, vmid, task, capture, { keys });
     await work(name);
   } finally {
     await drop(services, vmid, disks, name);
@@ -43,9 +49,15 @@ export async function withPointInTime(
 }
 
 /** Removes the temporary snapshots as an undo. Does nothing if they do not exist. */
-export async function dropPointInTime(services: GuestServices, vmid: number, name: string): Promise<void> {
+export async function dropPointInTime(
+  services: GuestServices,
+  vmid: number,
+  name: string,
+  keys?: readonly string[],
+): Promise<void> {
   const guest = tryReadGuest(services, 'lxc', vmid);
-  for (const disk of attachedVolumesIn(guest?.file.properties ?? {}, containerConfigRules))
+  const attached = attachedVolumesIn(guest?.file.properties ?? {}, containerConfigRules);
+  for (const disk of attached.filter(({ key }) => keys?.includes(key) ?? true))
     await drop(services, vmid, [disk], name).catch((error: unknown) => {
       // A volume that is excluded from backups may be on a storage without snapshots.
       if (!(error instanceof RyokanError && error.code === 'unsupported')) throw error;

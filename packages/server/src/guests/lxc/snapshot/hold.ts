@@ -19,28 +19,40 @@ import { monitorProcess } from '../lifecycle/process.ts';
 import { FreezeHolder } from './holder.ts';
 
 /**
- * Undo that thaws a container's file systems and processes, with arguments `{ vmid, processes }`. `processes`
- * is 0 if the container was already suspended and must stay so.
+ * Undo that thaws a container's file systems and processes, with arguments `{ vmid, processes, keys }`. `processes`
+ * is 0 if the container was already suspended and must stay so. `keys` is optional and separated by spaces.
  */
 export const thawAfterSnapshotUndo = 'lxc.release';
 
+interface FreezeOptions {
+  /** Config keys of the volumes to freeze. Defaults to all. The storages of the others are not accessed. */
+  readonly keys?: readonly string[] | undefined;
+  /** Extends the time limit for work that takes longer than a snapshot. */
+  readonly extraSeconds?: number;
+}
+
 /**
  * Runs `work` while the container is frozen, and always thaws it afterward. A stopped container is not
- * frozen. `extraSeconds` extends the time limit for work that takes longer than a snapshot.
+ * frozen.
  */
 export async function withContainerFrozen(
   services: GuestServices,
   vmid: number,
   task: TaskContext,
   work: () => Promise<void>,
-  extraSeconds = 0,
+  options: FreezeOptions = {},
 ): Promise<void> {
+  const { keys } = options;
   const cgroup = containerCgroup(vmid, services.settings.controlGroup);
   // If the user has suspended the container, leave it suspended.
   const processes = !cgroup.frozen();
-  const holder = await startHolder(services, vmid, processes, extraSeconds);
+  const holder = await startHolder(services, vmid, processes, options);
   if (!holder) return work();
-  task.undo(thawAfterSnapshotUndo, { vmid, processes: processes ? 1 : 0 });
+  task.undo(thawAfterSnapshotUndo, {
+    vmid,
+    processes: processes ? 1 : 0,
+    ...(keys ? { keys: keys.join(' ') } : {}),
+  });
   const begin = performance.now();
   let end: Awaited<ReturnType<FreezeHolder['end']>> = 'killed';
   try {
@@ -49,7 +61,7 @@ export async function withContainerFrozen(
     await work();
   } finally {
     end = await holder.end();
-    if (end === 'killed') await thawAfterSnapshot(services, vmid, processes);
+    if (end === 'killed') await thawAfterSnapshot(services, vmid, processes, keys);
   }
   if (end !== 'in time') {
     throw new RyokanError(
@@ -87,8 +99,9 @@ export async function thawAfterSnapshot(
   services: GuestServices,
   vmid: number,
   processes: boolean,
+  keys?: readonly string[],
 ): Promise<void> {
-  await (await startHolder(services, vmid, processes))?.end();
+  await (await startHolder(services, vmid, processes, { keys }))?.end();
 }
 
 /**
@@ -99,12 +112,12 @@ async function startHolder(
   services: GuestServices,
   vmid: number,
   processes: boolean,
-  extraSeconds = 0,
+  { keys, extraSeconds = 0 }: FreezeOptions,
 ): Promise<FreezeHolder | undefined> {
   const pid = monitorProcess(services.paths, vmid)?.pid;
   if (pid === undefined) return undefined;
   const { freezer } = containerCgroup(vmid, services.settings.controlGroup);
-  const paths = await imageMounts(services, vmid, pid);
+  const paths = await imageMounts(services, vmid, pid, keys);
   return FreezeHolder.start({ pid, paths, freezer: processes ? freezer : undefined }, extraSeconds);
 }
 
@@ -113,12 +126,18 @@ async function startHolder(
  * namespace, because the container's root user controls the mounts inside the container. Subvolumes are
  * excluded, because freezing a subvolume would freeze the storage's entire file system.
  */
-async function imageMounts(services: GuestServices, vmid: number, monitor: number): Promise<string[]> {
+async function imageMounts(
+  services: GuestServices,
+  vmid: number,
+  monitor: number,
+  keys: FreezeOptions['keys'],
+): Promise<string[]> {
   // The monitor may have exited.
   const mounted = (await readMounts(monitor).catch(() => [])).map(({ point }) => point);
   const { file } = readGuest(services.store, 'lxc', services.settings.node, vmid);
   const paths: string[] = [];
   for (const { key, volid } of attachedVolumesIn(file.properties, containerConfigRules)) {
+    if (keys && !keys.includes(key)) continue;
     const path = `${stagingDir}/${key === 'rootfs' ? 'root' : key}`;
     if (mounted.includes(path) && (await services.storage.info(volid)).format === 'raw') paths.push(path);
   }
