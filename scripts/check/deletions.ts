@@ -14,7 +14,7 @@ const exempt =
   /^storage\/(?:drivers\/|testing\/|driver\.ts$|volumes\.ts$|storage-manager\.ts$)|(?:\.test|testbed)\.ts$/;
 
 const deletingCall =
-  /\.(?:snapshotDelete|snapshotRollback|dropUnfinished|removeLeftover\??\.?|condemn\??\.?)\(|\b(?:dropKey|secretWrites)\(|(?:[dD]river|[dD]atastore|await \S{0,40}driver\(\w+\)\))\??\.remove\(/;
+  /\.(?:snapshotDelete|snapshotRollback|removePoint|restorePoint|dropUnfinished|removeLeftover\??\.?|condemn\??\.?)\(|\b(?:dropKey|secretWrites)\(|(?:[dD]river|[dD]atastore|await \S{0,40}driver\(\w+\)\))\??\.remove\(/;
 /** Within the datastore code, removing any file or object counts. */
 const deletingDatastoreCall = /\b(?:rm|unlink|removeSnapshot)\(|client\.remove\(/;
 

@@ -1,5 +1,6 @@
 /** @module-tag safety */
-import { mkdirSync, rmSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -15,6 +16,17 @@ describe('container replication', () => {
     return (await run('lxc-attach', [...name, '--', '/bin/sh', '-c', command])).stdout.trim();
   };
   const volumesOn = async (node: ClusterNode) => (await node.cli('pvesm', 'list', 'pool')).match(/disk-\d+/g);
+  const images = (node: ClusterNode) => join(pool(node), 'images/100');
+  const tree = (node: ClusterNode, disk = 0) => join(images(node), `subvol-100-disk-${disk}.subvol`);
+  const syncPoints = (node: ClusterNode) => readdirSync(images(node)).filter((name) => name.includes('@__'));
+  const replicate = (node: ClusterNode) =>
+    node.cli('pvesh', 'create', `/nodes/${node.name}/replication/100-0/schedule_now`);
+  const expectEqualTrees = async () => {
+    const compare = ['-aHAXnci', '--delete', `${tree(first)}/`, tree(second)];
+    expect((await run('rsync', compare)).stdout).toBe('');
+  };
+  const increment = /sent the changes of '\S+disk-0.subvol' with btrfs/;
+  const patience = { timeout: 30_000, interval: 200 };
 
   beforeAll(async () => {
     for (const node of nodes) {
@@ -67,10 +79,76 @@ describe('container replication', () => {
     // After the migration, the volume left on the source node becomes the replica.
     expect(await second.cli('pvesr', 'list')).toContain('local/pve1');
     await runInContainer(second, 'echo three >> /file');
-    await second.cli('pvesr', 'schedule-now', '100-0');
+    expect(await replicate(second)).toMatch(increment);
     await second.cli('pct', 'migrate', '100', 'pve1', '--restart', '1');
     expect(await runInContainer(first, 'cat /file')).toBe('one\ntwo\nthree');
     for (const node of nodes) expect(await volumesOn(node)).toEqual(['disk-0']);
+  });
+
+  test('sends a btrfs increment, keeps the quota, and retains one base on each node', async () => {
+    await run('cp', ['--reflink=always', join(tree(first), 'bin/busybox'), join(tree(first), 'clone')]);
+    await runInContainer(first, 'mkdir /d && echo x > /d/台帳 && ln /d/台帳 /link');
+    expect(await replicate(first)).toMatch(increment);
+    await expectEqualTrees();
+    expect(syncPoints(first)).toHaveLength(1);
+    expect(syncPoints(second)).toEqual(syncPoints(first));
+    expect(await second.cli('pvesm', 'list', 'pool')).toContain(String(103 * 1024 ** 2));
+  });
+
+  test('ignores mount points that are not replicated', async () => {
+    const folder = join(first.data, 'storage/plain');
+    await first.cli('pvesm', 'add', 'dir', 'plain', '--path', folder, '--content', 'rootdir');
+    await first.cli('pct', 'stop', '100');
+    const mounts = ['--mp0', 'plain:0.02,mp=/a,replicate=0', '--mp1', '/usr/share/doc,mp=/b,ro=1'];
+    await first.cli('pct', 'set', '100', ...mounts);
+    await first.cli('pct', 'start', '100');
+    try {
+      await replicate(first);
+      await first.cli('pvesm', 'set', 'plain', '--disable', '1');
+      await replicate(first);
+      await expectEqualTrees();
+    } finally {
+      await first.cli('pvesm', 'set', 'plain', '--disable', '0');
+      await first.cli('pct', 'stop', '100');
+      for (const keys of ['mp0,mp1', 'unused0']) await first.cli('pct', 'set', '100', '--delete', keys);
+    }
+  });
+
+  test('returns all volumes to the previous run when a run is interrupted between them', async () => {
+    await first.cli('pct', 'set', '100', '--mp0', 'pool:0,mp=/srv');
+    await replicate(first);
+    const read = () => readFileSync(join(tree(second), 'link'), 'utf8');
+    writeFileSync(join(tree(first), 'link'), 'new');
+    writeFileSync(join(tree(first, 1), 'large'), randomBytes(30 * 1024 ** 2));
+    await first.cli('pvesr', 'update', '100-0', '--rate', '1');
+    const interrupted = replicate(first).catch(() => {});
+    await vi.waitFor(() => expect(read()).toBe('new'), patience);
+    const tasks = await first.get<{ upid: string; type: string; endtime?: number }[]>('/cluster/tasks');
+    const upid = tasks.find(({ type, endtime }) => type === 'replicate' && !endtime)?.upid;
+    await first.cli('pvesh', 'delete', `/nodes/pve1/tasks/${upid}`);
+    await interrupted;
+    await vi.waitFor(() => expect(read()).toBe('x\n'), patience);
+    expect(readdirSync(tree(second, 1))).toEqual([]);
+    await first.cli('pvesr', 'update', '100-0', '--delete', 'rate');
+    for (const key of ['mp0', 'unused0']) await first.cli('pct', 'set', '100', '--delete', key);
+    expect(await replicate(first)).toMatch(increment);
+    await expectEqualTrees();
+  });
+
+  test('copies files when the target cannot apply a stream, and then returns to streams', async () => {
+    const base = join(images(first), syncPoints(first)[0] ?? '');
+    const setReadOnly = (value: string) => run('btrfs', ['property', 'set', '-ts', base, 'ro', value]);
+    // The stream then removes a file that the target does not have.
+    await setReadOnly('false');
+    writeFileSync(join(base, 'stray'), '');
+    await setReadOnly('true');
+    writeFileSync(join(tree(first), 'link'), 'newer');
+    expect(await replicate(first)).toMatch(/copied '\S+disk-0.subvol'/);
+    await expectEqualTrees();
+    expect([...syncPoints(first), ...syncPoints(second)]).toEqual([]);
+    await first.cli('pct', 'start', '100');
+    expect(await replicate(first)).toMatch(increment);
+    await expectEqualTrees();
   });
 
   test('rolls back to snapshots that were taken on the other node', async () => {
@@ -80,6 +158,8 @@ describe('container replication', () => {
       await second.cli('pct', 'start', '100');
       expect(await runInContainer(second, 'cat /file')).toBe(text);
     }
+    expect(await replicate(second)).toMatch(increment);
+    await expectEqualTrees();
   });
 
   test('uses a temporary replication job to migrate volumes that have snapshots', async () => {
@@ -92,6 +172,7 @@ describe('container replication', () => {
     expect(await runInContainer(first, 'cat /file')).toBe('zero');
     await first.cli('pct', 'rollback', '100', 'between');
     expect(await volumesOn(second)).toBeNull();
+    await vi.waitFor(() => expect(syncPoints(first)).toEqual([]), patience);
   });
 
   test('keeps a copied volume apart from the volumes of the replica', async () => {

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createBtrfsDriver } from '../../../packages/server/src/storage/drivers/btrfs/btrfs.ts';
+import { snapshotStreamChecks } from '../../../packages/server/src/storage/testing/conformance-streams.ts';
 import {
   type ConformanceSubject,
   driverConformance,
@@ -76,6 +77,9 @@ async function subject(properties: Record<string, string> = {}): Promise<Conform
 }
 
 driverConformance('btrfs', () => subject());
+driverConformance('btrfs', () => subject(), [
+  (bench) => snapshotStreamChecks(bench, async () => (await subject()).driver),
+]);
 driverConformance(
   'btrfs with subvol as the default format',
   () => subject({ format: 'subvol', nocow: '1' }),

@@ -20,6 +20,7 @@ import {
 import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
 import { createZfsDriver } from '../../../packages/server/src/storage/drivers/zfspool.ts';
 import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { snapshotStreamChecks } from '../../../packages/server/src/storage/testing/conformance-streams.ts';
 import {
   driverConformance,
   lunChecks,
@@ -128,6 +129,9 @@ describe('zfs', () => {
     return { program, definition: { ...definition, runFolder }, subject };
   };
   driverConformance('zfspool', async () => (await make()).subject);
+  driverConformance('zfspool', async () => (await make()).subject, [
+    (bench) => snapshotStreamChecks(bench, async () => (await make()).subject.driver),
+  ]);
   killChecks('zfspool', make);
 });
 

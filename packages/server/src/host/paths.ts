@@ -26,6 +26,7 @@
  *     outages/                guests that should run but do not; see guests/core/outages.ts
  *     pki/                    certificates and keys; tpm/ has the CA that signs the keys of guest TPMs
  *     replication/            state of the replicas on this node
+ *     replication-bases/      volumes that have sync points; see replication/lxc/sync-points.ts
  *     selftest/               report of the last self-test, and what a running one has created
  *     staged-volumes/         records of the volumes that hold changes to replicas
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/

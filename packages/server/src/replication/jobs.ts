@@ -75,6 +75,8 @@ export interface ReplicationState {
   readonly unchanged?: string;
   /** ID of the replica's point in time. A VM counts as unchanged only if the target still reports this ID. */
   readonly moment?: string;
+  /** Number of runs that have begun a full snapshot stream since the last run that sent only increments. */
+  readonly fullStreams?: number;
   /** The uid of the guest that the replica belongs to. */
   readonly uid?: string | undefined;
   /** Since when a job without a replica has waited for a run to start, in seconds since the epoch. */

@@ -45,13 +45,15 @@ export interface ReplicaOffer {
   readonly connections?: number;
   /** True for a container, which is replicated file by file instead of block by block. */
   readonly isContainer?: boolean;
+  /** True if the source responds to the greeting with a `TreesPlan` (lxc/protocol.ts). Older nodes omit this. */
+  readonly sendsPlan?: boolean;
 }
 
 export const offeredType = ({ isContainer }: ReplicaOffer): GuestType => (isContainer ? 'lxc' : 'qemu');
 
 /** Returns the field of an offer that names the guest type. */
-export const offerFieldFor = (type: GuestType): Pick<ReplicaOffer, 'isContainer'> =>
-  type === 'lxc' ? { isContainer: true } : {};
+export const offerFieldFor = (type: GuestType): Pick<ReplicaOffer, 'isContainer' | 'sendsPlan'> =>
+  type === 'lxc' ? { isContainer: true, sendsPlan: true } : {};
 
 export const olderNodeError = (target: string): RyokanError =>
   new RyokanError(

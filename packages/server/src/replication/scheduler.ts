@@ -15,6 +15,7 @@ import {
   replicationJobs,
   replicationState,
 } from './jobs.ts';
+import { removeUnusedSyncPoints } from './lxc/unused-sync-points.ts';
 import { type RunOptions, runLock } from './run.ts';
 import { removeAbandonedSegments } from './staging/cleanup.ts';
 import { markIfOrphaned, markOrphanedReplicas } from './target/orphans.ts';
@@ -47,6 +48,7 @@ type Queue = 'failovers' | 'runs';
 
 export class ReplicationScheduler {
   private timer: Periodic | undefined;
+  private cleanup: Periodic | undefined;
   private readonly busyQueues = new Set<Queue>();
   /** The targets of the runs that have outlasted their turn. */
   private readonly slowTargets = new Set<string>();
@@ -60,10 +62,17 @@ export class ReplicationScheduler {
   open(): void {
     // The round does not wait for the poll, which lasts as long as the runs that it starts.
     this.timer = every('the replication scheduler', pollIntervalMs, () => void this.poll());
+    const { services, hasQuorum } = this.parts;
+    const cleanUp = () => hasQuorum() && removeUnusedSyncPoints(services);
+    this.cleanup = every('the removal of unused sync points', pollIntervalMs, cleanUp, {
+      log: services.log,
+      level: 'warn',
+    });
   }
 
   close(): void {
     void this.timer?.stop();
+    void this.cleanup?.stop();
   }
 
   /** The checks are independent of the runs, because a run can take hours. */

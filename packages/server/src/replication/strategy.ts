@@ -53,7 +53,7 @@ export interface ReplicaTarget {
   waitForTask(): Promise<void>;
 }
 
-export type SyncResult = Pick<ReplicationState, 'lastSync' | 'unchanged' | 'moment'>;
+export type SyncResult = Pick<ReplicationState, 'lastSync' | 'unchanged' | 'moment' | 'fullStreams'>;
 
 /** One replication run on the target node. */
 export interface IncomingReplica {

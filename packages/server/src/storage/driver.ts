@@ -8,6 +8,7 @@ import type { MustWait } from '../host/process/pause-when-full.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { Datastore } from './datastore/datastore.ts';
 import type { ByteSink, SentState, StreamFormat } from './streams/format.ts';
+import type { SnapshotStreams } from './streams/snapshot-streams.ts';
 import type { VsphereClient } from './vmware/client.ts';
 
 /** Content types of the public API. `images` holds VM disks, and `rootdir` holds container disks. */
@@ -379,6 +380,8 @@ export interface StorageDriver {
   readonly layers?: LayeredSnapshots;
   /** Present if `capabilities.incrementalSend` is true. */
   readonly streams?: BackendStreams;
+  /** If absent, containers are replicated file by file. */
+  readonly snapshotStreams?: SnapshotStreams;
   /**
    * Returns the source for reading a snapshot. For a subvolume, `filename` is the path of a directory.
    * Rejects with 'not-found', or with 'unsupported' in the same cases as `blockSource`.

@@ -42,6 +42,7 @@ import {
   imageSize,
   noSpace,
 } from './images/image-names.ts';
+import type { SnapshotStreams } from './streams/snapshot-streams.ts';
 
 /**
  * Wraps a driver with the volume rules. The storage accepts no new volumes once its used fraction exceeds
@@ -67,6 +68,7 @@ class CheckedDriver implements StorageDriver {
   readonly datastore?: Datastore;
   readonly layers?: LayeredSnapshots;
   readonly streams?: BackendStreams;
+  readonly snapshotStreams?: SnapshotStreams;
   readonly prepare?: (name: string) => Promise<void>;
   readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
   readonly release?: (vmid: number) => Promise<void>;
@@ -88,6 +90,7 @@ class CheckedDriver implements StorageDriver {
     this.capabilities = driver.capabilities;
     if (driver.datastore) this.datastore = driver.datastore;
     if (driver.layers) this.layers = driver.layers;
+    if (driver.snapshotStreams) this.snapshotStreams = driver.snapshotStreams;
     const { streams } = driver;
     if (streams)
       this.streams = {

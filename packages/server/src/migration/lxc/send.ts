@@ -17,6 +17,7 @@ import { waitForImageUnmount } from '../../guests/lxc/volumes/foreign-use.ts';
 import { shutdownTimeoutOf } from '../../guests/startup-order.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import { usedVolumes } from '../../placement/lxc/volumes.ts';
+import { replicationState } from '../../replication/jobs.ts';
 import type { StreamAddress } from '../../storage/streams/node-stream.ts';
 import { catchUp } from '../../transfer/catch-up.ts';
 import { streamAddressOf } from '../../transfer/endpoint.ts';
@@ -90,12 +91,14 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
       await waitForImageUnmount(image);
   }
   await updateReplica(migration);
+  // The local volumes stay at the point in time of that run, which names their sync points.
+  const moment =
+    (replica && replicationState(services.store, replica.job.id).moment) ?? randomBytes(16).toString('hex');
   await sendStopped(sending, firstPass);
   await targetClient(migration).send(target, lxcVolumesSent, { node: target, vmid });
   await waitForTargetTask(migration, upid);
   const interruption = Math.round(performance.now() - begin);
   if (running) task.log(msg('migration.interruption')`the container was down for ${interruption} ms`);
-  const moment = randomBytes(16).toString('hex');
   await releaseSource(migration, origin, { copied: volids, replicated: replicas, moment });
   task.log(msg('migration.containerMoved')`CT ${vmid} is on node '${target}'`);
 }

@@ -3,7 +3,7 @@
  * point in time.
  */
 import type { Server, TLSSocket } from 'node:tls';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withTreeReceiver } from '../../guests/lxc/copy/tree-transfer.ts';
@@ -22,11 +22,9 @@ import {
   removeReplicaCheckpoint,
   supportsReplicaCheckpoint,
 } from '../target/tree-snapshots.ts';
-
-/** The first line that the target sends, listing the snapshots it has. Older nodes send `ready` instead. */
-export interface TreesGreeting {
-  readonly snapshots: readonly ReplicaSnapshot[];
-}
+import type { StreamHeader, TreesGreeting, TreesPlan } from './protocol.ts';
+import { describeReplica, receiveStream } from './stream-receiver.ts';
+import { removeSyncPoints } from './sync-points.ts';
 
 /**
  * Receives a container's file trees. The source keeps a control connection open for the whole run. Whenever
@@ -37,20 +35,27 @@ export async function receiveTrees(incoming: IncomingReplica): Promise<void> {
   const { services, job, offer, replica, fresh, task } = incoming;
   for (const { volid } of offer.volumes) await assertCheckpointSupported(services, volid);
   for (const volume of offer.volumes) await prepareTree(services, volume, fresh.includes(volume.key), task);
-  const hasCompleteVolume = (replica.unfinished ?? []).length < replica.volumes.length;
-  if (hasCompleteVolume) await createReplicaCheckpoint(services, job, replica.volumes);
+  for (const volid of replica.unfinished ?? []) await removeSyncPoints(services, volid, () => true);
+  const greeting: TreesGreeting = {
+    snapshots: replica.snapshots ?? [],
+    ...(offer.sendsPlan ? { replica: await describeReplica(incoming) } : {}),
+  };
+  await createReplicaCheckpoint(services, job, replica);
   await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
   try {
-    const { volumes, snapshots = [] } = offer;
-    const known = { volumes, snapshots: replica.snapshots ?? [] };
-    const moment = await withSource(incoming, (control, server) =>
-      receiveUpToPointInTime(services, server, control, known, task),
+    const { snapshots = [] } = offer;
+    const { moment, streamed } = await withSource(incoming, (control, server) =>
+      receiveUpToPointInTime(incoming, server, control, greeting),
     );
     await writeReplica(services.paths, job, {
       ...withPointInTime(replica, { moment, snapshots }),
       trees: 'whole',
     });
     await removeReplicaCheckpoint(services, job, replica.volumes);
+    for (const { volid } of offer.volumes)
+      await removeSyncPoints(services, volid, (point) => !streamed[volid]?.includes(point)).catch(
+        (error: unknown) => task.warn(textOf(error)),
+      );
   } catch (error) {
     await mergeIncrement(services, job, task);
     throw error;
@@ -83,29 +88,40 @@ async function prepareTree(
 
 /**
  * Receives trees and takes snapshots in between, until the source sends the final point-in-time ID. Returns
- * that ID.
+ * that ID and the source's plan.
  */
 async function receiveUpToPointInTime(
-  services: GuestServices,
+  incoming: IncomingReplica,
   server: Server,
   control: TLSSocket,
-  { volumes, snapshots }: { readonly volumes: readonly ReplicaVolume[] } & TreesGreeting,
-  { signal }: TaskContext,
-): Promise<string> {
+  greeting: TreesGreeting,
+): Promise<TreesPlan & { readonly moment: string }> {
+  const { services, offer, task } = incoming;
   const input = new ByteReader(control);
-  const greeting: TreesGreeting = { snapshots };
   let response = JSON.stringify(greeting);
+  let plan: TreesPlan = { streamed: {} };
+  if (greeting.replica) {
+    control.write(`${response}\n`);
+    plan = JSON.parse(await readLine(input)) as TreesPlan;
+    response = 'ready';
+  }
+  const copied = offer.volumes.filter(({ volid }) => !(volid in plan.streamed));
+  const receiveState = async (): Promise<ReplicaSnapshot | string> => {
+    control.write(`${response}\n`);
+    for (;;) {
+      const line = await readLine(input);
+      if (!line.startsWith('{')) return line;
+      const announced = JSON.parse(line) as ReplicaSnapshot | StreamHeader;
+      if (!('step' in announced)) return announced;
+      await receiveStream(incoming, announced, control, input);
+    }
+  };
   for (;;) {
-    const line = await withTreeReceiver(services, server, volumes, signal, async (drain) => {
-      try {
-        control.write(`${response}\n`);
-        return await readLine(input);
-      } finally {
-        await drain();
-      }
-    });
-    if (!line.startsWith('{')) return line;
-    await takeReplicaSnapshot(services, JSON.parse(line) as ReplicaSnapshot);
+    const state = await (copied.length === 0
+      ? receiveState()
+      : withTreeReceiver(services, server, copied, task.signal, (drain) => receiveState().finally(drain)));
+    if (typeof state === 'string') return { ...plan, moment: state };
+    await takeReplicaSnapshot(services, state);
     response = 'taken';
   }
 }

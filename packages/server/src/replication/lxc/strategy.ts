@@ -1,4 +1,4 @@
-/** Containers are replicated file by file, by comparing their trees with rsync. */
+/** Containers are replicated as snapshot streams of their storage, or else file by file with rsync. */
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import type { ReplicationStrategy } from '../strategy.ts';
 import { receiveTrees } from './receive.ts';

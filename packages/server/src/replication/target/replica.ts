@@ -92,7 +92,7 @@ export async function mergeIncrement(
   const pending = readPendingIncrement(paths, job);
   const replica = readReplica(paths, job);
   if (replica?.trees === 'syncing') {
-    await rollBackToReplicaCheckpoint(services, job, replica.volumes, replica.snapshots ?? []);
+    await rollBackToReplicaCheckpoint(services, job, replica);
     await writeReplica(paths, job, { ...replica, trees: 'whole' });
   } else if (replica?.trees) await removeReplicaCheckpoint(services, job, replica.volumes);
   let loss: LostSegmentError | undefined;

@@ -1,11 +1,12 @@
 /**
  * Takes storage snapshots of a container replica as a checkpoint before a run. The checkpoint is kept until
  * all file trees have arrived. An interrupted run is rolled back to the checkpoint, so that the replica
- * always matches one point in time.
+ * always matches one point in time. A volume that has the sync point of that time needs no other checkpoint.
  */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { isPointOf, removeSyncPoints, streamedVolume, syncPointName } from '../lxc/sync-points.ts';
 import { hasDisk, type ReplicaSnapshot, removeReplicaSnapshots } from './snapshots.ts';
 
 const snapshotOf = (job: string): string => `replica-${job}`;
@@ -17,39 +18,54 @@ export async function supportsReplicaCheckpoint({ storage }: GuestServices, voli
   return capabilities.snapshot.includes(format);
 }
 
+/** The fields of the replica's record from before the run. */
+interface CheckpointState {
+  readonly volumes: readonly string[];
+  readonly moments: readonly string[];
+  readonly unfinished?: readonly string[];
+  readonly snapshots?: readonly ReplicaSnapshot[];
+}
+
 export async function createReplicaCheckpoint(
   services: GuestServices,
   job: string,
-  volids: readonly string[],
+  { volumes, unfinished = [], moments }: CheckpointState,
 ): Promise<void> {
-  for (const volid of volids) {
+  const point = syncPointName(job, moments[0]);
+  for (const volid of volumes) {
+    if (unfinished.includes(volid) || (await hasSyncPoint(services, volid, point))) continue;
     const { driver, name } = await driverOf(services, volid);
     if (!(await hasSnapshot(services, volid, snapshotOf(job))))
       await driver.snapshotCreate(name, snapshotOf(job));
   }
 }
 
-/**
- * Rolls the volumes back to their checkpoint. Idempotent, because volumes without a checkpoint are skipped.
- * `snapshots` lists the guest snapshots that the replica had before the run.
- */
+async function hasSyncPoint(services: GuestServices, volid: string, point: string): Promise<boolean> {
+  return (await streamedVolume(services, volid))?.snapshots.some(({ name }) => name === point) ?? false;
+}
+
+/** Rolls the volumes back to their checkpoint, if they have one. Idempotent. */
 export async function rollBackToReplicaCheckpoint(
   services: GuestServices,
   job: string,
-  volids: readonly string[],
-  snapshots: readonly ReplicaSnapshot[],
+  { volumes, moments, snapshots = [] }: CheckpointState,
 ): Promise<void> {
+  const point = syncPointName(job, moments[0]);
   const isNew = (volid: string, name: string) =>
     name !== snapshotOf(job) &&
     !snapshots.some((snapshot) => snapshot.name === name && hasDisk(snapshot, volid));
-  for (const volid of volids) {
-    if (!(await hasSnapshot(services, volid, snapshotOf(job)))) continue;
+  for (const volid of volumes) {
     // Some storages can only roll back to the most recent snapshot.
     await removeReplicaSnapshots(services, volid, (name) => isNew(volid, name));
     const { driver, name } = await driverOf(services, volid);
-    await driver.snapshotRollback(name, snapshotOf(job));
+    if (await hasSnapshot(services, volid, snapshotOf(job)))
+      await driver.snapshotRollback(name, snapshotOf(job));
+    else if (await hasSyncPoint(services, volid, point))
+      await driver.snapshotStreams?.restorePoint(name, point);
+    else continue;
+    await removeSyncPoints(services, volid, (other) => isPointOf(job, other) && other !== point);
   }
-  await removeReplicaCheckpoint(services, job, volids);
+  await removeReplicaCheckpoint(services, job, volumes);
 }
 
 export async function removeReplicaCheckpoint(

@@ -28,6 +28,7 @@ import type {
 import { freeDiskNumber, imagePrefix, type Naming } from '../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
 import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
+import type { SnapshotStreams } from '../streams/snapshot-streams.ts';
 import { withVolumeRules } from '../volumes.ts';
 import { notFound } from './dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
@@ -56,6 +57,8 @@ export interface FlatBackend {
   /** Absent if the backend does not support snapshots. */
   readonly snapshots?: FlatSnapshots;
   readonly streams?: FlatStreams;
+  /** See `StorageDriver.snapshotStreams`. Replication passes names without a base prefix. */
+  readonly snapshotStreams?: SnapshotStreams;
   /** Present if `capabilities.liveSnapshot` is `layers`. */
   readonly layers?: LayeredSnapshots;
   /** Rejects with 'state' if the backend is unavailable. */
@@ -144,6 +147,7 @@ class FlatDriver implements StorageDriver {
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly streams?: BackendStreams;
+  readonly snapshotStreams?: SnapshotStreams;
   readonly layers?: LayeredSnapshots;
   /** Tail of the naming queue. Resolves when the most recently requested image has its name. */
   private namingQueue: Promise<void> | undefined;
@@ -172,6 +176,7 @@ class FlatDriver implements StorageDriver {
         backend.snapshots?.followRename?.(this.parse(name).file, this.parse(to).file);
     if (backend.zeroesNewBlocks) this.zeroesNewBlocks = backend.zeroesNewBlocks.bind(backend);
     if (backend.layers) this.layers = backend.layers;
+    if (backend.snapshotStreams) this.snapshotStreams = backend.snapshotStreams;
     if (backend.streams) this.streams = this.streamsOf(backend.streams);
   }
 

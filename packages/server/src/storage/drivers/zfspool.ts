@@ -14,6 +14,7 @@ import type {
   StorageStatus,
 } from '../driver.ts';
 import { isOn } from '../storage-config.ts';
+import { isSyncPoint } from '../streams/snapshot-streams.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import {
   createFlatDriver,
@@ -31,17 +32,13 @@ import {
   PoolImport,
   unmountVolume,
 } from './zfs-mounts.ts';
+import { dropSyncPoints, quotaProperty, zfsSnapshotStreams } from './zfs-streams.ts';
 
 export const createZfsDriver = (config: StorageConfig, host?: DriverHost): StorageDriver =>
   createFlatDriver(config, new ZfsPool(config, host?.stateFolder));
 
 const mib = 1024 * 1024;
 const baseSnapshot = '__base__';
-/**
- * ZFS user property that records the file system's quota on each snapshot. It is needed because a rollback
- * does not restore properties.
- */
-const quotaProperty = 'ryokan:refquota';
 
 const isFileSystem = (file: string): boolean => /^(sub|base)vol-/.test(file);
 
@@ -74,6 +71,10 @@ class ZfsPool implements FlatBackend {
   readonly capabilities: FlatBackend['capabilities'];
   readonly snapshots: FlatSnapshots;
   readonly streams: FlatStreams;
+  readonly snapshotStreams = zfsSnapshotStreams(
+    (file) => this.nameOf(file),
+    (file, point) => this.snapshots.rollback(file, point),
+  );
   private readonly pool: string;
   private readonly blockSize: string | undefined;
   private readonly sparse: boolean;
@@ -191,7 +192,8 @@ class ZfsPool implements FlatBackend {
     await zfs('zfs', ['set', value, this.nameOf(file)]);
   }
 
-  rename(file: string, to: string): Promise<boolean> {
+  async rename(file: string, to: string): Promise<boolean> {
+    if (isFileSystem(file)) await dropSyncPoints(this.nameOf(file));
     return unlessTaken(zfs('zfs', ['rename', this.nameOf(file), this.nameOf(to)]));
   }
 
@@ -233,6 +235,7 @@ class ZfsSnapshots implements FlatSnapshots {
     return rows
       .filter(({ createtxg }) => Number(createtxg) > Number(target?.createtxg))
       .map(({ name }) => name)
+      .filter((name) => !isSyncPoint(name.replace(/^.*@/, '')))
       .filter((name) => /#|@__/.test(name) && !name.endsWith(`@${sentSnapshot}`));
   }
 
@@ -257,6 +260,7 @@ class ZfsSnapshots implements FlatSnapshots {
 
   async rollback(file: string, snapshot: string): Promise<void> {
     await dropSentSnapshot(this.pool.nameOf(file));
+    if (isFileSystem(file)) await dropSyncPoints(this.pool.nameOf(file), snapshot);
     await zfs('zfs', ['rollback', this.snapshotOf(file, snapshot)]);
     if (!isFileSystem(file)) return;
     const fields = [quotaProperty] as const;

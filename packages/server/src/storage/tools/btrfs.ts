@@ -4,13 +4,13 @@
  * (btrfs-qgroup(8)).
  */
 import { lstat, readdir, realpath, rename, rm, statfs } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { basename, dirname, join, relative } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { callOnThreadPool, nativeLibrary } from '../../host/native/ffi.ts';
-import { ExecError, type RunResult, run } from '../../host/process/exec.ts';
+import { ExecError, type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
 
 /** BTRFS_SUPER_MAGIC from linux/magic.h. */
 const fileSystemType = 0x9123683e;
@@ -187,7 +187,7 @@ export async function assertNoNestedFiles(path: string): Promise<void> {
 }
 
 /** Returns the absolute paths of the subvolumes nested directly in `path`. */
-async function nestedSubvolumes(path: string): Promise<string[]> {
+export async function nestedSubvolumes(path: string): Promise<string[]> {
   const { stdout } = await btrfs(['subvolume', 'list', '-o', path]);
   const paths = stdout.split('\n').flatMap((line) => / path (.+)$/.exec(line)?.[1] ?? []);
   if (paths.length === 0) return [];
@@ -195,6 +195,18 @@ async function nestedSubvolumes(path: string): Promise<string[]> {
   // For an ordinary file or directory, btrfs lists the children of the subvolume that contains it.
   const prefix = `${await realpath(path)}/`;
   return paths.map(toHostPath).filter((child) => child.startsWith(prefix));
+}
+
+/** Returns the read-only subvolumes in `folder`, oldest first, with the UUID that identifies each in a send stream. */
+export async function readOnlySubvolumes(folder: string): Promise<{ name: string; id: string }[]> {
+  const { stdout } = await btrfs(['subvolume', 'list', '-o', '-r', '-u', '-R', '--sort=rootid', folder]);
+  const toHostPath = await hostPathResolver(folder);
+  const real = await realpath(folder);
+  return stdout.split('\n').flatMap((line) => {
+    const [, received, own, path] = / received_uuid (\S+) +uuid (\S+) +path (.+)$/.exec(line) ?? [];
+    if (!received || !own || !path || dirname(toHostPath(path)) !== real) return [];
+    return { name: basename(path), id: received === '-' ? own : received };
+  });
 }
 
 /**
@@ -230,9 +242,9 @@ async function hostPathResolver(below: string): Promise<(path: string) => string
   return (path) => join(point, relative(root, join('/', path)));
 }
 
-async function btrfs(args: readonly string[]): Promise<RunResult> {
+export async function btrfs(args: readonly string[], options?: RunOptions): Promise<RunResult> {
   try {
-    return await run('btrfs', args);
+    return await run('btrfs', args, options);
   } catch (error) {
     throw error instanceof ExecError ? translateError(error) : error;
   }

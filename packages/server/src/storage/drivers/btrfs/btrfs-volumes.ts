@@ -7,6 +7,7 @@ import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { AllocateRequest } from '../../driver.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
+import { isSyncPoint } from '../../streams/snapshot-streams.ts';
 import {
   assertNoNestedFiles,
   createSubvolume,
@@ -107,7 +108,7 @@ export class BtrfsVolumes {
 
   /** Returns the snapshot names, oldest first. */
   async snapshots(image: SubvolumeImage): Promise<string[]> {
-    const names = await this.snapshotNames(image);
+    const names = (await this.snapshotNames(image)).filter((name) => !isSyncPoint(name));
     const aged = await Promise.all(
       names.map(async (name) => ({ name, id: await subvolumeId(snapshotPath(image, name)) })),
     );
@@ -148,6 +149,7 @@ export class BtrfsVolumes {
   }
 
   async makeBase(image: SubvolumeImage): Promise<string> {
+    await this.dropSyncPoints(image);
     const file = image.file.replace(/^(vm|subvol)-/, (prefix) => (prefix === 'vm-' ? 'base-' : 'basevol-'));
     const path = subvolumePath(this.layout, { vmid: image.vmid, file });
     if (!(await renameNoReplace(image.subvolume, path))) throw exists(`${image.vmid}/${file}`);
@@ -158,6 +160,7 @@ export class BtrfsVolumes {
   async rename(image: SubvolumeImage, request: NewSubvolume): Promise<string> {
     const { vmid, format } = request;
     await this.makeImageFolder(vmid, format);
+    await this.dropSyncPoints(image);
     const file = await this.claim(image.subvolume, request, request.onPlaced);
     await this.followRename(image, { vmid, file });
     return `${vmid}/${file}`;
@@ -208,7 +211,7 @@ export class BtrfsVolumes {
    * Runs `work` with a temporary directory next to the images of `vmid`. Its contents are never listed as
    * images.
    */
-  private async stage<T>(vmid: number, work: (staged: string) => Promise<T>): Promise<T> {
+  async stage<T>(vmid: number, work: (staged: string) => Promise<T>): Promise<T> {
     const folder = this.layout.imageFolder(vmid);
     await removeStaleStagingFiles(folder);
     await removeAbandonedStaging(folder);
@@ -245,6 +248,11 @@ export class BtrfsVolumes {
   private async copyLimit(from: string, to: string, format: SubvolumeFormat): Promise<void> {
     const limit = format === 'subvol' ? (await usageOf(from))?.limit : undefined;
     if (limit) await limitSubvolume(to, limit);
+  }
+
+  private async dropSyncPoints(image: SubvolumeImage): Promise<void> {
+    for (const name of (await this.snapshotNames(image)).filter(isSyncPoint))
+      await deleteSubvolume(snapshotPath(image, name));
   }
 
   private async snapshotNames(image: SubvolumeImage): Promise<string[]> {

@@ -31,6 +31,7 @@ import type {
 } from '../../driver.ts';
 import type { Preallocation } from '../../images/qemu-img.ts';
 import { isOn } from '../../storage-config.ts';
+import type { SnapshotStreams } from '../../streams/snapshot-streams.ts';
 import { isBtrfs } from '../../tools/btrfs.ts';
 import { withVolumeRules } from '../../volumes.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
@@ -39,6 +40,7 @@ import { DirLayout } from '../dir/dir-layout.ts';
 import { listLeftovers, removeLeftover } from '../dir/dir-leftovers.ts';
 import { contentPath, locateSubvolume, type SubvolumeImage, subvolumeFormats } from './btrfs-layout.ts';
 import { infoOfSubvolume, listSubvolumes } from './btrfs-list.ts';
+import { btrfsSnapshotStreams } from './btrfs-streams.ts';
 import { BtrfsVolumes } from './btrfs-volumes.ts';
 
 export function createBtrfsDriver(config: StorageConfig, options: DirOptions = {}): StorageDriver {
@@ -48,6 +50,7 @@ export function createBtrfsDriver(config: StorageConfig, options: DirOptions = {
 class BtrfsDriver implements StorageDriver {
   readonly capabilities: StorageCapabilities;
   readonly datastore?: Datastore;
+  readonly snapshotStreams: SnapshotStreams;
   private readonly storage: string;
   /** `dir` driver that handles every volume that is not a subvolume. */
   private readonly files: StorageDriver;
@@ -69,6 +72,7 @@ class BtrfsDriver implements StorageDriver {
       preallocation: preallocation as Preallocation | undefined,
       nocow: isOn(nocow),
     });
+    this.snapshotStreams = btrfsSnapshotStreams(this.volumes, (name) => this.requireSubvolume(name));
     const formats = ['raw', 'subvol', 'qcow2', 'vmdk'] as const;
     const all = [...formats, 'luks'] as const;
     this.capabilities = {

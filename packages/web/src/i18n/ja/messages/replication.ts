@@ -13,6 +13,11 @@ export const replication = {
     'ゲスト {0} のコピーはこのノードに残ります: {1}。不要な場合は、「pvesm free」でボリュームを削除してください。',
   'replication.copyBeingRemoved': 'ノード「{0}」へのレプリケーションジョブは削除中です',
   'replication.noCopy': 'ノード「{0}」にディスクのコピーがありません',
+  'replication.overQuota': '受信したスナップショットがボリュームのサイズを超えています',
+  'replication.sentChanges': '「{0}」の差分を {1} で送信しました: {2}',
+  'replication.sentFull': '「{0}」全体を {1} で送信しました: {2}',
+  'replication.streamFailed':
+    '「{0}」のスナップショットを送信できなかったため、代わりにファイル単位でコピーします: {1}',
   'replication.noGuest': 'ゲスト {0} は存在しません。',
   'replication.noJob': 'レプリケーションジョブ「{0}」は存在しません。',
   'replication.noVolumes':
