@@ -43,6 +43,7 @@ import { sdn } from './sdn.ts';
 import { snapshot } from './snapshot.ts';
 import { startUp } from './start-up.ts';
 import { storage } from './storage.ts';
+import { containerReplication } from './transfer/container-replication.ts';
 import { transfer } from './transfer/transfer.ts';
 import { vmStart, vmStartSideBySide } from './vm-start.ts';
 
@@ -55,6 +56,7 @@ const benches: Readonly<Record<string, Bench>> = {
   mirror,
   migration,
   transfer,
+  'container-replication': containerReplication,
   import: guestImport,
   snapshot,
   backup,

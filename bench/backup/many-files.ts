@@ -113,7 +113,7 @@ async function measure(bench: DataBench, count: number): Promise<Measured[]> {
 }
 
 /** Writes distinct files of up to 4 KB that compress to about half their size. */
-async function writeFiles(root: string, count: number): Promise<void> {
+export async function writeFiles(root: string, count: number): Promise<void> {
   const { uid, gid } = statSync(root);
   for (let number = 0; number * filesPerFolder < count; number++) {
     const group = join(root, `data/group-${Math.floor(number / filesPerFolder)}`);

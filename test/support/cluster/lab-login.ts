@@ -3,7 +3,7 @@ import type { LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { ApiSession } from '../node/api-session.ts';
 
 /** Returns the headers of a session of root@pam, which all nodes of the cluster accept. */
-export async function rootHeaders(node: LabNode): Promise<Record<string, string>> {
+export async function rootHeaders(node: Pick<LabNode, 'url' | 'cli'>): Promise<Record<string, string>> {
   const link = await node.cli(['pvesh', 'create', '/access/login-link', '--output-format', 'json']);
   const { code } = JSON.parse(link) as { code: string };
   const anonymous = new ApiSession(node.url ?? '', {});
