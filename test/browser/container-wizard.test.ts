@@ -152,7 +152,7 @@ test('completes the remaining steps with the keyboard and starts the container',
   await press('Confirm');
   await waitForText('Configuration is valid.');
   await page.getByRole('button', { name: 'Command line and API' }).click();
-  await waitForText(/pct create 200 local:vztmpl\/busybox_1\.36\.tar\.gz --hostname web-1/);
+  await waitForText(/pvesh create \/nodes\/\S+\/lxc .*--hostname web-1/);
   await expectSummaryVisible(page);
   await screenshot(page, 'e2e/container-4-confirm');
   expect(await accessibilityFindings(page)).toEqual([]);

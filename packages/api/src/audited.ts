@@ -96,3 +96,10 @@ function takesAnyText(schema: TSchema): boolean {
   }
   return result;
 }
+
+/** Parameter names whose values are never logged, even if the schema does not mark them as secret. */
+const secretName =
+  /pass(?:word|phrase)?$|secret|keyring|private|ticket|token-?value|client-key|encryption-key|^otp$/i;
+
+export const isSecretParameter = (name: string, schema: TSchema | undefined): boolean =>
+  schema?.secret === true || (schema?.type !== 'boolean' && secretName.test(name));

@@ -48,6 +48,28 @@ test('shows missing, invalid and rejected values at their fields', async () => {
   });
 });
 
+test('shows the request as a command without sending it or revealing the password', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/users');
+    const changes = recordChanges(page);
+    await page.getByRole('button', { name: 'Add user' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('button', { name: 'Command line' }).click();
+    await dialog.getByText('The command appears when').waitFor();
+    await dialog.locator('#user-name').fill('hanako');
+    await dialog.locator('#user-comment').fill('$HOME');
+    for (const id of ['#new-password', '#again-password']) await dialog.locator(id).fill('long-enough');
+    expect(await dialog.locator('pre').textContent()).toBe(
+      `pvesh create /access/users --comment '$HOME' --userid hanako@pve --password="\${SECRET_PASSWORD:?}"`,
+    );
+    expect(changes).toEqual([]);
+    await dialog.getByRole('button', { name: 'Add', exact: true }).click();
+    await expect
+      .poll(() => changes, patience)
+      .toEqual(['users comment=$HOME&userid=hanako@pve&password=long-enough']);
+  });
+});
+
 test('opens a collapsed section with an error, and does not submit a hidden field', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/qemu/100/hardware');

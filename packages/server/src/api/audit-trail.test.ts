@@ -1,10 +1,11 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
+import { isSecretParameter } from '@ryokan/api/audited.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { beforeEach, expect, it } from 'vitest';
 import type { AuditEvent } from '../access/audit/audit-record.ts';
-import { AuditTrail, isSecretParameter, withoutSecrets } from './audit-trail.ts';
+import { AuditTrail, withoutSecrets } from './audit-trail.ts';
 
 const key = Buffer.alloc(32, 7);
 let events: AuditEvent[];

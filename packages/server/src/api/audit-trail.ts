@@ -3,7 +3,7 @@
  * recorded.
  */
 import { createHmac } from 'node:crypto';
-import { auditedAs } from '@ryokan/api/audited.ts';
+import { auditedAs, isSecretParameter } from '@ryokan/api/audited.ts';
 import { isPrematureConfirmation, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { hasPrivateKey } from '@ryokan/api/schema/ssh-keys.ts';
@@ -150,10 +150,6 @@ function pathOf(url: string): string {
   const path = sanitize(url.split('?')[0] ?? '', 1024);
   return path.replace(/^\/api2\/\w+/, '') || '/';
 }
-
-/** Parameter names whose values are never logged, even if the schema does not mark them as secret. */
-const secretName =
-  /pass(?:word|phrase)?$|secret|keyring|private|ticket|token-?value|client-key|encryption-key|^otp$/i;
 const hidden = '***';
 
 /**
@@ -180,9 +176,6 @@ export function withoutSecrets(
     });
   return shown.length > 0 ? Object.fromEntries(shown) : undefined;
 }
-
-export const isSecretParameter = (name: string, schema: TSchema): boolean =>
-  schema.secret === true || (schema.type !== 'boolean' && secretName.test(name));
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 

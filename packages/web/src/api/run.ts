@@ -166,6 +166,7 @@ export async function waitForTaskSuccess(upid: string, signal?: AbortSignal): Pr
   if (exit === 'OK') return 'ok';
   const parts = parseUpid(upid);
   if (taskOutcome(exit) === 'failed') throw new RyokanError('failed', exit);
+  announcedTasks.add(upid);
   if (parts) await showTaskProblem({ upid, type: parts.type, id: parts.id }, exit);
   return 'warning';
 }

@@ -9,6 +9,7 @@ extensions['.css'] = () => {};
 const hooks = await import('../api/hooks.ts');
 const dialogs = await import('../components/dialog.tsx');
 const i18n = await import('../i18n/index.ts');
+const rootButton = await import('../components/root-button.tsx');
 const { FormDialog } = await import('./form-dialog.tsx');
 delete extensions['.css'];
 
@@ -19,6 +20,7 @@ type Buttons = ReactElement<{ children: ReactElement<{ onClick: () => void }>[] 
 it.each([false, true])('calls onClose once (closed by the user during the call: %s)', async (isClosed) => {
   vi.spyOn(hooks, 'useTasks').mockReturnValue([]);
   vi.spyOn(i18n, 'useT').mockReturnValue((key: string, ..._values: readonly unknown[]) => key);
+  vi.spyOn(rootButton, 'useIsRoot').mockReturnValue(true);
   const dialog = vi.spyOn(dialogs, 'Dialog').mockReturnValue(createElement('div'));
   const onClose = vi.fn();
   const onSubmit = vi.fn(async () => {});

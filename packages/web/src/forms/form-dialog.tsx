@@ -2,14 +2,18 @@ import { Button, Form } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import { type ReactNode, useEffect, useId, useRef, useState } from 'react';
 import { useTasks } from '../api/hooks.ts';
-import { trackTask } from '../api/run.ts';
+import { invalidate } from '../api/query.ts';
+import { type Requests, requestList, sendRequests, withParams } from '../api/request.ts';
+import { trackTask, waitForTaskSuccess } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
 import { toastError } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { type Check, Checks, type Remedy } from './core/checks.tsx';
+import { CommandView } from './core/command-view.tsx';
 import { FormContext, type Rules, useFormState } from './core/form-state.ts';
+import { useOverride } from './override-field.tsx';
 
 export type { Check, Remedy };
 
@@ -18,11 +22,12 @@ export type { Check, Remedy };
  */
 export const stayOpen = Symbol('stay open');
 
-export interface FormDialogProps {
+export interface FormDialogProps<R = unknown> {
   readonly title: string;
-  readonly submit: string;
+  /** Label of the primary button. Defaults to Save. */
+  readonly submit?: string | undefined;
   /** Whether the form is complete. If not, an attempt to submit it marks the required fields that are empty. */
-  readonly ready: boolean;
+  readonly ready?: boolean;
   /** Checks the fields against the API schema before they are submitted: `rulesOf(method)`. */
   readonly rules?: Rules;
   /** Findings about the form as a whole, shown below the fields. An error keeps it from being submitted. */
@@ -35,11 +40,21 @@ export interface FormDialogProps {
   readonly wide?: boolean;
   /** Whether the action is destructive or disruptive. */
   readonly danger?: boolean;
+  /** The request or requests that the form sends. The user can view them as commands. */
+  readonly request?: Requests<R>;
+  /** The queries to reload after the request has succeeded, or a function that reloads them. */
+  readonly refresh?: readonly { readonly id: string }[] | (() => unknown);
+  /** Keeps the dialog open, with the progress, until the task of the request has finished. */
+  readonly awaitsTask?: boolean;
+  /** The consequence of the `override` parameter, which is offered after a safety check has refused. */
+  readonly risk?: string | undefined;
+  /** Whether the server is already known to refuse the request without an override. */
+  readonly isUnsafe?: boolean;
   /**
-   * Submit handler. The dialog closes when it resolves, unless it resolves to `stayOpen`. If it resolves to a
-   * UPID, a toast reports the result when the task has finished.
+   * Submit handler, for a form that does more than `send` its request. The dialog closes when it resolves, unless
+   * it resolves to `stayOpen`. If it resolves to a UPID, a toast reports the result when the task has finished.
    */
-  readonly onSubmit: () => Promise<unknown>;
+  readonly onSubmit?: ((send: (guard?: { digest?: string }) => Promise<R>) => Promise<unknown>) | undefined;
   /** Secondary buttons, whose handlers behave like `onSubmit`. */
   readonly others?: readonly {
     readonly text: string;
@@ -69,13 +84,14 @@ export interface FormDialogProps {
   readonly children: ReactNode;
 }
 
+const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: 'nearest' });
 const fields = ':is(input:not([hidden]), select, textarea):not(:disabled)';
 
 /**
  * Base dialog for all forms. If the call fails, the dialog stays open, keeps the user's input and shows each
  * error at the field of its parameter.
  */
-export function FormDialog(props: FormDialogProps) {
+export function FormDialog<R>(props: FormDialogProps<R>) {
   const t = useT();
   const id = useId();
   const [form, cancel] = [`${id}form`, `${id}cancel`];
@@ -88,8 +104,31 @@ export function FormDialog(props: FormDialogProps) {
   useEffect(() => {
     if (notice !== undefined) noticeArea.current?.scrollIntoView({ block: 'nearest' });
   }, [notice]);
-  const { task, others = [], checks = [], checking = false } = props;
-  const state = useFormState(props.ready, props.rules);
+  const [awaited, setAwaited] = useState<string>();
+  const [showsCommand, setShowsCommand] = useState(false);
+  const {
+    task = awaited,
+    submit: label = t('action.save'),
+    refresh,
+    others = [],
+    checks = [],
+    checking = false,
+  } = props;
+  const override = useOverride(props.risk, props.isUnsafe);
+  const isReady = (props.ready ?? true) && !override.isMissing;
+  const state = useFormState(isReady, props.rules);
+  const requests = requestList(props.request).map(override.apply);
+  const send = async (guard?: object) => {
+    const result = await sendRequests(requests.map((request) => withParams(request, guard)));
+    if (props.awaitsTask) {
+      setAwaited(String(result));
+      await waitForTaskSuccess(String(result)).finally(() => setAwaited(undefined));
+    }
+    if (refresh) await (typeof refresh === 'function' ? refresh() : invalidate(...refresh));
+    return result as R;
+  };
+  const onSubmit = () =>
+    props.onSubmit?.(send) ?? send().then((result) => (props.awaitsTask ? undefined : result));
   const running = useTasks().filter(
     (candidate) => candidate.upid === task && candidate.endtime === undefined,
   );
@@ -111,6 +150,7 @@ export function FormDialog(props: FormDialogProps) {
     } catch (failure) {
       if (wasClosed.current && !isTaskTracked.current) toastError(props.title, failure);
       const needsNotice = props.endedBy?.(failure) !== undefined || props.remedyFor?.(failure) !== undefined;
+      override.noteFailure(failure);
       setError(failure);
       setNotice(needsNotice ? failure : state.reject(failure));
     }
@@ -120,17 +160,17 @@ export function FormDialog(props: FormDialogProps) {
     if (!isIdle || !state.check()) return;
     if (isBlocked)
       document.getElementById(form)?.querySelector('.ry-checks')?.scrollIntoView({ block: 'nearest' });
-    else void call(props.submit, props.onSubmit);
+    else void call(label, onSubmit);
   };
   const applyRemedy = ({ text, run, submits }: Remedy) => {
     if (submits && !state.check()) return;
-    void call(submits ? props.submit : text, async () => {
+    void call(submits ? label : text, async () => {
       await run();
-      return submits ? props.onSubmit() : stayOpen;
+      return submits ? onSubmit() : stayOpen;
     });
   };
   const remedy = error === undefined ? undefined : props.remedyFor?.(error);
-  const mustStayOpen = Boolean(props.returnsSecret) && busy === props.submit;
+  const mustStayOpen = Boolean(props.returnsSecret) && busy === label;
   const close = () => {
     wasClosed.current = true;
     isTaskTracked.current = task !== undefined;
@@ -143,7 +183,7 @@ export function FormDialog(props: FormDialogProps) {
       title={props.title}
       size={props.wide ? 'medium' : 'small'}
       danger={props.danger ?? false}
-      isSubmitted={busy === props.submit || end !== undefined}
+      isSubmitted={busy === label || end !== undefined}
       {...(mustStayOpen ? {} : { onClose: close })}
       // Focus the first field, or the Cancel button if there are no fields.
       focus={`[id="${form}"] ${fields}, [id="${cancel}"]`}
@@ -152,13 +192,13 @@ export function FormDialog(props: FormDialogProps) {
           <Button
             variant={props.danger ? 'danger' : 'primary'}
             onClick={submit}
-            isLoading={busy === props.submit}
+            isLoading={busy === label}
             isDisabled={!isIdle}
             // The button stays operable, so that it can show what is missing.
-            isAriaDisabled={!props.ready || isBlocked}
+            isAriaDisabled={!isReady || isBlocked}
             inoperableEvents={[]}
           >
-            {props.submit}
+            {label}
           </Button>
           {others.map((other) => (
             <Button
@@ -174,6 +214,16 @@ export function FormDialog(props: FormDialogProps) {
           <Button id={cancel} variant="link" isDisabled={mustStayOpen} onClick={close}>
             {t(end === undefined && running.length === 0 ? 'action.cancel' : 'action.close')}
           </Button>
+          {'request' in props ? (
+            <Button
+              variant="link"
+              className="ry-command-toggle"
+              aria-expanded={showsCommand}
+              onClick={() => setShowsCommand(!showsCommand)}
+            >
+              {t('form.commandToggle')}
+            </Button>
+          ) : null}
         </>
       }
     >
@@ -195,7 +245,10 @@ export function FormDialog(props: FormDialogProps) {
             </Button>
           ) : null}
         </div>
-        <FormContext value={state.context}>{props.children}</FormContext>
+        <FormContext value={state.context}>
+          {props.children}
+          {override.field}
+        </FormContext>
         {checking || checks.length > 0 ? (
           <Checks checks={checks} isChecking={checking} isBusy={!isIdle} onRemedy={applyRemedy} />
         ) : null}
@@ -203,6 +256,15 @@ export function FormDialog(props: FormDialogProps) {
         {/* Lets the Enter key submit the form. */}
         <input type="submit" hidden />
       </Form>
+      {showsCommand && 'request' in props ? (
+        <div ref={reveal}>
+          {isReady && !isBlocked && requests.length > 0 ? (
+            <CommandView requests={requests} />
+          ) : (
+            <p className="ry-command ry-subtle">{t('form.commandIncomplete')}</p>
+          )}
+        </div>
+      ) : null}
     </Dialog>
   );
 }

@@ -1,7 +1,7 @@
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
+import { requestOf } from '../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../api/run.ts';
-import { api } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
 import { rulesOf } from './core/rules.ts';
 import { TextField } from './fields.tsx';
@@ -27,8 +27,9 @@ export function NatBridgeDialog(props: {
       ready={iface !== ''}
       failed=""
       onClose={props.onClose}
-      onSubmit={async () => {
-        const upid = await api.call(nodeNatBridge, { node: props.node, iface, ...(cidr ? { cidr } : {}) });
+      request={requestOf(nodeNatBridge, { node: props.node, iface, ...(cidr ? { cidr } : {}) })}
+      onSubmit={async (send) => {
+        const upid = await send();
         if (!props.onMade) return trackTask(upid);
         await waitForTaskSuccess(upid);
         props.onMade(iface);

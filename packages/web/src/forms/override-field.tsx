@@ -1,14 +1,10 @@
 /** The `override` parameter, with which root@pam continues after one of Ceph's safety checks has refused. */
 import { useState } from 'react';
+import { type ApiRequest, withParams } from '../api/request.ts';
 import { useIsRoot } from '../components/root-button.tsx';
 import { useT } from '../i18n/index.ts';
 import { useShownState } from './core/shown-state.ts';
 import { CheckField } from './fields.tsx';
-
-/** The parameter to add to a request. */
-export interface Override {
-  readonly override?: true;
-}
 
 /**
  * Offers the override once the server has refused a request, or if `isUnsafe` predicts that it will. `risk`
@@ -33,14 +29,10 @@ export function useOverride(risk: string | undefined, isUnsafe = false) {
         onChange={setOn}
       />
     ) : null,
-    async attempt<T>(call: (params: Override) => Promise<T>): Promise<T> {
-      try {
-        return await call(isOn ? { override: true } : {});
-      } catch (error) {
-        // Each refusal that can be overridden names the parameter.
-        if (/\boverrid/.test(String(error))) setRefused(true);
-        throw error;
-      }
+    apply: (request: ApiRequest): ApiRequest => (isOn ? withParams(request, { override: true }) : request),
+    noteFailure(error: unknown): void {
+      // Each refusal that can be overridden names the parameter.
+      if (/\boverrid/.test(String(error))) setRefused(true);
     },
   };
 }

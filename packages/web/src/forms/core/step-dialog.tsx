@@ -6,11 +6,11 @@ import { FormDialog, type FormDialogProps } from '../form-dialog.tsx';
 export type StepProps = Omit<FormDialogProps, 'title' | 'onClose'>;
 
 /** A form dialog with several steps. It needs the dictionary part `storages`. */
-export function StepDialog({
+export function StepDialog<R>({
   steps,
   current,
   ...props
-}: FormDialogProps & { steps: readonly PlainKey[]; current: PlainKey }) {
+}: FormDialogProps<R> & { steps: readonly PlainKey[]; current: PlainKey }) {
   const t = useT();
   // The first field may be below a long plan, and focusing it would scroll past the text.
 

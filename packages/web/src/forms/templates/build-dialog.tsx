@@ -2,7 +2,7 @@ import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { templateBuild } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
-import { waitForTaskSuccess } from '../../api/run.ts';
+import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { schemaProblem } from '../core/rules.ts';
@@ -22,12 +22,8 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
   const [distribution, setDistribution] = useState<Distribution>('debian');
   const [suite, setSuite] = useState('');
   const [storage, setStorage] = useChoice(storages);
-  const [upid, setUpid] = useState<string>();
-  const buildTemplate = async () => {
-    const release = suite.trim() ? { suite: suite.trim() } : {};
-    const task = await api.call(templateBuild, { node, storage, distribution, ...release });
-    setUpid(task);
-    await waitForTaskSuccess(task);
+  const buildTemplate = async (send: () => Promise<unknown>) => {
+    await send();
     const volumes = await api.call(volumeList, { node, storage, content: 'vztmpl' });
     await invalidate(volumeList);
     const newest = [...volumes].sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0))[0];
@@ -42,7 +38,8 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
       ready={storage !== ''}
       checks={useStorageChecks(node, storage)}
       header={header}
-      task={upid}
+      request={requestOf(templateBuild, { node, storage, distribution, suite: suite.trim() || undefined })}
+      awaitsTask
       onClose={onClose}
       onSubmit={buildTemplate}
     >

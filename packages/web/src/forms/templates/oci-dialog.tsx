@@ -3,6 +3,7 @@ import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { ociPull, ociTags } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
@@ -60,16 +61,6 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
     }
     setFetchingTags(false);
   };
-  const pull = async () => {
-    const task = await api.call(ociPull, { node, storage, reference: `${repository}:${tag}`, filename });
-    setUpid(task);
-    await waitForTaskSuccess(task).catch((error: unknown) => {
-      setUpid(undefined);
-      throw error;
-    });
-    await invalidate(volumeList);
-    onDone?.(volid);
-  };
   return (
     <FormDialog
       wide
@@ -81,7 +72,17 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
       header={header}
       task={upid}
       onClose={onClose}
-      onSubmit={pull}
+      request={requestOf(ociPull, { node, storage, reference: `${repository}:${tag}`, filename })}
+      onSubmit={async (send) => {
+        const task = await send();
+        setUpid(task);
+        await waitForTaskSuccess(task).catch((error: unknown) => {
+          setUpid(undefined);
+          throw error;
+        });
+        await invalidate(volumeList);
+        onDone?.(volid);
+      }}
     >
       <p>{t('oci.description')}</p>
       <TextField

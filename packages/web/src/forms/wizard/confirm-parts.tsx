@@ -13,6 +13,7 @@ import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
+import { CommandView } from '../core/command-view.tsx';
 import { CheckField } from '../fields.tsx';
 import type { GuestWizard } from './general-fields.tsx';
 import type { GuestDraft, GuestModel } from './wizard-state.ts';
@@ -96,7 +97,7 @@ export function DryRunCheck<D extends GuestDraft, S extends string>({ model }: {
 }
 
 /** Shows the equivalent CLI command and API request for copying. Passwords are omitted. */
-export function EquivalentCommands(props: { method: Method; params: Params; command: string }) {
+export function EquivalentCommands(props: { method: Method; params: Params }) {
   const t = useT();
   const { method, params } = props;
   const { node = '', ...shown } = withoutSecretParams(method, params);
@@ -107,9 +108,8 @@ export function EquivalentCommands(props: { method: Method; params: Params; comm
   return (
     <ExpandableSection toggleText={t('wizard.elsewhere')}>
       <div className="ry-form-rows">
-        <CodeBlock title={t('wizard.command')} text={props.command} />
+        <CommandView requests={[{ method, params }]} />
         <CodeBlock title={t('wizard.request')} text={request} />
-        {'password' in params ? <p className="ry-subtle">{t('wizard.secretLeftOut')}</p> : null}
       </div>
     </ExpandableSection>
   );

@@ -28,6 +28,11 @@ export const forms = {
   'check.fileTooLarge': 'The file needs {{size}}, but {{storage}} has only {{free}} free.',
   'check.noStorage': 'No storage on {{node}} accepts this type of file.',
   'check.useStorage': 'Use {{storage}}',
+  'form.command': 'Run as root on a node',
+  'form.commandIncomplete': 'The command appears when the form is complete.',
+  'form.commandSecrets':
+    'Secrets are not shown. Set these shell variables first, for example with read -rs: {{names}}',
+  'form.commandToggle': 'Command line',
   'form.discard': 'Discard',
   'form.discardQuestion': 'Discard your input?',
   'form.keepEditing': 'Keep editing',

@@ -28,6 +28,11 @@ export const forms = {
   'check.fileTooLarge': 'ファイルのサイズは {{size}} ですが、{{storage}} の空き容量は {{free}} です。',
   'check.noStorage': '{{node}} には、この種類のファイルを保存できるストレージがありません。',
   'check.useStorage': '{{storage}} を使用',
+  'form.command': 'ノードで root として実行',
+  'form.commandIncomplete': '入力が完了すると、コマンドが表示されます。',
+  'form.commandSecrets':
+    '機密情報は表示されません。先に read -rs などで次のシェル変数を設定してください: {{names}}',
+  'form.commandToggle': 'コマンドライン',
   'form.discard': '破棄',
   'form.discardQuestion': '入力内容を破棄しますか?',
   'form.keepEditing': '編集を続ける',

@@ -7,6 +7,7 @@ import { tfaAdd, tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tf
 import { startRegistration } from '@simplewebauthn/browser';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
@@ -62,10 +63,8 @@ export function AddTotpDialog({ userid, onClose }: DialogProps) {
       submit={t('access.add')}
       ready={/^\d{6}$/.test(code) && password !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(tfaAdd, { userid, type: 'totp', totp: uri, value: code, description, password });
-        await invalidate(tfaUser);
-      }}
+      request={requestOf(tfaAdd, { userid, type: 'totp', totp: uri, value: code, description, password })}
+      refresh={[tfaUser]}
     >
       <p>{t('account.scan')}</p>
       <div className="ry-qr">
@@ -147,9 +146,10 @@ export function AddRecoveryDialog({ userid, onClose }: DialogProps) {
       returnsSecret
       ready={password !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        const { recovery } = await api.call(tfaAdd, { userid, type: 'recovery', password });
-        await invalidate(tfaUser);
+      request={requestOf(tfaAdd, { userid, type: 'recovery', password })}
+      refresh={[tfaUser]}
+      onSubmit={async (send) => {
+        const { recovery } = await send();
         setKeys(recovery ?? []);
         return stayOpen;
       }}
@@ -208,10 +208,8 @@ export function RemoveFactorDialog({ userid, id, onClose }: DialogProps & { id: 
       submit={t('action.remove')}
       ready={password !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(tfaDelete, { userid, id, password });
-        await invalidate(tfaUser);
-      }}
+      request={requestOf(tfaDelete, { userid, id, password })}
+      refresh={[tfaUser]}
     >
       <p>{t('account.removeBody')}</p>
       <PasswordField value={password} onChange={setPassword} />

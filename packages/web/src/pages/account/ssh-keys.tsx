@@ -1,15 +1,15 @@
 import { Button } from '@patternfly/react-core';
-import { sshKeyList, sshKeyRemove } from '@ryokan/api/methods/access/ssh-keys.ts';
+import { sshKeyAdd, sshKeyList, sshKeyRemove } from '@ryokan/api/methods/access/ssh-keys.ts';
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../components/tables/value-table.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
-import { ownAccount, SshKeysField, saveSshKeys } from '../../forms/ssh-keys-field.tsx';
+import { ownAccount, SshKeysField } from '../../forms/ssh-keys-field.tsx';
 import { useT } from '../../i18n/index.ts';
 
 /** Lists the SSH public keys that are offered when the user creates a guest. */
@@ -62,11 +62,8 @@ export function SshKeys() {
           title={t('account.removeSshKey', { name: removing.name })}
           confirm={t('action.remove')}
           onClose={() => setRemoving(undefined)}
-          run={() =>
-            api
-              .call(sshKeyRemove, { ...ownAccount(), fingerprint: removing.fingerprint })
-              .then(() => invalidate(sshKeyList))
-          }
+          request={requestOf(sshKeyRemove, { ...ownAccount(), fingerprint: removing.fingerprint })}
+          refresh={[sshKeyList]}
         >
           <p>{t('account.removeSshKeyBody')}</p>
         </ConfirmDialog>
@@ -86,7 +83,8 @@ function AddDialog({ onClose }: { onClose: () => void }) {
       submit={t('action.save')}
       ready={keys !== ''}
       onClose={onClose}
-      onSubmit={() => saveSshKeys(keys)}
+      request={requestOf(sshKeyAdd, { ...ownAccount(), 'ssh-public-keys': keys })}
+      refresh={[sshKeyList]}
     >
       <SshKeysField id="ssh-public-keys" withoutSaved value={text} onChange={setText} />
     </FormDialog>

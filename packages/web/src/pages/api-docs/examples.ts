@@ -1,4 +1,6 @@
 /** Generates copyable examples of an API call for curl, Ryokan's CLI commands and pvesh. */
+
+import { shellWord } from '@ryokan/api/command-line/pvesh-command.ts';
 import type { Operation } from './operations.ts';
 import type { Row } from './schema-rows.ts';
 
@@ -31,11 +33,6 @@ function exampleValue({ name, schema: given }: Row, context: ExampleContext): st
     : name.replace(/\W+/g, '_').toUpperCase();
 }
 
-/** Quotes a word for a POSIX shell. */
-function quoted(word: string): string {
-  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
 function filledPath(operation: Operation, parameters: readonly Row[], context: ExampleContext): string {
   const values = new Map(parameters.map((row) => [row.name, exampleValue(row, context)]));
   return operation.path.replace(/\{([^}]+)\}/g, (_, name: string) => values.get(name) ?? name.toUpperCase());
@@ -62,12 +59,12 @@ export function curlExample(
     ...(operation.transport === 'events' ? ['-N'] : []),
     ...(inQuery && given.length > 0 ? ['-G'] : []),
     ...(methodIsImplied(operation, upload || given.length > 0) ? [] : [`-X ${operation.verb}`]),
-    quoted(`${context.origin}/api2/json${filledPath(operation, parameters, context)}`),
+    shellWord(`${context.origin}/api2/json${filledPath(operation, parameters, context)}`),
   ].join(' ');
   return [
     start,
     ...credentials(operation, context).map((option) => `  ${option}`),
-    ...given.map((pair) => `  ${upload ? '-F' : '--data-urlencode'} ${quoted(pair)}`),
+    ...given.map((pair) => `  ${upload ? '-F' : '--data-urlencode'} ${shellWord(pair)}`),
     ...(upload ? ['  -F filename=@FILE'] : []),
   ].join(' \\\n');
 }
@@ -80,7 +77,7 @@ function methodIsImplied({ verb }: Operation, hasData: boolean): boolean {
 function credentials({ verb, source }: Operation, context: ExampleContext): string[] {
   if (source.security.length === 0) return [];
   if (source.security.some((scheme) => 'apiToken' in scheme))
-    return [`-H ${quoted(`Authorization: PVEAPIToken=${context.user}!TOKENID=SECRET`)}`];
+    return [`-H ${shellWord(`Authorization: PVEAPIToken=${context.user}!TOKENID=SECRET`)}`];
   return ['-b "PVEAuthCookie=$TICKET"', ...(verb === 'GET' ? [] : ['-H "CSRFPreventionToken: $CSRF"'])];
 }
 
@@ -96,7 +93,7 @@ export function commandExample(
   const byName = new Map(parameters.map((row) => [row.name, row]));
   const positional = args.flatMap((name) => {
     const row = byName.get(name);
-    return row?.required ? [quoted(exampleValue(row, context))] : [];
+    return row?.required ? [shellWord(exampleValue(row, context))] : [];
   });
   // Omit `--node`, because the CLI defaults to the local node.
   const options = parameters.filter((row) => row.required && row.name !== 'node' && !args.includes(row.name));
@@ -112,7 +109,7 @@ export function pveshExample(
   context: ExampleContext,
 ): string | undefined {
   if (operation.transport !== 'json') return undefined;
-  const path = quoted(filledPath(operation, parameters, context));
+  const path = shellWord(filledPath(operation, parameters, context));
   return [
     'pvesh',
     pveshVerbs[operation.verb],
@@ -122,5 +119,5 @@ export function pveshExample(
 }
 
 function optionArgs(rows: readonly Row[], context: ExampleContext): string[] {
-  return rows.map((row) => `--${row.name} ${quoted(exampleValue(row, context))}`);
+  return rows.map((row) => `--${row.name} ${shellWord(exampleValue(row, context))}`);
 }

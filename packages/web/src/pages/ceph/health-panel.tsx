@@ -3,6 +3,7 @@ import { cephSetHealthMute } from '@ryokan/api/methods/ceph/status.ts';
 import type { CephSummary } from '@ryokan/api/methods/ceph/summary.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
+import { requestOf } from '../../api/request.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -105,9 +106,8 @@ function MuteDialog({ problem, onClose }: { problem: Problem; onClose: () => voi
       submit={t('ceph.mute')}
       ready
       onClose={onClose}
-      onSubmit={() =>
-        api.call(cephSetHealthMute, { code, value: true, ...(ttl ? { ttl } : {}) }).then(refreshCeph)
-      }
+      request={requestOf(cephSetHealthMute, { code, value: true, ...(ttl ? { ttl } : {}) })}
+      refresh={refreshCeph}
     >
       <p>{t('ceph.mute.about')}</p>
       <SelectField

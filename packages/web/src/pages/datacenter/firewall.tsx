@@ -2,7 +2,8 @@ import { Button } from '@patternfly/react-core';
 import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useMemo, useState } from 'react';
 import { useCall } from '../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
+import { hasAreaPrivilege } from '../../api/session.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
@@ -109,7 +110,8 @@ function Groups({ mayChange }: { mayChange: boolean }) {
           title={t('firewall.removeGroup', { name: open.name })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() => commitFirewallChange({}, api.call(clusterFirewall.groups.remove, { group: open.name }))}
+          request={requestOf(clusterFirewall.groups.remove, { group: open.name })}
+          run={(send) => commitFirewallChange({}, send())}
         >
           <p>{t('firewall.removeGroupBody')}</p>
         </ConfirmDialog>
@@ -129,8 +131,9 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
       rules={rulesOf(clusterFirewall.groups.create)}
       ready={group !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await commitFirewallChange({}, api.call(clusterFirewall.groups.create, { ...form.values, group }));
+      request={requestOf(clusterFirewall.groups.create, { ...form.values, group })}
+      onSubmit={async (send) => {
+        await commitFirewallChange({}, send());
         onMade(group);
       }}
     >

@@ -1,6 +1,6 @@
 /** Confirmation dialog for removing a user, token or group. */
 import { groupList, userList } from '@ryokan/api/methods/access/access.ts';
-import { invalidate } from '../../api/query.ts';
+import type { ApiRequest } from '../../api/request.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 
@@ -8,7 +8,7 @@ import { useT } from '../../i18n/index.ts';
 export interface Removal {
   readonly name: string;
   readonly body: string;
-  readonly call: () => Promise<unknown>;
+  readonly request: ApiRequest;
 }
 
 export function RemovalDialog({ removal, onClose }: { removal: Removal | undefined; onClose: () => void }) {
@@ -19,10 +19,8 @@ export function RemovalDialog({ removal, onClose }: { removal: Removal | undefin
       title={t('access.removeTitle', { name: removal.name })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await removal.call();
-        await invalidate(userList, groupList);
-      }}
+      request={removal.request}
+      refresh={[userList, groupList]}
     >
       <p>{removal.body}</p>
     </ConfirmDialog>

@@ -1,8 +1,8 @@
 import { aclList, aclUpdate, groupList, roleList, userList } from '@ryokan/api/methods/access/access.ts';
 import { permissionWho, permissionWhy } from '@ryokan/api/methods/access/access-explain.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -31,10 +31,8 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
       rules={rulesOf(aclUpdate)}
       ready={path.startsWith('/') && who.trim() !== ''}
       onClose={props.onClose}
-      onSubmit={async () => {
-        await api.call(aclUpdate, { path: path.trim(), roles: role, propagate, [subject]: who.trim() });
-        await invalidate(aclList, permissionWho, permissionWhy);
-      }}
+      request={requestOf(aclUpdate, { path: path.trim(), roles: role, propagate, [subject]: who.trim() })}
+      refresh={[aclList, permissionWho, permissionWhy]}
     >
       <TextField
         id="acl-path"

@@ -3,6 +3,7 @@ import { sdnVnets } from '@ryokan/api/methods/sdn/networks.ts';
 import { useState } from 'react';
 import { guestNameOf } from '../../api/guest-names.ts';
 import { invalidate, useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
@@ -21,18 +22,10 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
   const [network, setNetwork] = useState('');
   const vnets = useCall(sdnVnets.list, {}).data ?? [];
   const [move, setMove] = useState(false);
-  const change = async (parameters: {
-    vms?: string;
-    storage?: string;
-    network?: string;
-    delete?: true;
-    'allow-move'?: true;
-  }) => {
-    await api.call(poolUpdate, { poolid: pool, ...parameters });
-    await invalidate(poolList);
-  };
   const removeMember = (name: string, member: { vms: string } | { storage: string } | { network: string }) =>
-    void run(t('access.removeFailed', { name }), () => change({ ...member, delete: true }));
+    void run(t('access.removeFailed', { name }), () =>
+      api.call(poolUpdate, { poolid: pool, ...member, delete: true }).then(() => invalidate(poolList)),
+    );
   return (
     <FormDialog
       title={t('rights.poolMembers', { pool })}
@@ -40,14 +33,14 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
       rules={rulesOf(poolUpdate)}
       ready={vms.trim() !== '' || storage.trim() !== '' || network.trim() !== ''}
       onClose={onClose}
-      onSubmit={() =>
-        change({
-          ...(vms.trim() ? { vms: vms.trim() } : {}),
-          ...(storage.trim() ? { storage: storage.trim() } : {}),
-          ...(network.trim() ? { network: network.trim() } : {}),
-          ...(move ? { 'allow-move': true } : {}),
-        })
-      }
+      request={requestOf(poolUpdate, {
+        poolid: pool,
+        vms: vms.trim() || undefined,
+        storage: storage.trim() || undefined,
+        network: network.trim() || undefined,
+        'allow-move': move || undefined,
+      })}
+      refresh={[poolList]}
     >
       <Loaded answer={answer}>
         {([poolDetails]) => (

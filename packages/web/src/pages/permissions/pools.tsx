@@ -4,8 +4,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { poolCreate, poolDelete, poolList } from '@ryokan/api/methods/access/pools.ts';
 import { type ReactNode, useState } from 'react';
 import { useCan } from '../../api/privileges.ts';
-import { invalidate, useCall } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
@@ -144,10 +144,8 @@ function PoolDialog({ open, onClose }: { open: Open; onClose: () => void }) {
         title={t('access.removeTitle', { name: pool })}
         confirm={t('action.remove')}
         onClose={onClose}
-        run={async () => {
-          await api.call(poolDelete, { poolid: pool });
-          await invalidate(poolList);
-        }}
+        request={requestOf(poolDelete, { poolid: pool })}
+        refresh={[poolList]}
       >
         <p>{t('rights.poolRemoveBody')}</p>
       </ConfirmDialog>
@@ -171,10 +169,8 @@ function AddPool({ onClose }: { onClose: () => void }) {
       rules={rulesOf(poolCreate)}
       ready={poolid !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(poolCreate, { ...form.values, poolid });
-        await invalidate(poolList);
-      }}
+      request={requestOf(poolCreate, { ...form.values, poolid })}
+      refresh={[poolList]}
     >
       <TextField
         id="pool-id"

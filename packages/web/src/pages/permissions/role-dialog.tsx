@@ -1,8 +1,7 @@
 import { roleCreate, roleList, roleUpdate } from '@ryokan/api/methods/access/access.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { useState } from 'react';
-import { invalidate } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -36,10 +35,8 @@ export function RoleDialog(props: { role?: string; privs?: string; onClose: () =
       rules={rulesOf(roleCreate)}
       ready={/^[A-Za-z0-9.\-_]+$/.test(name)}
       onClose={props.onClose}
-      onSubmit={async () => {
-        await api.call(isNew ? roleCreate : roleUpdate, { roleid: name, privs: [...chosen].join(',') });
-        await invalidate(roleList);
-      }}
+      request={requestOf(isNew ? roleCreate : roleUpdate, { roleid: name, privs: [...chosen].join(',') })}
+      refresh={[roleList]}
     >
       {isNew ? (
         <TextField

@@ -1,8 +1,8 @@
 import { Button, ClipboardCopy } from '@patternfly/react-core';
 import { tokenCreate, userList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
-import { invalidate } from '../../api/query.ts';
-import { api, useSession } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
+import { useSession } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { useEditForm } from '../../forms/core/edit-form.ts';
@@ -30,14 +30,15 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
       returnsSecret
       ready={/^[A-Za-z][A-Za-z0-9.\-_]+$/.test(tokenid)}
       onClose={onClose}
-      onSubmit={async () => {
-        const answer = await api.call(tokenCreate, {
-          ...form.values,
-          userid,
-          tokenid,
-          ...(days === '0' ? {} : { expire: Math.floor(Date.now() / 1000) + Number(days) * 86_400 }),
-        });
-        await invalidate(userList);
+      request={requestOf(tokenCreate, {
+        ...form.values,
+        userid,
+        tokenid,
+        ...(days === '0' ? {} : { expire: Math.floor(Date.now() / 1000) + Number(days) * 86_400 }),
+      })}
+      refresh={[userList]}
+      onSubmit={async (send) => {
+        const answer = await send();
         setNewToken({ id: answer['full-tokenid'], secret: answer.value });
         return stayOpen;
       }}

@@ -6,9 +6,9 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type QuotaResource, quotaResources } from '@ryokan/api/schema/pools/quota.ts';
 import { type SyntheticEvent, useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
-import { invalidate, useCall } from '../../api/query.ts';
+import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { guestDisplayName, isGuest } from '../../api/rows.ts';
-import { api } from '../../api/session.ts';
 import { ChecksField } from '../../forms/checks-field.tsx';
 import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
@@ -99,10 +99,8 @@ export function QuotaDialog({
       rules={rulesOf(quotaSet)}
       ready={form.text('end').value !== incomplete}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(quotaSet, { ...form.changes, poolid: pool });
-        await invalidate(quotaList);
-      }}
+      request={requestOf(quotaSet, { ...form.changes, poolid: pool })}
+      refresh={[quotaList]}
     >
       <p>{t('quotas.editBody')}</p>
       <LimitFields bind={form.text} />
@@ -137,13 +135,11 @@ export function ProvisionDialog({ saved, onClose }: { saved?: Quota | undefined;
       rules={rulesOf(poolProvision)}
       ready={poolid !== '' && group !== '' && form.text('end').value !== incomplete}
       onClose={onClose}
-      onSubmit={() =>
-        api.call(poolProvision, {
-          ...form.changes,
-          poolid,
-          templates: chosen.filter((vmid) => templates.some(({ value }) => value === vmid)).join(','),
-        })
-      }
+      request={requestOf(poolProvision, {
+        ...form.changes,
+        poolid,
+        templates: chosen.filter((vmid) => templates.some(({ value }) => value === vmid)).join(','),
+      })}
     >
       <p>{t('quotas.provisionBody')}</p>
       <div className="ry-form-grid">

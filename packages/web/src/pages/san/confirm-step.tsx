@@ -5,8 +5,8 @@ import { clusterSanStatus, type SanLun, type sanProbe, sanSetup } from '@ryokan/
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { waitForTaskSuccess } from '../../api/run.ts';
-import { api } from '../../api/session.ts';
 import { Facts } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { useRootChecks } from '../../components/root-button.tsx';
@@ -35,9 +35,9 @@ export function useConfirmStep(
   const erases = lun?.usage !== 'unused' && !keeps;
   const [typed, setTyped] = useShownState(erases, '');
   const [task, setTask] = useState<string>();
-  const submit = async () => {
-    const data = form.valuesWith({ erase: typed, vgname: keeps && vgname ? vgname : '' });
-    const upid = await api.call(sanSetup, { ...data, ...connection, storage, wwid });
+  const data = form.valuesWith({ erase: typed, vgname: keeps && vgname ? vgname : '' });
+  const submit = async (send: () => Promise<unknown>) => {
+    const upid = String(await send());
     setTask(upid);
     const outcome = await waitForTaskSuccess(upid).finally(() => invalidate(storageList, clusterSanStatus));
     return outcome === 'ok' ? upid : undefined;
@@ -51,6 +51,7 @@ export function useConfirmStep(
     rules: rulesOf(sanSetup),
     checks: [...useRootChecks(erases), ...pathChecks],
     task,
+    request: requestOf(sanSetup, { ...data, ...connection, storage, wwid }),
     onSubmit: submit,
     children: (
       <>

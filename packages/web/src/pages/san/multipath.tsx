@@ -12,6 +12,7 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { run } from '../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -120,7 +121,7 @@ export default function Multipath({ node }: { node: string }) {
               danger={false}
               title={t('san.grow')}
               confirm={t('san.grow')}
-              run={() => api.call(sanGrow, { node, storage: growing })}
+              request={requestOf(sanGrow, { node, storage: growing })}
               onClose={() => setGrowing(undefined)}
             >
               <p>{t('san.growBody', { storage: growing })}</p>

@@ -1,8 +1,7 @@
 import { volumeCopy } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
-import { trackTask } from '../../api/run.ts';
-import { api } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
 import { type ContentType, useStorages, type Volume, volumeName } from '../../api/volumes.ts';
 import { useShownState } from '../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
@@ -43,18 +42,14 @@ export default function CopyVolumeDialog(props: {
       submit={t(isMove ? 'copy.move' : 'copy.copy')}
       ready={chosen !== undefined && isFileName(content, name) && !isSame}
       onClose={props.onClose}
-      onSubmit={async () =>
-        trackTask(
-          await api.call(volumeCopy, {
-            node,
-            storage,
-            volume: volume.volid,
-            target: copy,
-            ...(target === node ? {} : { target_node: target }),
-            ...(isMove ? { delete: true } : {}),
-          }),
-        )
-      }
+      request={requestOf(volumeCopy, {
+        node,
+        storage,
+        volume: volume.volid,
+        target: copy,
+        ...(target === node ? {} : { target_node: target }),
+        ...(isMove ? { delete: true } : {}),
+      })}
     >
       {nodes.length > 1 ? (
         <SelectField

@@ -5,7 +5,7 @@ import {
   storageDownload,
 } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { trackTask } from '../../api/run.ts';
+import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useShownState } from '../../forms/core/shown-state.ts';
@@ -54,22 +54,8 @@ export default function DownloadDialog(props: {
     }
     setQuerying(false);
   };
-  const start = async () => {
-    const known = checksumAlgorithms.find((candidate) => candidate === algorithm);
-    const compression = compressionToUndo(found?.filename ?? url, filename);
-    trackTask(
-      await api.call(storageDownload, {
-        node,
-        storage,
-        content,
-        url,
-        filename,
-        'verify-certificates': verify,
-        ...(compression ? { compression } : {}),
-        ...(known ? { checksum: checksum.trim().toLowerCase(), 'checksum-algorithm': known } : {}),
-      }),
-    );
-  };
+  const known = checksumAlgorithms.find((candidate) => candidate === algorithm);
+  const compression = compressionToUndo(found?.filename ?? url, filename);
   const validUrl = /^https?:\/\/\S+$/.test(url);
   const facts = found && [
     found.size === undefined ? t('download.sizeUnknown') : format.bytes(found.size),
@@ -82,7 +68,16 @@ export default function DownloadDialog(props: {
       failed={t('download.failed')}
       ready={validUrl && isFileName(content, filename) && (algorithm === '' || checksum !== '')}
       onClose={props.onClose}
-      onSubmit={start}
+      request={requestOf(storageDownload, {
+        node,
+        storage,
+        content,
+        url,
+        filename,
+        'verify-certificates': verify,
+        ...(compression ? { compression } : {}),
+        ...(known ? { checksum: checksum.trim().toLowerCase(), 'checksum-algorithm': known } : {}),
+      })}
     >
       <TextField
         id="url"

@@ -1,6 +1,6 @@
 import { volumeDelete, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { invalidate } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
 import type { Volume } from '../../api/volumes.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
@@ -21,8 +21,9 @@ export default function RemoveVolumeDialog(props: {
       title={t('content.removeTitle')}
       confirm={t('action.remove')}
       onClose={props.onClose}
-      run={async () => {
-        const task = await api.call(volumeDelete, { node, storage, volume: volume.volid });
+      request={requestOf(volumeDelete, { node, storage, volume: volume.volid })}
+      run={async (send) => {
+        const task = await send();
         void invalidate(volumeList);
         return task;
       }}

@@ -5,9 +5,8 @@ import { useEffect, useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
+import { requestOf } from '../../api/request.ts';
 import { guestDisplayName, labelOf } from '../../api/rows.ts';
-import { trackTask } from '../../api/run.ts';
-import { api } from '../../api/session.ts';
 import { volumeName } from '../../api/volumes.ts';
 import { Empty } from '../../components/feedback/empty.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
@@ -148,11 +147,7 @@ function RecoverDialog(props: { node: string; storage: string; volume: KeptVolum
       submit={t('setAside.recover')}
       ready={vmid !== ''}
       onClose={props.onClose}
-      onSubmit={async () =>
-        trackTask(
-          await api.call(setAsideRecover, { node, storage, volume: volume.volid, vmid: Number(vmid) }),
-        )
-      }
+      request={requestOf(setAsideRecover, { node, storage, volume: volume.volid, vmid: Number(vmid) })}
     >
       <p>{reasonOf(volume)}</p>
       <SelectField

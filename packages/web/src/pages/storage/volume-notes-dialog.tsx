@@ -1,7 +1,7 @@
 import { volumeInfo, volumeList, volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
-import { api } from '../../api/session.ts';
+import { requestOf } from '../../api/request.ts';
 import { type Volume, volumeName } from '../../api/volumes.ts';
 import { AreaField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -26,8 +26,9 @@ export default function VolumeNotesDialog(props: {
       submit={t('action.save')}
       ready={!stored.isPending}
       onClose={props.onClose}
-      onSubmit={async () => {
-        await api.call(volumeUpdate, { node, storage, volume: volume.volid, notes });
+      request={requestOf(volumeUpdate, { node, storage, volume: volume.volid, notes })}
+      onSubmit={async (send) => {
+        await send();
         await Promise.all([invalidate(volumeList), invalidate(volumeInfo)]);
       }}
     >

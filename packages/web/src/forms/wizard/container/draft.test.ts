@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
   type ContainerDraft,
-  commandOf,
   createParams,
   emptyContainer,
   emptyMount,
@@ -97,12 +96,6 @@ describe('createParams', () => {
   it('strips comments and blank lines from the SSH keys', () => {
     expect(createParams({ ...ready, sshKeys: `# mine\n\n ${key} \n` })['ssh-public-keys']).toBe(key);
   });
-});
-
-it('omits the password from the equivalent command', () => {
-  const command = commandOf({ ...ready, password: 'secret-word', passwordAgain: 'secret-word' });
-  expect(command).toMatch(/^pct create 200 local:vztmpl\/debian\.tar\.zst --hostname web-1 /);
-  expect(command).not.toContain('secret-word');
 });
 
 describe('draft validation', () => {

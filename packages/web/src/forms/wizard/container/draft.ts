@@ -5,7 +5,6 @@
  */
 
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
-import { commandLine } from '../command-line.ts';
 import type { GuestDraft } from '../wizard-state.ts';
 
 export const mountOptions = ['noatime', 'lazytime', 'discard', 'nodev', 'noexec', 'nosuid'] as const;
@@ -240,12 +239,6 @@ export function createParams(draft: ContainerDraft): Record<string, string> {
     ['start', on(draft.start)],
   ];
   return Object.fromEntries(options.filter(([, value]) => value !== ''));
-}
-
-/** Returns the equivalent `pct` command, without the password. */
-export function commandOf(draft: ContainerDraft): string {
-  const { password: _, ...params } = createParams(draft);
-  return commandLine('pct', params);
 }
 
 const stepOfKey: readonly (readonly [RegExp, ContainerStep])[] = [

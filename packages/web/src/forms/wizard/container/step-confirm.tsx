@@ -6,7 +6,6 @@ import { DryRunCheck, EquivalentCommands, StartField } from '../confirm-parts.ts
 import { containerModel, useContainer } from './container-model.ts';
 import {
   type ContainerDraft,
-  commandOf,
   createParams,
   hasLogin,
   isOciTemplate,
@@ -30,11 +29,7 @@ export function ConfirmStep() {
       ) : null}
       <StartField wizard={wizard} />
       <DryRunCheck model={containerModel} />
-      <EquivalentCommands
-        method={containerModel.method}
-        params={createParams(draft)}
-        command={commandOf(draft)}
-      />
+      <EquivalentCommands method={containerModel.method} params={createParams(draft)} />
     </>
   );
 }

@@ -1,7 +1,6 @@
 import { windowsDiskNotes } from '@ryokan/api/methods/qemu/windows-advice.ts';
 import { describe, expect, it } from 'vitest';
 import {
-  commandOf,
   createParams,
   type Draft,
   defaultDisk,
@@ -203,16 +202,6 @@ describe('withIso', () => {
   it('preserves an OS type that the user selected', () => {
     const chosen = { ...emptyDraft, ostype: 'other' as const, ostypeChosen: true };
     expect(withIso(chosen, 'local:iso/Win11.iso').ostype).toBe('other');
-  });
-});
-
-describe('commandOf', () => {
-  it('quotes values that contain shell metacharacters', () => {
-    const command = commandOf({ ...ready, tags: "a;b'c" });
-    expect(command.startsWith('qm create 100 --name web-1 ')).toBe(true);
-    expect(command).toContain(`--tags 'a;b'\\''c'`);
-    expect(command).toContain(`--boot 'order=scsi0;ide2;net0'`);
-    expect(command).not.toContain('--node');
   });
 });
 

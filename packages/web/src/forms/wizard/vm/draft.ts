@@ -12,7 +12,6 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { fittingDiskSize } from '../../disk-size.ts';
 import { formProblems, missing, sizeProblem } from '../../problems.ts';
-import { commandLine } from '../command-line.ts';
 import type { GuestDraft, NodeSize, Problems } from '../wizard-state.ts';
 
 export type OsType = 'l26' | 'win11' | 'win10' | 'win8' | 'win7' | 'other';
@@ -269,9 +268,6 @@ export function createParams(draft: Draft): Record<string, string> {
   if (draft.start) set('start', '1');
   return params;
 }
-
-/** Returns the equivalent `qm` command. */
-export const commandOf = (draft: Draft): string => commandLine('qm', createParams(draft));
 
 const stepOfKey: readonly (readonly [RegExp, StepKey])[] = [
   [/^(node|vmid|name|tags|pool|onboot|start)$/, 'general'],

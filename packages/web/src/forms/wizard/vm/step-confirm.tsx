@@ -6,7 +6,7 @@ import { localized } from '../../../i18n/messages.ts';
 import { processorText } from '../../../pages/guest/config/device-text.tsx';
 import { useFormat } from '../../../util/use-format.ts';
 import { DryRunCheck, EquivalentCommands, StartField } from '../confirm-parts.tsx';
-import { commandOf, createParams, diskKeys, isWindows } from './draft.ts';
+import { createParams, diskKeys, isWindows } from './draft.ts';
 import { useWizard, vmModel } from './vm-model.ts';
 
 /** Shows a summary of the VM and the equivalent command. */
@@ -21,7 +21,7 @@ export function ConfirmStep() {
       ))}
       <StartField wizard={wizard} />
       <DryRunCheck model={vmModel} />
-      <EquivalentCommands method={vmModel.method} params={createParams(draft)} command={commandOf(draft)} />
+      <EquivalentCommands method={vmModel.method} params={createParams(draft)} />
     </>
   );
 }

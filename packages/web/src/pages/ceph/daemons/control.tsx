@@ -2,6 +2,7 @@
 import { cephCmdSafety, cephRestart, cephStart, cephStop } from '@ryokan/api/methods/ceph/control.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useQuery } from '@tanstack/react-query';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
@@ -91,7 +92,7 @@ export function ControlDialog(props: { action: 'stop' | 'restart'; daemon: Daemo
       submit={t(label)}
       risk={t('form.overrideRisk.blocked')}
       onClose={props.onClose}
-      start={(override) => api.call(method, { node: daemon.host, service, ...override })}
+      request={requestOf(method, { node: daemon.host, service })}
     >
       <p>{t(body, { node: daemon.host })}</p>
     </TaskDialog>

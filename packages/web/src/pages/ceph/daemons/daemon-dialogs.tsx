@@ -22,7 +22,7 @@ export function CreateDaemonDialog({ type, onClose }: { type: DaemonKind; onClos
       title={t(kind.createLabel)}
       submit={t('ceph.create')}
       onClose={onClose}
-      start={() => kind.create(node, id || node, address)}
+      request={kind.create(node, id || node, address)}
     >
       <p>{t(kind.about)}</p>
       {nodeField}
@@ -63,7 +63,7 @@ export function DestroyDaemonDialog(props: { daemon: Daemon & { type: DaemonKind
       submit={t('ceph.destroy')}
       risk={t('form.overrideRisk.blocked')}
       onClose={props.onClose}
-      start={(override) => daemonKinds[type].destroy(isOnline ? host : apiNode, id, override)}
+      request={daemonKinds[type].destroy(isOnline ? host : apiNode, id)}
     >
       <p>{t(isOnline ? 'ceph.destroyDaemon' : 'ceph.destroyOffline', { node: host })}</p>
     </TaskDialog>

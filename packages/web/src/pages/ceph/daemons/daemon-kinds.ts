@@ -10,8 +10,7 @@ import {
   cephMonDestroy,
   cephMonList,
 } from '@ryokan/api/methods/ceph/daemons.ts';
-import { api } from '../../../api/session.ts';
-import type { Override } from '../../../forms/override-field.tsx';
+import { requestOf } from '../../../api/request.ts';
 
 export const daemonKinds = {
   mon: {
@@ -19,25 +18,22 @@ export const daemonKinds = {
     createLabel: 'ceph.mon.create',
     about: 'ceph.mon.about',
     create: (node: string, monid: string, address: string) =>
-      api.call(cephMonCreate, { node, monid, ...(address ? { 'mon-address': address } : {}) }),
-    destroy: (node: string, monid: string, override: Override) =>
-      api.call(cephMonDestroy, { node, monid, ...override }),
+      requestOf(cephMonCreate, { node, monid, ...(address ? { 'mon-address': address } : {}) }),
+    destroy: (node: string, monid: string) => requestOf(cephMonDestroy, { node, monid }),
   },
   mgr: {
     list: cephMgrList,
     createLabel: 'ceph.mgr.create',
     about: 'ceph.mgr.about',
-    create: (node: string, id: string) => api.call(cephMgrCreate, { node, id }),
-    destroy: (node: string, id: string, override: Override) =>
-      api.call(cephMgrDestroy, { node, id, ...override }),
+    create: (node: string, id: string) => requestOf(cephMgrCreate, { node, id }),
+    destroy: (node: string, id: string) => requestOf(cephMgrDestroy, { node, id }),
   },
   mds: {
     list: cephMdsList,
     createLabel: 'ceph.mds.create',
     about: 'ceph.mds.about',
-    create: (node: string, name: string) => api.call(cephMdsCreate, { node, name }),
-    destroy: (node: string, name: string, override: Override) =>
-      api.call(cephMdsDestroy, { node, name, ...override }),
+    create: (node: string, name: string) => requestOf(cephMdsCreate, { node, name }),
+    destroy: (node: string, name: string) => requestOf(cephMdsDestroy, { node, name }),
   },
 } as const;
 

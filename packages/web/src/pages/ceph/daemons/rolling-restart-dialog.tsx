@@ -1,6 +1,6 @@
 import { cephClusterRestartBulk, cephNodeRestartBulk } from '@ryokan/api/methods/ceph/control.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { TaskDialog } from '../task-dialog.tsx';
@@ -32,10 +32,10 @@ export function RollingRestartDialog({ type, onClose }: { type: DaemonType; onCl
       submit={t('ceph.restart')}
       risk={t('form.overrideRisk.blocked')}
       onClose={onClose}
-      start={(override) =>
+      request={
         node === undefined
-          ? api.call(cephClusterRestartBulk, { 'service-type': type, ...options, ...override })
-          : api.call(cephNodeRestartBulk, { node, 'service-type': 'osd', ...options, ...override })
+          ? requestOf(cephClusterRestartBulk, { 'service-type': type, ...options })
+          : requestOf(cephNodeRestartBulk, { node, 'service-type': 'osd', ...options })
       }
     >
       <p>{node === undefined ? t('ceph.rolling.cluster') : t('ceph.rolling.node', { node })}</p>

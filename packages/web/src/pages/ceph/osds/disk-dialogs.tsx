@@ -4,7 +4,7 @@ import { cephOsdCreate, cephOsdReplace } from '@ryokan/api/methods/ceph/osd.ts';
 import { disksList } from '@ryokan/api/methods/storage/disks.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -141,7 +141,7 @@ export function CreateOsdDialog({
       checks={checks}
       checking={checking}
       onClose={onClose}
-      start={() => api.call(cephOsdCreate, request)}
+      request={requestOf(cephOsdCreate, request)}
     >
       <p>{t('ceph.osd.createBody')}</p>
       {nodeField}
@@ -194,7 +194,8 @@ function StartReplacement({ osd, onClose }: OsdDialogProps) {
       checking={checking}
       failed=""
       onClose={onClose}
-      onSubmit={() => api.call(cephOsdReplace, { node, osdid, dev, ...layout.params }).finally(refreshCeph)}
+      request={requestOf(cephOsdReplace, { node, osdid, dev, ...layout.params })}
+      onSubmit={(send) => send().finally(refreshCeph)}
     >
       <p>{t('ceph.osd.replaceBody', { name })}</p>
       {field}
@@ -215,7 +216,7 @@ function ResumeReplacement({ osd, dev, onClose }: OsdDialogProps & { dev: string
       ready
       failed=""
       onClose={onClose}
-      onSubmit={() => api.call(cephOsdReplace, { node, osdid, dev })}
+      request={requestOf(cephOsdReplace, { node, osdid, dev })}
     >
       <p>{t('ceph.osd.resumeBody', { disk: dev })}</p>
     </FormDialog>

@@ -1,7 +1,7 @@
 import { cephOsdDestroy, cephOsdMetadata, cephOsdOut } from '@ryokan/api/methods/ceph/osd.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Facts } from '../../../components/facts.tsx';
@@ -67,7 +67,8 @@ export function MarkOutDialog({ osd, onClose }: OsdDialogProps) {
       title={t('ceph.osd.markOutTitle', { name: osd.name })}
       confirm={t('ceph.osd.markOut')}
       onClose={onClose}
-      run={() => api.call(cephOsdOut, { node, osdid: osd.id }).then(refreshCeph)}
+      request={requestOf(cephOsdOut, { node, osdid: osd.id })}
+      refresh={refreshCeph}
     >
       <p>{t('ceph.osd.markOutBody')}</p>
     </ConfirmDialog>
@@ -90,7 +91,7 @@ export function DestroyOsdDialog({ osd, onClose }: OsdDialogProps) {
       ready={typed === name}
       risk={t('ceph.risk.lastCopy')}
       onClose={onClose}
-      start={(override) => api.call(cephOsdDestroy, { node, osdid, cleanup, ...override })}
+      request={requestOf(cephOsdDestroy, { node, osdid, cleanup })}
     >
       <p>{isLocal ? t('ceph.osd.destroyBody') : t('ceph.destroyOffline', { node: osd.host })}</p>
       {isLocal ? (

@@ -4,7 +4,7 @@ import { cephFsCreate, cephFsDestroy, cephFsList } from '@ryokan/api/methods/cep
 import { useState } from 'react';
 import { useSearchParams } from 'react-router';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
@@ -85,7 +85,7 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
       rules={rulesOf(cephFsCreate)}
       checks={hasStandby ? [] : [{ state: 'warning', text: t('ceph.fs.needsStandby'), remedy }]}
       onClose={onClose}
-      start={() => api.call(cephFsCreate, { node, name, pg_num: Number(pgs), 'add-storage': addsStorage })}
+      request={requestOf(cephFsCreate, { node, name, pg_num: Number(pgs), 'add-storage': addsStorage })}
     >
       <TextField
         id="fs-name"
@@ -121,7 +121,7 @@ function DestroyDialog({ name, onClose }: { name: string; onClose: () => void })
       ready={typed === name}
       risk={t('ceph.risk.data')}
       onClose={onClose}
-      start={(override) => api.call(cephFsDestroy, { ...request, ...override })}
+      request={requestOf(cephFsDestroy, request)}
     >
       <p>{t('ceph.fs.destroyBody')}</p>
       <CheckField id="fs-remove-pools" label={t('ceph.fs.removePools')} value={pools} onChange={setPools} />

@@ -7,7 +7,7 @@ import {
 } from '@ryokan/api/methods/ceph/pools.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -57,7 +57,7 @@ export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
       risk={t('ceph.risk.pool')}
       isUnsafe={draft.min_size === '1'}
       onClose={onClose}
-      start={(override) => api.call(cephPoolCreate, { ...request, ...override })}
+      request={requestOf(cephPoolCreate, request)}
     >
       <TextField
         id="pool-name"
@@ -122,7 +122,7 @@ export function EditPoolDialog({ pool, onClose }: { pool: Pool; onClose: () => v
       risk={t('ceph.risk.pool')}
       isUnsafe={changes.min_size === 1 && pool.min_size > 1}
       onClose={onClose}
-      start={(override) => api.call(cephPoolUpdate, { node, name, ...changes, ...override })}
+      request={requestOf(cephPoolUpdate, { node, name, ...changes })}
     >
       <PoolFields draft={draft} pool={pool} onChange={setDraft} />
     </TaskDialog>
@@ -201,7 +201,7 @@ export function DestroyPoolDialog({ pool, onClose }: { pool: Pool; onClose: () =
       ready={typed === name}
       risk={t('ceph.risk.data')}
       onClose={onClose}
-      start={(override) => api.call(cephPoolDestroy, { node, name, remove_storages: storages, ...override })}
+      request={requestOf(cephPoolDestroy, { node, name, remove_storages: storages })}
     >
       <p>{t('ceph.pool.destroyBody')}</p>
       <CheckField

@@ -1,7 +1,7 @@
 import { type CephFlag, cephFlags, cephFlagUpdate } from '@ryokan/api/methods/ceph/control.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
@@ -80,7 +80,8 @@ export function Flags() {
           confirm={actionOf(open)}
           danger={!open.value}
           onClose={() => setOpen(undefined)}
-          run={() => api.call(cephFlagUpdate, { flag: open.name, value: !open.value }).then(refreshCeph)}
+          request={requestOf(cephFlagUpdate, { flag: open.name, value: !open.value })}
+          refresh={refreshCeph}
         >
           <p>{t('ceph.flag.whileSet', { effect: t(effects[open.name]) })}</p>
         </ConfirmDialog>

@@ -1,6 +1,6 @@
 import { cephPurge } from '@ryokan/api/methods/ceph/setup.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { RootButton } from '../../../components/root-button.tsx';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -34,7 +34,7 @@ function PurgeDialog({ onClose }: { onClose: () => void }) {
       ready={typed === 'ceph'}
       risk={t('ceph.risk.data')}
       onClose={onClose}
-      start={(override) => api.call(cephPurge, { node, logs, crash: logs, ...override })}
+      request={requestOf(cephPurge, { node, logs, crash: logs })}
     >
       <p>{t('ceph.purge.body')}</p>
       <CheckField id="purge-logs" label={t('ceph.purge.logs')} value={logs} onChange={setLogs} />

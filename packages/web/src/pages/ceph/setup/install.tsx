@@ -2,7 +2,7 @@ import { AlertActionLink } from '@patternfly/react-core';
 import { cephInstall, cephInventory } from '@ryokan/api/methods/ceph/setup.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { TaskDialog } from '../task-dialog.tsx';
@@ -30,7 +30,7 @@ export function InstallNotice({ node }: { node: string }) {
           title={t('ceph.install.title', { node })}
           submit={t('ceph.install')}
           onClose={() => setOpen(false)}
-          start={() => api.call(cephInstall, { node })}
+          request={requestOf(cephInstall, { node })}
         >
           <p>{t('ceph.install.body')}</p>
         </TaskDialog>

@@ -9,6 +9,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useTasks } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -98,7 +99,8 @@ export function SetupRun() {
           title={t('ceph.setup.discardTitle')}
           confirm={t('ceph.setup.discard')}
           onClose={() => setDiscarding(false)}
-          run={() => api.call(cephSetupDiscard, {}).then(refreshCeph)}
+          request={requestOf(cephSetupDiscard, {})}
+          refresh={refreshCeph}
         >
           <p>{t('ceph.setup.discardBody')}</p>
         </ConfirmDialog>

@@ -10,7 +10,7 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
@@ -81,7 +81,8 @@ export function SetupWizard({ state, onClose }: { state: SetupState; onClose: ()
       others={previous ? [{ text: t('ceph.back'), run: () => go(previous) }] : []}
       failed=""
       onClose={onClose}
-      onSubmit={() => (next ? go(next) : api.call(cephSetupStart, choices).finally(refreshCeph))}
+      request={!next && requestOf(cephSetupStart, choices)}
+      onSubmit={(send) => (next ? go(next) : send().finally(refreshCeph))}
     >
       {step === 'plot.network' ? (
         <NetworkStep

@@ -7,8 +7,9 @@ import {
 } from '@ryokan/api/methods/access/access.ts';
 import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api, useSession } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
+import { useSession } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf, schemaProblem } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -39,14 +40,12 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       rules={rulesOf(userCreate, 'userid')}
       ready={name.trim() !== '' && (!isPve || isValidNewPassword(password))}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(userCreate, {
-          ...form.values,
-          userid,
-          ...(isPve ? { password: password.password } : {}),
-        });
-        await invalidate(userList, groupList);
-      }}
+      request={requestOf(userCreate, {
+        ...form.values,
+        userid,
+        ...(isPve ? { password: password.password } : {}),
+      })}
+      refresh={[userList, groupList]}
     >
       <TextField
         id="user-name"
@@ -94,13 +93,11 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
       submit={t('action.save')}
       ready={isValidNewPassword(next) && (!needsOwnPassword || ownPassword !== '')}
       onClose={onClose}
-      onSubmit={() =>
-        api.call(accessPassword, {
-          userid,
-          password: next.password,
-          ...(needsOwnPassword ? { 'confirmation-password': ownPassword } : {}),
-        })
-      }
+      request={requestOf(accessPassword, {
+        userid,
+        password: next.password,
+        ...(needsOwnPassword ? { 'confirmation-password': ownPassword } : {}),
+      })}
     >
       {needsOwnPassword ? (
         <TextField
@@ -129,10 +126,8 @@ export function AddGroupDialog({ onClose }: { onClose: () => void }) {
       rules={rulesOf(groupCreate)}
       ready={groupid !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(groupCreate, { ...form.values, groupid });
-        await invalidate(groupList);
-      }}
+      request={requestOf(groupCreate, { ...form.values, groupid })}
+      refresh={[groupList]}
     >
       <TextField id="group-id" label={t('access.group')} required {...form.text('groupid')} />
       <TextField id="group-comment" label={t('access.comment')} {...form.text('comment')} />

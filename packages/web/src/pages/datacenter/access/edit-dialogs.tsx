@@ -4,8 +4,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupList, groupUpdate, userList, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
@@ -57,6 +57,7 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
       help={help}
     />
   );
+  const isExpiryUnchanged = day === dayOf(user.expire);
   return (
     <FormDialog
       title={t('access.editUser', { user: user.userid })}
@@ -64,15 +65,12 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
       rules={rulesOf(userUpdate, 'expire')}
       ready={expire !== undefined}
       onClose={onClose}
-      onSubmit={async () => {
-        const isExpiryUnchanged = day === dayOf(user.expire);
-        await api.call(userUpdate, {
-          ...form.changes,
-          userid: user.userid,
-          ...(isExpiryUnchanged || expire === undefined ? {} : { expire }),
-        });
-        await invalidate(userList, groupList);
-      }}
+      request={requestOf(userUpdate, {
+        ...form.changes,
+        userid: user.userid,
+        ...(isExpiryUnchanged || expire === undefined ? {} : { expire }),
+      })}
+      refresh={[userList, groupList]}
     >
       {isRoot ? null : <CheckField id="user-enable" label={t('access.mayLogIn')} {...form.flag('enable')} />}
       {field('lastname', t('access.lastname'))}
@@ -101,10 +99,8 @@ export function EditGroupDialog({ group, onClose }: { group: Group; onClose: () 
       submit={t('action.save')}
       ready
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(groupUpdate, { groupid: group.groupid, comment });
-        await invalidate(groupList);
-      }}
+      request={requestOf(groupUpdate, { groupid: group.groupid, comment })}
+      refresh={[groupList]}
     >
       <TextField id="group-comment" label={t('access.comment')} value={comment} onChange={setComment} />
     </FormDialog>
@@ -142,10 +138,8 @@ export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose
       submit={t('action.remove')}
       ready={id !== '' && password !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(tfaDelete, { userid, id, password });
-        await invalidate(tfaUser);
-      }}
+      request={requestOf(tfaDelete, { userid, id, password })}
+      refresh={[tfaUser]}
     >
       <Loaded answer={query}>
         {(list) => (

@@ -4,7 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupDelete, groupList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
@@ -27,7 +27,7 @@ export function GroupTable() {
     setRemoval({
       name: groupid,
       body: t('access.removeGroupBody'),
-      call: () => api.call(groupDelete, { groupid }),
+      request: requestOf(groupDelete, { groupid }),
     });
   return (
     <>

@@ -3,8 +3,8 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { aclList, aclUpdate, roleDelete, roleList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -27,11 +27,6 @@ export function RuleTable() {
   const [removing, setRemoving] = useState<Rule>();
   const kinds = { user: t('column.user'), group: t('access.group'), token: t('access.token') } as const;
   const text = (rule: Rule) => `${rule.path} · ${groupLabel(rule.ugid)} · ${rule.roleid}`;
-  const remove = async (rule: Rule) => {
-    const subject = { user: 'users', group: 'groups', token: 'tokens' }[rule.type];
-    await api.call(aclUpdate, { path: rule.path, roles: rule.roleid, delete: true, [subject]: rule.ugid });
-    await invalidate(aclList);
-  };
   return (
     <>
       <Loaded answer={answer}>
@@ -102,7 +97,13 @@ export function RuleTable() {
           title={t('access.removeTitle', { name: text(removing) })}
           confirm={t('action.remove')}
           onClose={() => setRemoving(undefined)}
-          run={() => remove(removing)}
+          request={requestOf(aclUpdate, {
+            path: removing.path,
+            roles: removing.roleid,
+            delete: true,
+            [`${removing.type}s`]: removing.ugid,
+          })}
+          refresh={[aclList]}
         >
           <p>{t('access.removeRuleBody')}</p>
         </ConfirmDialog>
@@ -210,10 +211,8 @@ function RemoveRoleDialog({ role, onClose }: { role: string; onClose: () => void
       title={t('access.removeTitle', { name: role })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await api.call(roleDelete, { roleid: role });
-        await invalidate(roleList, aclList);
-      }}
+      request={requestOf(roleDelete, { roleid: role })}
+      refresh={[roleList, aclList]}
     >
       <p>{t('access.removeRoleBody')}</p>
     </ConfirmDialog>

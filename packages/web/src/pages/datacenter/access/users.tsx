@@ -4,7 +4,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { tokenDelete, tokenUpdate, userDelete, userList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api, useSession } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
+import { useSession } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -34,8 +35,8 @@ export function UserTable() {
   const entries = (user: User): MenuEntry[] => {
     const { userid } = user;
     const isProtected = userid === 'root@pam' || userid === session?.username;
-    const remove = () => api.call(userDelete, { userid });
-    const removal = { name: userid, body: t('access.removeUserBody'), call: remove };
+    const request = requestOf(userDelete, { userid });
+    const removal = { name: userid, body: t('access.removeUserBody'), request };
     return [
       { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ what: 'edit', user }) },
       ...(user['realm-type'] === 'pve'
@@ -153,7 +154,7 @@ export function TokenTable() {
     setRemoval({
       name: nameOf(token),
       body: t('access.removeTokenBody'),
-      call: () => api.call(tokenDelete, { userid: token.userid, tokenid: token.tokenid }),
+      request: requestOf(tokenDelete, { userid: token.userid, tokenid: token.tokenid }),
     });
   return (
     <>
@@ -219,10 +220,14 @@ export function TokenTable() {
           title={t('rights.newSecretTitle', { name: nameOf(renewing) })}
           confirm={t('rights.newSecret')}
           onClose={() => setRenewing(undefined)}
-          run={async () => {
-            const { userid, tokenid } = renewing;
-            const answer = await api.call(tokenUpdate, { userid, tokenid, regenerate: true });
-            setNewSecret({ id: `${userid}!${tokenid}`, secret: answer.value ?? '' });
+          request={requestOf(tokenUpdate, {
+            userid: renewing.userid,
+            tokenid: renewing.tokenid,
+            regenerate: true,
+          })}
+          run={async (send) => {
+            const answer = await send();
+            setNewSecret({ id: `${renewing.userid}!${renewing.tokenid}`, secret: answer.value ?? '' });
           }}
         >
           <p>{t('rights.newSecretBody')}</p>

@@ -6,9 +6,8 @@ import {
   acmeAccountUpdate,
 } from '@ryokan/api/methods/cluster/acme.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -86,10 +85,9 @@ function EditDialog({ name, onClose }: { name: string; onClose: () => void }) {
       submit={t('action.save')}
       ready={contact.trim() !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        await waitForTaskSuccess(await api.call(acmeAccountUpdate, { name, contact: contact.trim() }));
-        await invalidate(acmeAccountGet);
-      }}
+      request={requestOf(acmeAccountUpdate, { name, contact: contact.trim() })}
+      awaitsTask
+      refresh={[acmeAccountGet]}
     >
       <Loaded answer={answer}>
         {({ directory, location }) => (
@@ -120,10 +118,9 @@ function DeactivateDialog({ name, onClose }: { name: string; onClose: () => void
       title={t('certs.deactivateTitle', { name })}
       confirm={t('certs.deactivate')}
       onClose={onClose}
-      run={async () => {
-        await waitForTaskSuccess(await api.call(acmeAccountDeactivate, { name, force }));
-        await invalidate(acmeAccountList);
-      }}
+      request={requestOf(acmeAccountDeactivate, { name, force })}
+      awaitsTask
+      refresh={[acmeAccountList]}
     >
       <p>{t('certs.deactivateBody')}</p>
       <CheckField id="acme-force" label={t('certs.deactivateForce')} value={force} onChange={setForce} />

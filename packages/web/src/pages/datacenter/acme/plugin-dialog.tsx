@@ -7,8 +7,8 @@ import {
   acmePluginUpdate,
 } from '@ryokan/api/methods/cluster/acme.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -29,15 +29,10 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
   const selected = providers?.find((candidate) => candidate.id === provider);
   const fields = Object.entries(selected?.schema.fields ?? {});
   const storedKeys = row?.['data-keys'] ?? [];
-  const save = async () => {
-    const values = {
-      ...form.changes,
-      id: id.trim(),
-      ...(data.trim() === '' ? {} : { data: toBase64(data) }),
-    };
-    if (row) await api.call(acmePluginUpdate, values);
-    else await api.call(acmePluginCreate, { ...values, type: 'dns' });
-    await invalidate(acmePluginList);
+  const values = {
+    ...form.changes,
+    id: id.trim(),
+    ...(data.trim() === '' ? {} : { data: toBase64(data) }),
   };
   return (
     <FormDialog
@@ -46,7 +41,10 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       rules={rulesOf(acmePluginCreate, 'data')}
       ready={id.trim() !== '' && provider !== '' && /^\d+$/.test(form.text('validation-delay').value)}
       onClose={onClose}
-      onSubmit={save}
+      request={
+        row ? requestOf(acmePluginUpdate, values) : requestOf(acmePluginCreate, { ...values, type: 'dns' })
+      }
+      refresh={[acmePluginList]}
     >
       {row ? null : (
         <TextField id="plugin-id" label={t('column.name')} required mono value={id} onChange={setId} />

@@ -2,8 +2,8 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { acmePluginDelete, acmePluginList } from '@ryokan/api/methods/cluster/acme.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -64,10 +64,8 @@ export function AcmePlugins() {
           title={t('certs.removePluginTitle', { name: open.row.plugin })}
           confirm={t('action.remove')}
           onClose={close}
-          run={async () => {
-            await api.call(acmePluginDelete, { id: open.row.plugin });
-            await invalidate(acmePluginList);
-          }}
+          request={requestOf(acmePluginDelete, { id: open.row.plugin })}
+          refresh={[acmePluginList]}
         >
           <p>{t('certs.removePluginBody')}</p>
         </ConfirmDialog>

@@ -7,8 +7,8 @@ import {
 } from '@ryokan/api/methods/cluster/acme.ts';
 import { defaultAcmeAccount } from '@ryokan/api/methods/node/acme-options.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
@@ -33,22 +33,18 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
   const terms = meta?.termsOfService;
   const needsBinding = meta?.externalAccountRequired === 1;
   const required = [name, contact, directory, ...(needsBinding ? [kid, hmacKey] : [])];
-  const submit = async () => {
-    if (!meta) {
-      setLoaded({ directory, meta: await api.call(acmeMeta, { directory }) });
-      setAccepted(false);
-      return stayOpen;
-    }
-    const upid = await api.call(acmeAccountRegister, {
-      name,
-      contact,
-      directory,
-      ...(terms === undefined ? {} : { tos_url: terms }),
-      ...(needsBinding ? { 'eab-kid': kid, 'eab-hmac-key': hmacKey.trim() } : {}),
-    });
-    await waitForTaskSuccess(upid);
-    return invalidate(acmeAccountList);
+  const loadTerms = async () => {
+    setLoaded({ directory, meta: await api.call(acmeMeta, { directory }) });
+    setAccepted(false);
+    return stayOpen;
   };
+  const request = requestOf(acmeAccountRegister, {
+    name,
+    contact,
+    directory,
+    ...(terms === undefined ? {} : { tos_url: terms }),
+    ...(needsBinding ? { 'eab-kid': kid, 'eab-hmac-key': hmacKey.trim() } : {}),
+  });
   return (
     <FormDialog
       title={t('certs.register')}
@@ -56,7 +52,10 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       rules={rulesOf(acmeAccountRegister)}
       ready={required.every((value) => value.trim() !== '') && (terms === undefined || accepted)}
       onClose={onClose}
-      onSubmit={submit}
+      request={meta && request}
+      awaitsTask
+      refresh={[acmeAccountList]}
+      onSubmit={meta ? undefined : loadTerms}
     >
       <TextField id="acme-name" label={t('column.name')} required mono {...form.text('name')} />
       <TextField id="acme-contact" label={t('certs.contact')} required {...form.text('contact')} />

@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
@@ -35,6 +36,10 @@ export default function AddToJobDialog({ guest, onClose }: { guest: Guest; onClo
   }
   if (mode === 'new') return <BackupJobDialog vmid={guest.vmid} onClose={onClose} />;
   const job = jobs.find((candidate) => candidate.id === id);
+  const requestFor = (current: typeof job) => {
+    const change = current && changeToInclude(current, guest);
+    return change && requestOf(backupJobUpdate, { id, ...change });
+  };
   const startNewJob = async () => {
     setMode('new');
     return stayOpen;
@@ -46,15 +51,15 @@ export default function AddToJobDialog({ guest, onClose }: { guest: Guest; onClo
       ready={job !== undefined}
       others={[{ text: t('backupJob.new'), run: startNewJob }]}
       onClose={onClose}
+      request={requestFor(job)}
       onSubmit={async () => {
         // The update replaces the job's list of guests, which may have changed since the dialog opened.
-        const current = (await api.call(backupJobs, {})).find((candidate) => candidate.id === id);
-        const change = current && changeToInclude(current, guest);
-        if (!change) {
+        const request = requestFor((await api.call(backupJobs, {})).find((candidate) => candidate.id === id));
+        if (!request) {
           await invalidate(backupJobs, guestBackupStates);
           throw digestMismatch();
         }
-        await api.call(backupJobUpdate, { id, ...change });
+        await sendRequests(request);
         await invalidate(backupJobs, guestsNotBackedUp, guestBackupStates);
       }}
     >

@@ -11,6 +11,7 @@ import { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
@@ -117,28 +118,21 @@ export function BackupJobDialog(props: {
   const retention = retentionOf(keep);
   const [initialRetention] = useState(retention);
   const selection = selectionParams(guests);
-  const save = async () => {
-    if (job) {
-      const reselects = !isSame(selection, selectionParams(selectionOf(job)));
-      if (reselects) await assertSameSelection(job);
-      const changes = form.changesWith({
-        'test-only': testsOnly,
-        ...(retention === initialRetention ? {} : { 'prune-backups': retention }),
-        ...(reselects ? { exclude: selection.exclude ?? '' } : {}),
-      });
-      await api.call(backupJobUpdate, { ...changes, ...(reselects ? selection : {}), id: job.id, schedule });
-    } else {
-      const pruning = retention ? { 'prune-backups': retention } : {};
-      await api.call(backupJobCreate, {
+  const reselects = job && !isSame(selection, selectionParams(selectionOf(job)));
+  const changes = form.changesWith({
+    'test-only': testsOnly,
+    ...(retention === initialRetention ? {} : { 'prune-backups': retention }),
+    ...(reselects ? { exclude: selection.exclude ?? '' } : {}),
+  });
+  const request = job
+    ? requestOf(backupJobUpdate, { ...changes, ...(reselects ? selection : {}), id: job.id, schedule })
+    : requestOf(backupJobCreate, {
         ...form.values,
         ...selection,
-        ...pruning,
+        'prune-backups': retention || undefined,
         schedule,
         'test-only': testsOnly,
       });
-    }
-    await invalidate(backupJobs, guestsNotBackedUp, guestBackupStates);
-  };
   return (
     <FormDialog
       title={t(job ? 'backupJob.editTitle' : 'backupJob.add')}
@@ -147,7 +141,9 @@ export function BackupJobDialog(props: {
         (storage !== '' || otherDestination.length > 0) && isSchedule(schedule) && isSelectionComplete(guests)
       }
       onClose={onClose}
-      onSubmit={save}
+      request={request}
+      refresh={[backupJobs, guestsNotBackedUp, guestBackupStates]}
+      onSubmit={(send) => (reselects ? assertSameSelection(job).then(() => send()) : send())}
     >
       <SelectField
         id="storage"

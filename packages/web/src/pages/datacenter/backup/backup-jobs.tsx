@@ -11,6 +11,7 @@ import {
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run, waitForTaskSuccess } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -187,10 +188,8 @@ export default function BackupJobs() {
           title={t('backupJob.removeTitle')}
           confirm={t('action.remove')}
           onClose={() => setOpen(undefined)}
-          run={async () => {
-            await api.call(backupJobDelete, { id: open.job.id });
-            await invalidate(backupJobs, guestsNotBackedUp);
-          }}
+          request={requestOf(backupJobDelete, { id: open.job.id })}
+          refresh={[backupJobs, guestsNotBackedUp]}
         >
           <p>{t('backupJob.removeBody')}</p>
         </ConfirmDialog>

@@ -7,9 +7,9 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { guestDisplayName } from '../../../api/rows.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -35,13 +35,6 @@ export default function MissingDisksDialog({ node, onClose }: { node: string; on
       ? (row.storage ?? [])
       : [],
   );
-  const restore = async () => {
-    const upid = await api.call(missingDisksRestore, { ...selection, start });
-    setAttempted([...restored, ...guests]);
-    setTask(upid);
-    await waitForTaskSuccess(upid).finally(() => plan.refetch());
-    return stayOpen;
-  };
   return (
     <FormDialog
       wide
@@ -50,7 +43,14 @@ export default function MissingDisksDialog({ node, onClose }: { node: string; on
       ready={guests.some(({ backup }) => backup !== undefined)}
       task={task}
       onClose={onClose}
-      onSubmit={restore}
+      request={requestOf(missingDisksRestore, { ...selection, start })}
+      onSubmit={async (send) => {
+        const upid = await send();
+        setAttempted([...restored, ...guests]);
+        setTask(upid);
+        await waitForTaskSuccess(upid).finally(() => plan.refetch());
+        return stayOpen;
+      }}
     >
       <p>{t('missingDisks.about')}</p>
       <Loaded answer={plan}>

@@ -2,6 +2,7 @@ import { digestMismatch } from '@ryokan/api/errors.ts';
 import { recoveryKeyCreate, recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -23,13 +24,14 @@ export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean
       ready
       returnsSecret
       onClose={onClose}
-      onSubmit={async () => {
+      request={requestOf(recoveryKeyCreate, {})}
+      onSubmit={async (send) => {
         // The call replaces an existing key, which its holder expects to open future backups.
         if (!renews && (await api.call(recoveryKeyInfo, {})).created !== undefined) {
           await invalidate(recoveryKeyInfo);
           throw digestMismatch();
         }
-        const created = await api.call(recoveryKeyCreate, {});
+        const created = await send();
         setKey(created.key);
         await invalidate(recoveryKeyInfo);
         return stayOpen;

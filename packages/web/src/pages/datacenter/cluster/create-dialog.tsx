@@ -2,9 +2,7 @@ import { checkValue } from '@ryokan/api/check-value.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { clusterCreate } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -22,10 +20,9 @@ export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
       submit={t('cluster.createNow')}
       ready={name !== '' && problem === undefined}
       onClose={onClose}
-      onSubmit={async () => {
-        await waitForTaskSuccess(await api.call(clusterCreate, { clustername: name }));
-        await invalidate(clusterStatus);
-      }}
+      request={requestOf(clusterCreate, { clustername: name })}
+      awaitsTask
+      refresh={[clusterStatus]}
     >
       <p>{t('cluster.createAbout')}</p>
       <TextField

@@ -3,7 +3,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { useState } from 'react';
 import { queryClient } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -26,7 +26,6 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const [password, setPassword] = useShownState(!byInfo, '');
   const [otp, setOtp] = useShownState(!byInfo, '');
   const [link1, setLink1] = useState('');
-  const [task, setTask] = useState<string>();
   const [checked, setChecked] = useState<{
     readonly target: string;
     readonly result: ResultOf<typeof clusterJoinCheck>;
@@ -52,31 +51,34 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const isBlocked =
     result !== undefined &&
     (result.blockers.length > 0 || result.checks.some(({ state }) => state === 'error'));
+  const check = async () => {
+    if (target) setChecked({ target: targetKey, result: await api.call(clusterJoinCheck, target) });
+    return stayOpen;
+  };
+  // Reuse the token from the check instead of the credentials, because a one-time code cannot be used twice.
+  const request =
+    target && result
+      ? requestOf(clusterJoin, {
+          ...target,
+          password: undefined,
+          otp: undefined,
+          'join-token': result.token,
+          resolve: true,
+        })
+      : undefined;
   return (
     <FormDialog
       wide
       title={t('cluster.join')}
       submit={t(result ? 'cluster.joinNow' : 'cluster.joinCheck')}
       ready={Boolean(target) && !isBlocked}
-      task={task}
       failed=""
       onClose={onClose}
-      onSubmit={async () => {
-        if (!target) return stayOpen;
-        if (!result) {
-          setChecked({ target: targetKey, result: await api.call(clusterJoinCheck, target) });
-          return stayOpen;
-        }
-        // Reuse the token from the check instead of the credentials, because a one-time code cannot be used
-        // twice.
-        const { password: _password, otp: _otp, ...rest } = { password, otp, ...target };
-        const params = { ...rest, 'join-token': result.token, resolve: true };
-        const upid = await api.call(clusterJoin, params);
-        setTask(upid);
-        await waitForTaskSuccess(upid);
-        // Joining replaces the storages, users and permissions.
-        return queryClient.invalidateQueries();
-      }}
+      request={request}
+      awaitsTask
+      // Joining replaces the storages, users and permissions.
+      refresh={() => queryClient.invalidateQueries()}
+      onSubmit={result ? undefined : check}
     >
       <p>{t('cluster.joinAbout')}</p>
       <SelectField

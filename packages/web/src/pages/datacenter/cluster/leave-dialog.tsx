@@ -1,9 +1,7 @@
 import { clusterLeave } from '@ryokan/api/methods/cluster/cluster-config.ts';
 import { queryClient } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { useOverride } from '../../../forms/override-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ChangeChecks } from './checks.tsx';
 
@@ -16,21 +14,19 @@ export function LeaveDialog(props: {
 }) {
   const { title, wasRemoved, onClose } = props;
   const t = useT();
-  const override = useOverride(t('form.overrideRisk.daemons'));
   return (
     <FormDialog
       title={title}
       submit={title}
       ready
       onClose={onClose}
-      onSubmit={async () => {
-        await override.attempt(async (params) => waitForTaskSuccess(await api.call(clusterLeave, params)));
-        await queryClient.invalidateQueries();
-      }}
+      request={requestOf(clusterLeave, {})}
+      risk={t('form.overrideRisk.daemons')}
+      awaitsTask
+      refresh={() => queryClient.invalidateQueries()}
     >
       <p>{t('cluster.leaveAbout')}</p>
       {wasRemoved ? null : <ChangeChecks change="leave" />}
-      {override.field}
     </FormDialog>
   );
 }

@@ -1,7 +1,7 @@
 import { ApiError } from '@ryokan/api/client.ts';
 import { nodeRecoverGuests } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
@@ -24,30 +24,31 @@ export function RecoverGuestsDialog(props: {
   const [start, setStart] = useState(true);
   const [addressResponds, setAddressResponds] = useState(false);
   const [isAddressReused, setAddressReused] = useState(false);
-  const recover = async () => {
-    // Older nodes do not know the parameter.
-    const reused = isAddressReused ? { 'address-reused': true } : {};
-    try {
-      return await api.call(nodeRecoverGuests, {
-        node: target,
-        source: node,
-        'powered-off': isOff,
-        start,
-        ...reused,
-      });
-    } catch (error) {
-      // The option overrides a safety check, so it is offered only after that check has refused.
-      if (error instanceof ApiError && error.text?.id === 'cluster.recoverHostUp') setAddressResponds(true);
-      throw error;
-    }
-  };
+  // Older nodes do not know the parameter.
+  const reused = isAddressReused ? { 'address-reused': true } : {};
   return (
     <ConfirmDialog
       title={t('cluster.recoverTitle', { node })}
       confirm={t('cluster.recover')}
       disabled={!isOff || target === ''}
       onClose={onClose}
-      run={recover}
+      request={requestOf(nodeRecoverGuests, {
+        node: target,
+        source: node,
+        'powered-off': isOff,
+        start,
+        ...reused,
+      })}
+      run={async (send) => {
+        try {
+          return await send();
+        } catch (error) {
+          // The option overrides a safety check, so it is offered only after that check has refused.
+          if (error instanceof ApiError && error.text?.id === 'cluster.recoverHostUp')
+            setAddressResponds(true);
+          throw error;
+        }
+      }}
     >
       <Alert isInline variant="warning" title={t('cluster.recoverWarning', { node })}>
         {t('cluster.recoverAbout')}

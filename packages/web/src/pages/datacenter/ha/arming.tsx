@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { haArm, haDisarm, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { toastError } from '../../../components/feedback/toasts.tsx';
@@ -33,10 +34,8 @@ export function Arming() {
           title={t('haRules.disarm')}
           confirm={t('haRules.disarm')}
           onClose={() => setConfirming(false)}
-          run={async () => {
-            await api.call(haDisarm, { 'resource-mode': 'freeze' });
-            await invalidate(haStatus);
-          }}
+          request={requestOf(haDisarm, { 'resource-mode': 'freeze' })}
+          refresh={[haStatus]}
         >
           <p>{t('haRules.disarmBody')}</p>
         </ConfirmDialog>

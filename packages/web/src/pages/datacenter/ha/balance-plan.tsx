@@ -7,7 +7,8 @@ import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useTasks } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
@@ -71,9 +72,9 @@ export function BalancePlan() {
           danger={false}
           onClose={() => setMovesToConfirm(undefined)}
           // Submit the plan that the user reviewed, even if the load has changed since then.
-          run={() =>
-            api.call(haRebalance, { moves: movesToConfirm.map(({ vmid, target }) => `${vmid}:${target}`) })
-          }
+          request={requestOf(haRebalance, {
+            moves: movesToConfirm.map(({ vmid, target }) => `${vmid}:${target}`),
+          })}
         >
           <ul className="ry-id-list">
             {movesToConfirm.map((move) => (

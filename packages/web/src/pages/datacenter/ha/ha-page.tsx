@@ -9,6 +9,7 @@ import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { type Guest, isGuest, pathOf } from '../../../api/rows.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -101,10 +102,8 @@ export default function HighAvailabilityPage() {
               title={t('ha.removeTitle', { name: labelOf(open.row, guests) })}
               confirm={t('action.remove')}
               onClose={close}
-              run={async () => {
-                await api.call(haResourceDelete, { sid: open.row.sid ?? '' });
-                await invalidate(haStatus);
-              }}
+              request={requestOf(haResourceDelete, { sid: open.row.sid ?? '' })}
+              refresh={[haStatus]}
             >
               {t('ha.removeAbout')}
             </ConfirmDialog>
@@ -115,7 +114,8 @@ export default function HighAvailabilityPage() {
               title={t('ha.maintenanceTitle', { node: open.node })}
               confirm={t('ha.maintenance')}
               onClose={close}
-              run={() => setMaintenance(open.node, 'enable')}
+              request={requestOf(haMaintenance, { node: open.node, mode: 'enable' })}
+              refresh={[haStatus]}
             >
               {t('ha.maintenanceAbout')}
             </ConfirmDialog>
@@ -131,8 +131,8 @@ const withUnknownState = ({ protected: _protected, ...row }: Row): Row => ({ ...
 
 const mayChange = () => hasAreaPrivilege('nodes', 'Sys.Console');
 
-async function setMaintenance(node: string, mode: 'enable' | 'disable'): Promise<void> {
-  await api.call(haMaintenance, { node, mode });
+async function endMaintenance(node: string): Promise<void> {
+  await api.call(haMaintenance, { node, mode: 'disable' });
   await invalidate(haStatus);
 }
 
@@ -266,7 +266,7 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
                       key: 'maintenance',
                       label: t('ha.endMaintenance'),
                       onClick: () =>
-                        void setMaintenance(node, 'disable').catch((error: unknown) =>
+                        void endMaintenance(node).catch((error: unknown) =>
                           toastError(t('ha.endMaintenanceFailed', { node }), error),
                         ),
                     }

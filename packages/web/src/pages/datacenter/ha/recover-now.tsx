@@ -1,8 +1,9 @@
 import { Button } from '@patternfly/react-core';
 import { haRecoverNow, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 
@@ -28,10 +29,8 @@ export function RecoverNow() {
           title={t('haRules.recoverNow')}
           confirm={t('haRules.recoverNow')}
           onClose={() => setConfirming(false)}
-          run={async () => {
-            await api.call(haRecoverNow, {});
-            await invalidate(haStatus);
-          }}
+          request={requestOf(haRecoverNow, {})}
+          refresh={[haStatus]}
         >
           <p>{t('haRules.recoverNowBody', { nodes })}</p>
         </ConfirmDialog>

@@ -4,7 +4,8 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useHaStateText } from '../../../components/ha-state.tsx';
@@ -77,21 +78,18 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
         ),
       ]}
       onClose={onClose}
-      onSubmit={async () => {
+      request={
+        row
+          ? requestOf(haResourceUpdate, { sid, state })
+          : requestOf(haResourceCreate, { sid, state, 'accept-single-link': acceptsSingleLink || undefined })
+      }
+      refresh={[haStatus]}
+      onSubmit={async (send) => {
         // The guest may have been started or stopped since the dialog opened.
         if (state === row?.request_state) return;
-        await (row
-          ? api.call(haResourceUpdate, {
-              sid,
-              state,
-              ...digestIfUnchanged(await api.call(haResource, { sid }), { state: row.request_state }),
-            })
-          : api.call(haResourceCreate, {
-              sid,
-              state,
-              ...(acceptsSingleLink ? { 'accept-single-link': true } : {}),
-            }));
-        await invalidate(haStatus);
+        await send(
+          row && digestIfUnchanged(await api.call(haResource, { sid }), { state: row.request_state }),
+        );
       }}
     >
       {row || vmid !== undefined ? null : (

@@ -4,9 +4,9 @@ import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { isGuest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { ChecksField } from '../../../forms/checks-field.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -43,30 +43,24 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
   const services = status.flatMap(({ type, sid }) => (type === 'service' && sid ? [sid] : []));
   const managed = [...new Set([...services, ...(present?.resources.split(',') ?? [])])];
   const nodeNames = useNodeNames();
-  const save = async () => {
-    const base = { rule: rule.trim(), resources: resources.join(',') };
-    const list = nodeList(nodes, preferred);
-    // Keep the original list if the selection is unchanged. A rule created outside the UI may have more
-    // priority levels than this dialog supports.
-    const isSame = list === nodeList(before.nodes, before.preferred);
-    const values =
-      kind === 'nodes'
-        ? {
-            ...base,
-            type: 'node-affinity' as const,
-            ...(present && strict === Boolean(present.strict) ? {} : { strict }),
-            nodes: isSame ? (present?.nodes ?? list) : list,
-          }
-        : {
-            ...base,
-            type: 'resource-affinity' as const,
-            affinity: kind === 'together' ? ('positive' as const) : ('negative' as const),
-          };
-    await (present
-      ? api.call(haRuleUpdate, { ...values, digest: present.digest })
-      : api.call(haRuleCreate, values));
-    await invalidate(haRules);
-  };
+  const base = { rule: rule.trim(), resources: resources.join(',') };
+  const list = nodeList(nodes, preferred);
+  // Keep the original list if the selection is unchanged. A rule created outside the UI may have more
+  // priority levels than this dialog supports.
+  const isSame = list === nodeList(before.nodes, before.preferred);
+  const values =
+    kind === 'nodes'
+      ? {
+          ...base,
+          type: 'node-affinity' as const,
+          ...(present && strict === Boolean(present.strict) ? {} : { strict }),
+          nodes: isSame ? (present?.nodes ?? list) : list,
+        }
+      : {
+          ...base,
+          type: 'resource-affinity' as const,
+          affinity: kind === 'together' ? ('positive' as const) : ('negative' as const),
+        };
   return (
     <FormDialog
       title={present ? t('haRules.editRule', { rule }) : t('haRules.addRule')}
@@ -76,7 +70,12 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
         (kind === 'nodes' ? resources.length > 0 && nodes.length > 0 : resources.length > 1)
       }
       onClose={onClose}
-      onSubmit={save}
+      request={
+        present
+          ? requestOf(haRuleUpdate, { ...values, digest: present.digest })
+          : requestOf(haRuleCreate, values)
+      }
+      refresh={[haRules]}
     >
       {present ? null : (
         <TextField id="ha-rule" label={t('column.name')} required mono value={rule} onChange={setRule} />

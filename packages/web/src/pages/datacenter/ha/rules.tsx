@@ -4,9 +4,10 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { isGuest } from '../../../api/rows.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -136,10 +137,8 @@ export function Rules() {
           title={t('haRules.removeRule', { rule: open.rule.rule })}
           confirm={t('action.remove')}
           onClose={close}
-          run={async () => {
-            await api.call(haRuleDelete, { rule: open.rule.rule });
-            await invalidate(haRules);
-          }}
+          request={requestOf(haRuleDelete, { rule: open.rule.rule })}
+          refresh={[haRules]}
         >
           <p>{t('haRules.removeRuleBody')}</p>
         </ConfirmDialog>

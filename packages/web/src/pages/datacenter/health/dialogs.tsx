@@ -10,8 +10,8 @@ import {
 } from '@ryokan/api/methods/cluster/health.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { type ReactNode, useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Facts } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -89,15 +89,10 @@ export function MuteDialog(props: { findings: readonly Finding[]; text: string; 
       rules={rulesOf(healthMute)}
       checks={checks}
       onClose={onClose}
-      onSubmit={async () => {
-        for (const { id } of findings)
-          await api.call(healthMute, {
-            id,
-            hours: Number(hours),
-            ...(comment.trim() ? { comment: comment.trim() } : {}),
-          });
-        await invalidate(healthReport);
-      }}
+      request={findings.map(({ id }) =>
+        requestOf(healthMute, { id, hours: Number(hours), comment: comment.trim() || undefined }),
+      )}
+      refresh={[healthReport]}
     >
       <p>{text}</p>
       <SelectField
@@ -131,12 +126,10 @@ function SummaryForm({ saved, onClose }: { saved: string | undefined; onClose: (
       submit={t('action.save')}
       ready={!isOn || isSchedule(schedule)}
       onClose={onClose}
-      onSubmit={async () => {
-        await (isOn
-          ? api.call(healthSummarySet, { schedule: schedule.trim() })
-          : api.call(healthSummaryDelete, {}));
-        await invalidate(healthSummary);
-      }}
+      request={
+        isOn ? requestOf(healthSummarySet, { schedule: schedule.trim() }) : requestOf(healthSummaryDelete, {})
+      }
+      refresh={[healthSummary]}
     >
       <CheckField
         id="summary"
@@ -175,11 +168,12 @@ function HeartbeatForm({ server, onClose }: { server: string | undefined; onClos
       submit={t('action.save')}
       ready={!isOn || server !== undefined || url.trim() !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        if (!isOn) await api.call(healthHeartbeatDelete, {});
-        else if (url.trim()) await api.call(healthHeartbeatSet, { url: url.trim() });
-        await invalidate(healthHeartbeat, healthReport);
-      }}
+      request={
+        isOn
+          ? url.trim() !== '' && requestOf(healthHeartbeatSet, { url: url.trim() })
+          : requestOf(healthHeartbeatDelete, {})
+      }
+      refresh={[healthHeartbeat, healthReport]}
     >
       <CheckField
         id="heartbeat"

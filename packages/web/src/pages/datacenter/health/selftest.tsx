@@ -8,6 +8,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge, type Tone } from '../../../components/badge.tsx';
@@ -155,7 +156,7 @@ function PlanDialog({ onClose }: { onClose: () => void }) {
       confirm={t('selftest.start')}
       disabled={!plan.data}
       onClose={onClose}
-      run={() => api.call(selftestStart, selection)}
+      request={requestOf(selftestStart, selection)}
     >
       <p>{t('selftest.body')}</p>
       <SelectField

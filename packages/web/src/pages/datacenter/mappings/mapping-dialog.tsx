@@ -1,8 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
-import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { RowButton } from '../../../components/tables/value-table.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
@@ -29,13 +28,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
   const [draft, setDraft] = useState('');
   const node = chosenNode || (nodes[0] ?? '');
   const allEntries = draft === '' ? map : [...map, draft];
-  const save = async () => {
-    const flag = kind === 'pci' && mdev !== row?.mdev ? { mdev } : {};
-    const values = { ...form.changes, ...flag, id: id.trim(), map: [...allEntries] };
-    if (row) await api.call(methods.update, values);
-    else await api.call(methods.create, values);
-    await invalidate(...mappingLists);
-  };
+  const flag = kind === 'pci' && mdev !== row?.mdev ? { mdev } : {};
+  const values = { ...form.changes, ...flag, id: id.trim(), map: [...allEntries] };
   return (
     <FormDialog
       title={row ? t('mappings.edit', { name: row.id }) : t('mappings.add')}
@@ -43,7 +37,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
       rules={rulesOf(methods.create)}
       ready={id.trim() !== '' && allEntries.length > 0}
       onClose={onClose}
-      onSubmit={save}
+      request={row ? requestOf(methods.update, values) : requestOf(methods.create, values)}
+      refresh={mappingLists}
     >
       {row ? null : (
         <>

@@ -2,8 +2,8 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { useMemo, useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded, type QueryState } from '../../../components/feedback/loaded.tsx';
@@ -122,10 +122,8 @@ function RemoveMapping({ row, onClose }: { row: MappingRow; onClose: () => void 
       title={t('access.removeTitle', { name: row.id })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await api.call(mappingKinds[row.kind].methods.remove, { id: row.id });
-        await invalidate(...mappingLists);
-      }}
+      request={requestOf(mappingKinds[row.kind].methods.remove, { id: row.id })}
+      refresh={mappingLists}
     >
       <p>{t('mappings.removeBody')}</p>
     </ConfirmDialog>

@@ -10,8 +10,7 @@ import {
 } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -60,16 +59,17 @@ export function ServerDialog({
       onChange={(text) => setDraft({ ...draft, [field[0]]: text })}
     />
   );
-  const save = async () => {
-    const { values, removed } = changesOf(shownDraft(type, draft, stored), stored);
-    const credential = type === 'influxdb' ? 'token' : 'otel-headers';
-    if (removesCredentials && !(credential in values)) removed.push(credential);
-    if (server) {
-      const reset = removed.length > 0 ? { delete: removed.join(',') } : {};
-      await api.call(metricServerUpdate, { ...values, ...reset, id, digest: server.config.digest });
-    } else await api.call(metricServerCreate, { ...values, id, type } as ParamsOf<typeof metricServerCreate>);
-    await invalidate(metricServerList, metricServerGet, metricServerStatus);
-  };
+  const { values, removed } = changesOf(shownDraft(type, draft, stored), stored);
+  const credential = type === 'influxdb' ? 'token' : 'otel-headers';
+  if (removesCredentials && !(credential in values)) removed.push(credential);
+  const request = server
+    ? requestOf(metricServerUpdate, {
+        ...values,
+        delete: removed.join(',') || undefined,
+        id,
+        digest: server.config.digest,
+      })
+    : requestOf(metricServerCreate, { ...values, id, type } as ParamsOf<typeof metricServerCreate>);
   return (
     <FormDialog
       title={server ? t('metrics.editTitle', { name: id }) : t('metrics.add')}
@@ -77,7 +77,8 @@ export function ServerDialog({
       rules={rulesOf(metricServerCreate, 'otel-headers', 'otel-resource-attributes')}
       ready={id !== '' && Boolean(draft.server) && Boolean(draft.port)}
       onClose={onClose}
-      onSubmit={save}
+      request={request}
+      refresh={[metricServerList, metricServerGet, metricServerStatus]}
     >
       {server ? null : (
         <div className="ry-form-grid">

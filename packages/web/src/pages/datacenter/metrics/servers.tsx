@@ -10,7 +10,8 @@ import {
 } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -139,10 +140,8 @@ export function MetricServers() {
           title={t('metrics.removeTitle', { name: open.id })}
           confirm={t('action.remove')}
           onClose={close}
-          run={async () => {
-            await api.call(metricServerDelete, { id: open.id });
-            await invalidate(metricServerList);
-          }}
+          request={requestOf(metricServerDelete, { id: open.id })}
+          refresh={[metricServerList]}
         >
           <p>{t('metrics.removeBody')}</p>
         </ConfirmDialog>

@@ -1,7 +1,7 @@
 import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ChecksField } from '../../../forms/checks-field.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { schemaProblem } from '../../../forms/core/rules.ts';
@@ -36,17 +36,12 @@ function Form(props: { stored: Options; onClose: () => void }) {
   const [target, setTarget] = useState(targetsOf(stored));
   const [rules, setRules] = useState(() => rulesOf(stored));
   const names = new Set([...targets.map((known) => known.name), ...targetsOf(stored)]);
-  const save = async () => {
-    // The editor cannot reproduce every stored rule, such as a damaged expression.
-    const keepsRules = !isNew && isSame(rules, rulesOf(stored));
-    const options = {
-      ...(keepsRules ? {} : ruleOptions(rules)),
-      target: [...target],
-      disable: enabled ? '' : true,
-    };
-    if (isNew) await api.call(matchers.create, { ...form.valuesWith(options), name });
-    else await api.call(matchers.update, { ...form.changesWith(options), name });
-    await invalidate(matchers.list);
+  // The editor cannot reproduce every stored rule, such as a damaged expression.
+  const keepsRules = !isNew && isSame(rules, rulesOf(stored));
+  const options = {
+    ...(keepsRules ? {} : ruleOptions(rules)),
+    target: [...target],
+    disable: enabled ? '' : true,
   };
   return (
     <FormDialog
@@ -55,7 +50,12 @@ function Form(props: { stored: Options; onClose: () => void }) {
       ready={name !== '' && isRuleComplete(rules)}
       wide
       onClose={props.onClose}
-      onSubmit={save}
+      request={
+        isNew
+          ? requestOf(matchers.create, { ...form.valuesWith(options), name })
+          : requestOf(matchers.update, { ...form.changesWith(options), name })
+      }
+      refresh={[matchers.list]}
     >
       {isNew ? (
         <TextField

@@ -4,7 +4,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
@@ -102,7 +103,7 @@ export function MatcherTable() {
         <RemoveDialog
           entry={removing}
           body={t('notification.removeMatcherBody')}
-          remove={() => api.call(matchers.remove, { name: removing.name })}
+          request={requestOf(matchers.remove, { name: removing.name })}
           onClose={() => setRemoving(undefined)}
         />
       ) : null}

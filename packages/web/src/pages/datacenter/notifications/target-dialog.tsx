@@ -7,14 +7,14 @@ import {
 import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notifications.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { currentLanguage, useT } from '../../../i18n/index.ts';
 import { changedValues } from '../changed-values.ts';
 import { WithStored } from './stored-options.tsx';
-import { defaultMatcher, setSubscribed } from './subscription.ts';
+import { defaultMatcher, setSubscribed, subscriptionRequest } from './subscription.ts';
 import { TargetFields } from './target-fields.tsx';
 import {
   changeOf,
@@ -74,25 +74,34 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
       (key) => draft[key] === (stored[key] ?? ''),
     );
   const loginUrl = useCall(smtpLoginUrl, { name }, { enabled: canLogIn, staleTime: 0 }).data;
-  const save = async () => {
+  const targetRequests = (): ApiRequest[] => {
     if (isPreset(kind)) {
       const optional = { ...(comment ? { comment } : {}), ...(kind === 'ntfy' && token ? { token } : {}) };
-      await api.call(presetCreate, {
-        preset: kind,
-        name,
-        'webhook-url': draft.url,
-        subscribe: isSubscribed,
-        ...(draft.language === 'ja' ? { language: 'ja' as const } : {}),
-        ...optional,
-      });
-    } else {
-      const method: Method = targetMethods[kind][target ? 'update' : 'create'];
-      const options = optionsOf(kind, draft);
-      const changes = target ? changedValues(optionsOf(kind, draftOf(stored)), options) : options;
-      await api.call(method, { name, ...changeOf(changes, stored) });
-      if (canLogIn && responseUrl) await api.call(smtpAuthorize, { name, 'response-url': responseUrl });
-      if (subscribed !== undefined) await setSubscribed(defaultMatcher, name, subscribed);
+      return [
+        requestOf(presetCreate, {
+          preset: kind,
+          name,
+          'webhook-url': draft.url,
+          subscribe: isSubscribed,
+          ...(draft.language === 'ja' ? { language: 'ja' as const } : {}),
+          ...optional,
+        }),
+      ];
     }
+    const method: Method = targetMethods[kind][target ? 'update' : 'create'];
+    const options = optionsOf(kind, draft);
+    const changes = target ? changedValues(optionsOf(kind, draftOf(stored)), options) : options;
+
+    const login =
+      canLogIn && responseUrl ? [requestOf(smtpAuthorize, { name, 'response-url': responseUrl })] : [];
+    return [requestOf(method, { name, ...changeOf(changes, stored) }), ...login];
+  };
+  const subscribes = !isPreset(kind) && subscribed !== undefined;
+  const matcher = rules.find((rule) => rule.name === defaultMatcher);
+  const save = async () => {
+    await sendRequests(targetRequests());
+    // Saving the target changes the digest, so the matcher is read again.
+    if (subscribes) await setSubscribed(defaultMatcher, name, subscribed);
   };
   return (
     <FormDialog
@@ -107,6 +116,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
       ready={isComplete(kind, draft, !target)}
       wide={kind === 'webhook'}
       onClose={onClose}
+      request={[...targetRequests(), subscribes && matcher && subscriptionRequest(matcher, name, subscribed)]}
       onSubmit={() => save().finally(() => invalidate(notificationTargets, matchers.list))}
     >
       {target ? null : (

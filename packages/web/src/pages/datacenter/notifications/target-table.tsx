@@ -9,6 +9,7 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -84,9 +85,6 @@ export function TargetTable() {
     },
     { key: 'comment', title: t('access.comment'), wide: true, render: ({ comment }) => commentText(comment) },
   ];
-  const remove = async ({ name, type }: Target) => {
-    await api.call(targetMethods[type].remove, { name, unsubscribe: true });
-  };
   const unusable = (answer.data ?? []).filter((target) => stateOf(target) === 'unusable');
   return (
     <div className="ry-sections">
@@ -132,7 +130,7 @@ export function TargetTable() {
         <RemoveDialog
           entry={removing}
           body={t('notification.removeBody')}
-          remove={() => remove(removing)}
+          request={requestOf(targetMethods[removing.type].remove, { name: removing.name, unsubscribe: true })}
           onClose={() => setRemoving(undefined)}
         />
       ) : null}
@@ -144,7 +142,7 @@ export function TargetTable() {
 export function RemoveDialog(props: {
   entry: Pick<Target, 'name' | 'origin'>;
   body: string;
-  remove: () => Promise<unknown>;
+  request: ApiRequest;
   onClose: () => void;
 }) {
   const t = useT();
@@ -155,9 +153,8 @@ export function RemoveDialog(props: {
       title={t(isReset ? 'notification.resetTitle' : 'notification.removeTitle', { name })}
       confirm={t(isReset ? 'notification.reset' : 'action.remove')}
       onClose={props.onClose}
-      run={async () => {
-        await props.remove().finally(() => invalidate(notificationTargets, matchers.list));
-      }}
+      request={props.request}
+      run={(send) => send().finally(() => invalidate(notificationTargets, matchers.list))}
     >
       <p>{isReset ? t('notification.resetBody') : props.body}</p>
     </ConfirmDialog>

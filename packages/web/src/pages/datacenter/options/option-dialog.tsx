@@ -2,7 +2,7 @@ import { clusterOptionsGet, clusterOptionsSet } from '@ryokan/api/methods/cluste
 import { optionText } from '@ryokan/api/methods/cluster/cluster-option-results.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { schemaProblem } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -25,13 +25,12 @@ export function OptionDialog(props: { name: OptionKey; stored: StoredOptions; on
   const { label, help } = options[name];
   const isMissing = (field: OptionField) => field.isRequired && presetOf(field) === '' && text !== '';
   const fields = shownFields(form, values);
+  // The digest covers all options. Only a change to this one since the dialog opened is a conflict.
+  const { digest } = optionText(stored[name]) === before ? stored : opened;
+  const requestFor = (next: string) =>
+    requestOf(clusterOptionsSet, { ...(next === '' ? { delete: name } : { [name]: next }), digest });
   const save = async (next: string) => {
-    // The digest covers all options. Only a change to this one since the dialog opened is a conflict.
-    const { digest } = optionText(stored[name]) === before ? stored : opened;
-    await api.call(clusterOptionsSet, {
-      ...(next === '' ? { delete: name } : { [name]: next }),
-      ...(digest === undefined ? {} : { digest }),
-    });
+    await sendRequests(requestFor(next));
     await invalidate(clusterOptionsGet);
     toast({ variant: 'success', title: t('dc.saved', { option: t(label) }) });
   };
@@ -42,6 +41,7 @@ export function OptionDialog(props: { name: OptionKey; stored: StoredOptions; on
       ready={!fields.some((field) => isMissing(field) && !values[field.name]?.trim())}
       checks={checksOf({ name, values, before: form.values, text, stored, set }, t)}
       others={before === '' ? [] : [{ text: t('dc.reset'), run: () => save('') }]}
+      request={requestFor(text)}
       onSubmit={async () => (text === writeOption(form, form.values) ? undefined : save(text))}
       onClose={props.onClose}
     >

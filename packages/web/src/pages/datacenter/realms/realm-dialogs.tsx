@@ -8,6 +8,7 @@ import {
 } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
@@ -43,14 +44,15 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
     setPreview(await api.call(accessRealmPreview, previewParams(draft)));
     return stayOpen;
   };
+  const { realm } = draft;
+  const create = requestOf(accessRealmCreate, createParams(draft));
+  const sync = preview && syncNow && requestOf(accessRealmSync, { realm });
   const add = async () => {
-    await api.call(accessRealmCreate, createParams(draft));
+    await sendRequests(create);
     await invalidate(accessRealms);
-    const { realm } = draft;
     // The realm already exists at this point, so a failure to start the sync must not make the user submit
     // the form again.
-    if (preview && syncNow)
-      void run(t('realms.syncFailed', { realm }), () => api.call(accessRealmSync, { realm }));
+    if (sync) void run(t('realms.syncFailed', { realm }), () => sendRequests(sync));
   };
   const back = async () => {
     setPreview(undefined);
@@ -66,6 +68,7 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
       rules={rulesOf(accessRealmCreate)}
       ready={ready}
       onClose={onClose}
+      request={[create, sync]}
       onSubmit={needsTest ? test : add}
       others={[
         ...(needsTest ? [{ text: t('realms.addUntested'), disabled: !ready, run: add }] : []),
@@ -135,14 +138,11 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
       rules={rulesOf(accessRealmUpdate)}
       ready={isComplete(draft)}
       onClose={props.onClose}
-      onSubmit={async () => {
-        const params = updateParams(before, draft, digest);
-        await api.call(accessRealmUpdate, {
-          ...params,
-          ...(canTestConnection ? { 'check-connection': check } : {}),
-        });
-        await invalidate(accessRealms, accessRealm);
-      }}
+      request={requestOf(accessRealmUpdate, {
+        ...updateParams(before, draft, digest),
+        'check-connection': canTestConnection ? check : undefined,
+      })}
+      refresh={[accessRealms, accessRealm]}
     >
       <RealmFields draft={draft} onChange={setDraft} existing />
       {canTestConnection ? (

@@ -3,8 +3,8 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmDelete, accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -14,6 +14,7 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { Sections } from '../section.tsx';
 import { AddRealmDialog, EditRealmDialog } from './realm-dialogs.tsx';
 import './realms.css';
+import { requestOf } from '../../../api/request.ts';
 import { useComment } from '../../../util/use-comment.ts';
 import { addableTypes, isDirectory, typeNames } from './realm-draft.ts';
 import { SyncDialog } from './sync-dialog.tsx';
@@ -121,10 +122,8 @@ function OpenDialog({ open: { what, realm }, onClose }: { open: Open; onClose: (
       title={t('access.removeTitle', { name: realm })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await api.call(accessRealmDelete, { realm });
-        await invalidate(accessRealms);
-      }}
+      request={requestOf(accessRealmDelete, { realm })}
+      refresh={[accessRealms]}
     >
       <p>{t('realms.removeBody', { realm })}</p>
     </ConfirmDialog>

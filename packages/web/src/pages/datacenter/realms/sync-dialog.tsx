@@ -1,6 +1,6 @@
 import { accessRealmPreview, accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
-import { trackTask } from '../../../api/run.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -23,7 +23,7 @@ export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => v
       submit={t('realms.sync')}
       ready
       onClose={onClose}
-      onSubmit={async () => trackTask(await api.call(accessRealmSync, params))}
+      request={requestOf(accessRealmSync, params)}
       others={[
         {
           text: t('realms.preview'),

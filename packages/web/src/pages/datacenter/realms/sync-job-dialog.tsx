@@ -5,8 +5,8 @@ import {
   realmSyncJobUpdate,
 } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -49,17 +49,12 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
   const { data: realms = [] } = useCall(accessRealms, {});
   const directories = realms.filter(({ type }) => isDirectory(type)).map(({ realm }) => realm);
   const [realm, setRealm] = useChoice(job ? [job.realm] : directories);
-  const save = async () => {
-    // A job may override only some options. The form shows defaults for the others, which must stay unset.
-    const before = overridesOf(job);
-    const own =
-      overrides && !isSame(syncParams(overrides), before && syncParams(before)) ? syncParams(overrides) : {};
-    const changes = form.changesWith(overrides ? {} : { scope: '', 'enable-new': '', 'remove-vanished': '' });
-    const id = job?.id ?? unusedJobId(realm, props.jobs);
-    if (job) await api.call(realmSyncJobUpdate, { ...changes, ...own, id, schedule });
-    else await api.call(realmSyncJobCreate, { ...form.values, ...own, id, schedule, realm });
-    await invalidate(realmSyncJobs);
-  };
+  // A job may override only some options. The form shows defaults for the others, which must stay unset.
+  const before = overridesOf(job);
+  const own =
+    overrides && !isSame(syncParams(overrides), before && syncParams(before)) ? syncParams(overrides) : {};
+  const changes = form.changesWith(overrides ? {} : { scope: '', 'enable-new': '', 'remove-vanished': '' });
+  const id = job?.id ?? unusedJobId(realm, props.jobs);
   return (
     <FormDialog
       wide
@@ -67,7 +62,12 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
       submit={t(job ? 'action.save' : 'access.add')}
       ready={realm !== '' && isSchedule(schedule)}
       onClose={props.onClose}
-      onSubmit={save}
+      request={
+        job
+          ? requestOf(realmSyncJobUpdate, { ...changes, ...own, id, schedule })
+          : requestOf(realmSyncJobCreate, { ...form.values, ...own, id, schedule, realm })
+      }
+      refresh={[realmSyncJobs]}
     >
       <SelectField
         id="job-realm"

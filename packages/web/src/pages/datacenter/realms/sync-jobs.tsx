@@ -4,7 +4,8 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { realmSyncJobDelete, realmSyncJobs } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -103,10 +104,8 @@ function RemoveJob({ job, onClose }: { job: SyncJob; onClose: () => void }) {
       title={t('access.removeTitle', { name: id })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await api.call(realmSyncJobDelete, { id });
-        await invalidate(realmSyncJobs);
-      }}
+      request={requestOf(realmSyncJobDelete, { id })}
+      refresh={[realmSyncJobs]}
     >
       <p>{t('realms.job.removeBody', { realm })}</p>
     </ConfirmDialog>

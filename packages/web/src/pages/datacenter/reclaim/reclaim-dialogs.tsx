@@ -12,8 +12,8 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestNameOf } from '../../../api/guest-names.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -32,26 +32,28 @@ export function RemoveDialog({ item, isUnknown, onClose }: Props & { readonly is
   const t = useT();
   const [isConfirmed, setConfirmed] = useState(false);
   const { kind, node, name, storage = '', vmid = 0 } = item;
-  const remove = async () => {
-    const removeSnapshot = item['guest-type'] === 'lxc' ? lxcSnapshotRemove : qemuSnapshotRemove;
-    const upid = await (kind === 'snapshot'
-      ? api.call(removeSnapshot, { node, vmid, snapname: name })
-      : api.call(reclaimVolume, {
-          node,
-          storage,
-          volume: name,
-          ...(isUnknown ? { 'unknown-origin': true } : {}),
-        }));
-    await waitForTaskSuccess(upid);
-    await invalidate(reclaimable);
-  };
+  const removeSnapshot = item['guest-type'] === 'lxc' ? lxcSnapshotRemove : qemuSnapshotRemove;
   return (
     <ConfirmDialog
       title={t('reclaim.removeTitle')}
       confirm={t('action.remove')}
       disabled={isUnknown && !isConfirmed}
       onClose={onClose}
-      run={remove}
+      request={
+        kind === 'snapshot'
+          ? requestOf(removeSnapshot, { node, vmid, snapname: name })
+          : requestOf(reclaimVolume, {
+              node,
+              storage,
+              volume: name,
+              ...(isUnknown ? { 'unknown-origin': true } : {}),
+            })
+      }
+      run={async (send) => {
+        const upid = await send();
+        await waitForTaskSuccess(upid);
+        await invalidate(reclaimable);
+      }}
     >
       <p>
         <strong>{name}</strong> · {kind === 'snapshot' ? guestNameOf(vmid) : node}
@@ -75,15 +77,6 @@ export function AdoptDialog({ item: { node, storage = '', vmid = 0 }, onClose }:
   const t = useT();
   const preview = useCall(adoptionPreview, { node, storage, vmid }, { staleTime: 0 });
   const expiring = preview.data?.backups.filter(({ mark }) => mark === 'remove') ?? [];
-  const adopt = async () => {
-    try {
-      await api.call(adoptBackups, { node, storage, vmid, digest: preview.data?.digest ?? '' });
-    } catch (error) {
-      void preview.refetch();
-      throw error;
-    }
-    await invalidate(reclaimable);
-  };
   return (
     <ConfirmDialog
       title={t('reclaim.adopt')}
@@ -91,7 +84,16 @@ export function AdoptDialog({ item: { node, storage = '', vmid = 0 }, onClose }:
       danger={expiring.length > 0}
       disabled={!preview.isSuccess}
       onClose={onClose}
-      run={adopt}
+      request={requestOf(adoptBackups, { node, storage, vmid, digest: preview.data?.digest ?? '' })}
+      run={async (send) => {
+        try {
+          await send();
+        } catch (error) {
+          void preview.refetch();
+          throw error;
+        }
+        await invalidate(reclaimable);
+      }}
     >
       <p>{t('reclaim.adoptBody', { guest: guestNameOf(vmid), storage })}</p>
       <Loaded answer={preview}>

@@ -6,7 +6,8 @@ import {
 } from '@ryokan/api/methods/migration/replication.ts';
 import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { type Guest, isGuest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
@@ -45,22 +46,7 @@ export default function ReplicationDialog(props: {
     nodes,
     nodes.find((name) => warningFor(name) === undefined),
   );
-  const save = async () => {
-    if (job) {
-      if (!form.isChanged) return;
-      const current = await api.call(replicationRead, { id: job.id });
-      const digest = digestIfUnchanged(current, {
-        schedule: job.schedule,
-        rate: job.rate,
-        disable: job.disable,
-      });
-      await api.call(replicationUpdate, { ...form.changes, id: job.id, ...digest });
-    } else if (guest) {
-      const id = `${guest.vmid}-${Math.max(-1, ...own.map(({ jobnum }) => jobnum)) + 1}`;
-      await api.call(replicationCreate, { ...form.values, id, target });
-    }
-    await invalidate(replicationList);
-  };
+  const id = job?.id ?? `${guest?.vmid}-${Math.max(-1, ...own.map(({ jobnum }) => jobnum)) + 1}`;
   const addTitle =
     guest && vmid !== undefined
       ? t('replication.addTitle', { name: guestDisplayName(guest) })
@@ -76,7 +62,17 @@ export default function ReplicationDialog(props: {
       }
       checking={isLoading}
       onClose={onClose}
-      onSubmit={save}
+      request={
+        job
+          ? requestOf(replicationUpdate, { ...form.changes, id })
+          : guest && requestOf(replicationCreate, { ...form.values, id, target })
+      }
+      refresh={[replicationList]}
+      onSubmit={async (send) => {
+        if (job && !form.isChanged) return;
+        const shown = job && { schedule: job.schedule, rate: job.rate, disable: job.disable };
+        await send(shown && digestIfUnchanged(await api.call(replicationRead, { id }), shown));
+      }}
     >
       {job ? null : (
         <>

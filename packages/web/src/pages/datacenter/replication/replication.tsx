@@ -9,7 +9,8 @@ import { useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { isGuest, pathOf } from '../../../api/rows.ts';
 import { run, trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
@@ -144,10 +145,8 @@ export default function Replication() {
               title={t('replication.removeTitle', { id: open.job.id })}
               confirm={t('action.remove')}
               onClose={close}
-              run={async () => {
-                await api.call(replicationDelete, { id: open.job.id });
-                await invalidate(replicationList);
-              }}
+              request={requestOf(replicationDelete, { id: open.job.id })}
+              refresh={[replicationList]}
             >
               {t('replication.removeBody')}
             </ConfirmDialog>

@@ -6,7 +6,7 @@ import { sdnZones } from '@ryokan/api/methods/sdn/networks.ts';
 import { type ReactNode, useState } from 'react';
 import { guestNameOf } from '../../../api/guest-names.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -34,7 +34,8 @@ export function Addresses({ zone, vnet, mayChange }: { zone: string; vnet: strin
         title={t('access.removeTitle', { name: ip })}
         confirm={t('action.remove')}
         onClose={close}
-        run={() => api.call(sdnIpDelete, { zone, vnet, ip, ...(mac ? { mac } : {}) }).then(refreshSdn)}
+        request={requestOf(sdnIpDelete, { zone, vnet, ip, ...(mac ? { mac } : {}) })}
+        refresh={refreshSdn}
       >
         <p>{t('sdn.releaseBody')}</p>
       </ConfirmDialog>,
@@ -95,9 +96,8 @@ function AddressDialog(props: {
       rules={rulesOf(sdnIpCreate)}
       ready={params.ip !== ''}
       onClose={props.onClose}
-      onSubmit={() =>
-        (saved ? api.call(sdnIpUpdate, params) : api.call(sdnIpCreate, params)).then(refreshSdn)
-      }
+      request={saved ? requestOf(sdnIpUpdate, params) : requestOf(sdnIpCreate, params)}
+      onSubmit={(send) => send().then(refreshSdn)}
     >
       <TextField id="ip" label={t('column.ip')} required mono value={ip} onChange={setIp} />
       <TextField

@@ -1,5 +1,5 @@
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { type Inputs, parametersOf, updateOf } from '../../../forms/core/edit-request.ts';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
@@ -35,13 +35,10 @@ export function ObjectDialog(props: { kind: Kind; parent: Inputs; saved?: Inputs
     if (identity.includes(name) && (name === 'zone' || name === 'vnet')) return 'sdn.nameHelp';
     return kind === zones && name === 'type' ? zoneHelp[type] : undefined;
   };
-  const save = async () => {
-    const method = saved ? update : create;
-    const params = saved
-      ? { ...pick(saved, kind.keys), ...updateOf(update, saved, {}, edits) }
-      : parametersOf(create, pick(values, shown));
-    await api.call(method, { ...acceptedBy(method, parent), ...params }).finally(refreshSdn);
-  };
+  const method = saved ? update : create;
+  const params = saved
+    ? { ...pick(saved, kind.keys), ...updateOf(update, saved, {}, edits) }
+    : parametersOf(create, pick(values, shown));
   const field = (name: string) => {
     const schema = create.params.properties[name];
     if (!schema) return null;
@@ -68,7 +65,10 @@ export function ObjectDialog(props: { kind: Kind; parent: Inputs; saved?: Inputs
       title={saved ? t('sdn.edit', { name: nameOf(kind, saved) }) : t(kind.add)}
       submit={t('action.save')}
       ready={needed.every((name) => isKeptSecret(name) || (values[name] ?? '') !== '')}
-      onSubmit={save}
+      request={requestOf(method, { ...acceptedBy(method, parent), ...params })}
+      onSubmit={async (send) => {
+        await send().finally(refreshSdn);
+      }}
       onClose={props.onClose}
     >
       {shown.map(field)}

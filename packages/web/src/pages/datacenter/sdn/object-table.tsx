@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { type ReactNode, useState } from 'react';
 import { useCan, usePathsWith } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -68,9 +68,8 @@ export function ObjectTable({ kind, parent = {}, title }: { kind: Kind; parent?:
       title={t('access.removeTitle', { name: nameOf(kind, row) })}
       confirm={t('action.remove')}
       onClose={close}
-      run={() =>
-        api.call(remove, acceptedBy(remove, { ...parent, ...pick(row, kind.keys) })).then(refreshSdn)
-      }
+      request={requestOf(remove, acceptedBy(remove, { ...parent, ...pick(row, kind.keys) }))}
+      refresh={refreshSdn}
     >
       <p>{t(query.pending ? 'sdn.removePending' : 'sdn.removeNow')}</p>
     </ConfirmDialog>

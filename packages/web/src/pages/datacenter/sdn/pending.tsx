@@ -7,7 +7,7 @@ import { useState } from 'react';
 import { useOnlineNodeNames, useTasks } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { CodeBlock } from '../../../components/code-block.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -84,7 +84,8 @@ export function Pending() {
           title={t('sdn.discard')}
           confirm={t('sdn.discard')}
           onClose={close}
-          run={() => api.call(sdnRollback, {}).then(refreshSdn)}
+          request={requestOf(sdnRollback, {})}
+          refresh={refreshSdn}
         >
           <p>{t('sdn.discardBody')}</p>
           <Changes state={data} />
@@ -95,7 +96,8 @@ export function Pending() {
           title={t('sdn.unlock')}
           confirm={t('sdn.unlock')}
           onClose={close}
-          run={() => api.call(sdnUnlock, { force: true }).then(refreshSdn)}
+          request={requestOf(sdnUnlock, { force: true })}
+          refresh={refreshSdn}
         >
           <p>{t('sdn.unlockBody')}</p>
         </ConfirmDialog>
@@ -130,7 +132,7 @@ function ApplyDialog({ state, onClose }: { state: State; onClose: () => void }) 
       submit={t('sdn.apply')}
       checks={checksOf(state)}
       onClose={onClose}
-      onSubmit={() => api.call(sdnApply, {})}
+      request={requestOf(sdnApply, {})}
     >
       <p>{t('sdn.applyBody')}</p>
       <Changes state={state} />

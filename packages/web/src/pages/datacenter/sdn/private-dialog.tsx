@@ -4,6 +4,7 @@ import { sdnPrivateCreate, sdnPrivateProposal } from '@ryokan/api/methods/sdn/ov
 import { useState } from 'react';
 import { useIsSingleNode } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
@@ -39,11 +40,13 @@ export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
       { state: 'info', text: t('sdn.withDhcp') },
     );
   }
+  const request = requestOf(sdnPrivateCreate, { ...form.values, vnet, snat });
+  const apply = requestOf(sdnApply, {});
   const create = async () => {
     const { changes } = await api.call(sdnPending, {});
-    await api.call(sdnPrivateCreate, { ...form.values, vnet, snat });
+    await sendRequests(request);
     // The network exists now, so a failure must not leave the form open for a second attempt.
-    if (changes.length === 0) await run(t('sdn.applyFailed'), () => api.call(sdnApply, {}));
+    if (changes.length === 0) await run(t('sdn.applyFailed'), () => sendRequests(apply));
     void refreshSdn();
   };
   return (
@@ -54,6 +57,7 @@ export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
       ready={vnet !== ''}
       checks={checks}
       checking={isPending}
+      request={[request, pending?.changes.length === 0 && apply]}
       onSubmit={create}
       onClose={onClose}
     >

@@ -5,8 +5,7 @@ import {
   snapshotJobUpdate,
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -45,16 +44,7 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
   const params = selectionParams(guests);
   const limits = useSnapshotLimits(params, isSelectionComplete(guests));
   const isValidId = /^[a-z][\w-]{1,63}$/i.test(id);
-  const save = async () => {
-    const values = { id, schedule, retention, ...params };
-    if (job)
-      await api.call(snapshotJobUpdate, {
-        ...form.changesWith({ exclude: params.exclude ?? '' }),
-        ...values,
-      });
-    else await api.call(snapshotJobCreate, { ...form.values, ...values });
-    await invalidate(snapshotJobs);
-  };
+  const values = { id, schedule, retention, ...params };
   return (
     <FormDialog
       title={t(job ? 'snapshotJob.editTitle' : 'snapshotJob.add')}
@@ -66,7 +56,15 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
         ...limits,
       ]}
       onClose={onClose}
-      onSubmit={save}
+      request={
+        job
+          ? requestOf(snapshotJobUpdate, {
+              ...form.changesWith({ exclude: params.exclude ?? '' }),
+              ...values,
+            })
+          : requestOf(snapshotJobCreate, { ...form.values, ...values })
+      }
+      refresh={[snapshotJobs]}
     >
       <TextField
         id="id"

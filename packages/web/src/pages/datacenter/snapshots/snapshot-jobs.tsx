@@ -7,6 +7,7 @@ import {
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run, trackTask } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -86,10 +87,8 @@ export default function SnapshotJobs() {
           title={t('snapshotJob.removeTitle', { name: open.job.id })}
           confirm={t('action.remove')}
           onClose={close}
-          run={async () => {
-            await api.call(snapshotJobDelete, { id: open.job.id });
-            await invalidate(snapshotJobs);
-          }}
+          request={requestOf(snapshotJobDelete, { id: open.job.id })}
+          refresh={[snapshotJobs]}
         >
           <p>{t('snapshotJob.removeBody')}</p>
         </ConfirmDialog>

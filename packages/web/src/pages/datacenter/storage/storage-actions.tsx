@@ -1,8 +1,7 @@
 /** Menu entries and dialogs for editing or removing a storage definition. */
 import { storageDelete, storageList } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
@@ -40,9 +39,10 @@ export function StorageDefinitionDialog(
       title={t('access.removeTitle', { name: storage })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={async () => {
-        await api.call(storageDelete, { storage, ...(digest ? { digest } : {}) });
-        await invalidate(storageList);
+      request={requestOf(storageDelete, { storage, ...(digest ? { digest } : {}) })}
+      refresh={[storageList]}
+      run={async (send) => {
+        await send();
         onRemoved?.();
       }}
     >

@@ -8,7 +8,6 @@ import {
 import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { DialogSteps } from '../../../forms/dialog-steps.tsx';
@@ -33,6 +32,7 @@ import {
 } from './storage-definition.ts';
 import { StorageFields } from './storage-fields.tsx';
 import './storage-form.css';
+import { requestOf } from '../../../api/request.ts';
 import { StorageTypeStep } from './storage-type-step.tsx';
 import { hasContent, isUseComplete, retentionText, StorageUseFields } from './storage-use-fields.tsx';
 
@@ -92,7 +92,8 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
       returnsSecret={createsKey(shown)}
       checks={contentChecks(type, shown, t)}
       onClose={props.onClose}
-      onSubmit={() => props.save(storage, shown, api.call(storageUpdate, request))}
+      request={requestOf(storageUpdate, request)}
+      onSubmit={(send) => props.save(storage, shown, send())}
     >
       <Facts
         rows={[
@@ -173,7 +174,8 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
       others={previous ? [{ text: t('storageWizard.back'), run: () => go(previous) }] : []}
       remedyFor={() => ({ text: t('storageWizard.changeLocation'), run: () => go('storageWizard.location') })}
       onClose={onClose}
-      onSubmit={() => (next ? go(next) : save(name, shown, api.call(storageCreate, request)))}
+      request={!next && requestOf(storageCreate, request)}
+      onSubmit={(send) => (next ? go(next) : save(name, shown, send()))}
     >
       {step === 'storage.type' ? (
         <StorageTypeStep

@@ -5,6 +5,7 @@ import { textsIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useOnlineNodeNames } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -83,7 +84,7 @@ export function PlanPanel() {
           title={t('updates.startTitle')}
           confirm={t('updates.start')}
           onClose={() => setConfirmed(undefined)}
-          run={() => api.call(clusterUpdateStart, { ...options, digest: confirmed.digest })}
+          request={requestOf(clusterUpdateStart, { ...options, digest: confirmed.digest })}
         >
           <p>{t('updates.startBody')}</p>
           {interrupted?.length ? (

@@ -10,6 +10,7 @@ import { textIn, textsIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useOfflineNodeNames } from '../../../api/hooks.ts';
 import { invalidate } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge, type Tone } from '../../../components/badge.tsx';
@@ -134,7 +135,7 @@ function Actions({ status: { state, coordinator: node = '', upid = '' } }: { sta
           title={t('updates.resumeTitle')}
           confirm={t('updates.resume')}
           onClose={close}
-          run={() => api.call(clusterUpdateResume, consents)}
+          request={requestOf(clusterUpdateResume, consents)}
         >
           <p>{t('updates.resumeBody')}</p>
           <ConsentFields value={consents} onChange={setConsents} />
@@ -145,7 +146,7 @@ function Actions({ status: { state, coordinator: node = '', upid = '' } }: { sta
           title={t('updates.cancelTitle')}
           confirm={t('updates.cancel')}
           onClose={close}
-          run={() => api.call(clusterUpdateCancel, {})}
+          request={requestOf(clusterUpdateCancel, {})}
         >
           <p>{t('updates.cancelBody')}</p>
         </ConfirmDialog>

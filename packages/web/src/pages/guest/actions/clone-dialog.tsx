@@ -18,7 +18,7 @@ import { usePoolField } from '../../../forms/pool-field.tsx';
 import { VmidField } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { volumesOf } from '../config/config-model.ts';
-import { startClone, useFeatureBlockingReason } from './copy-calls.ts';
+import { cloneRequest, useFeatureBlockingReason } from './copy-calls.ts';
 import { runAction } from './guest-run.ts';
 
 /** An empty storage ID keeps each disk on its current storage. */
@@ -69,17 +69,18 @@ export default function CloneDialog(props: {
       ready={ready}
       rules={rulesOf(guest.type === 'lxc' ? lxcClone : qemuClone)}
       onClose={props.onClose}
-      onSubmit={async () => {
-        const upid = await startClone(guest, {
-          newid: Number(newid),
-          full,
-          ...pool.params,
-          ...(name.trim() ? { name: name.trim() } : {}),
-          ...(snapshot ? { snapname: snapshot } : {}),
-          ...(storage ? { storage } : {}),
-          ...(format ? { format: format as DiskFormat } : {}),
-          ...(target === node ? {} : { target }),
-        });
+      request={cloneRequest(guest, {
+        newid: Number(newid),
+        full,
+        ...pool.params,
+        ...(name.trim() ? { name: name.trim() } : {}),
+        ...(snapshot ? { snapname: snapshot } : {}),
+        ...(storage ? { storage } : {}),
+        ...(format ? { format: format as DiskFormat } : {}),
+        ...(target === node ? {} : { target }),
+      })}
+      onSubmit={async (send) => {
+        const upid = await send();
         trackTask(upid, `/${guest.type}/${newid}/summary`);
         if (start) void startAfter(upid, { type: guest.type, node: target, vmid: Number(newid) });
       }}

@@ -21,7 +21,7 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { localized } from '../../../i18n/messages.ts';
 import type { DialogTarget } from '../config/apply-change.ts';
 
@@ -63,12 +63,12 @@ export type CloneRequest = Pick<
 };
 
 /** Starts the clone task and returns its UPID. */
-export function startClone({ type, node, vmid }: GuestRef, request: CloneRequest): Promise<string> {
+export function cloneRequest({ type, node, vmid }: GuestRef, request: CloneRequest): ApiRequest<string> {
   const { name, format, ...common } = request;
   if (type === 'lxc') {
-    return api.call(lxcClone, { node, vmid, ...common, ...(name ? { hostname: name } : {}) });
+    return requestOf(lxcClone, { node, vmid, ...common, ...(name ? { hostname: name } : {}) });
   }
-  return api.call(qemuClone, {
+  return requestOf(qemuClone, {
     node,
     vmid,
     ...common,
@@ -96,16 +96,16 @@ export type MoveRequest = Pick<
  * Starts the task that moves the volume at `key` and returns its UPID. The casts are safe because the keys
  * come from the guest's config.
  */
-export function startMove(target: DialogTarget, key: string, request: MoveRequest): Promise<string> {
+export function moveRequest(target: DialogTarget, key: string, request: MoveRequest): ApiRequest<string> {
   const { node, vmid, digest } = target;
   const { to, format, ...rest } = request;
   const common = { node, vmid, ...rest, ...(digest ? { digest } : {}) };
   if (target.type === 'lxc') {
     const targetKeyParam = to === undefined ? {} : { 'target-volume': to as MoveLxc['volume'] };
-    return api.call(lxcMoveVolume, { ...common, volume: key as MoveLxc['volume'], ...targetKeyParam });
+    return requestOf(lxcMoveVolume, { ...common, volume: key as MoveLxc['volume'], ...targetKeyParam });
   }
   const targetKeyParam = to === undefined ? {} : { 'target-disk': to as MoveQemu['disk'] };
-  return api.call(qemuMoveDisk, {
+  return requestOf(qemuMoveDisk, {
     ...common,
     disk: key as MoveQemu['disk'],
     ...targetKeyParam,

@@ -8,7 +8,7 @@ import { BulkDialog } from '../bulk/bulk-dialogs.tsx';
 import { ResultsDialog } from '../bulk/results-dialog.tsx';
 import CloneDialog from './clone-dialog.tsx';
 import { type GuestDialogRequest, setGuestDialog } from './guest-dialog-state.ts';
-import { actionLabels, confirmText, shutdownTasks, startAction } from './guest-run.ts';
+import { actionLabels, actionRequest, confirmText, shutdownTasks } from './guest-run.ts';
 import HibernateDialog from './hibernate-dialog.tsx';
 import MigrateDialog from './migrate-dialog.tsx';
 import RemoveGuestDialog from './remove-dialog.tsx';
@@ -54,7 +54,7 @@ function PowerDialog(props: { guest: Guest; action: PowerAction; onClose: () => 
       confirm={t(actionLabels[action])}
       danger={isRisky(action)}
       onClose={onClose}
-      run={() => startAction(guest, action)}
+      request={actionRequest(guest, action)}
     >
       {overrules ? <Alert isInline variant="info" title={t('guest.overrulesShutdown')} /> : null}
       <p>{t(confirmText(guest, action) ?? actionLabels[action])}</p>

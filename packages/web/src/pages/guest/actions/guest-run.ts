@@ -9,9 +9,9 @@ import {
   powerActionsOf,
 } from '../../../api/guest-kinds.ts';
 import { callKey, queryClient } from '../../../api/query.ts';
+import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
 import type { Task } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { type PlainKey, type Translate, translate } from '../../../i18n/index.ts';
@@ -97,20 +97,23 @@ export function shutdownTasks(tasks: readonly Task[], vmid: number): Task[] {
 
 const runningTasks = () => queryClient.getQueryData<Task[]>(callKey(clusterTasks, {})) ?? [];
 
-/** Starts the task for a power action. */
-export function startAction(
+export function actionRequest(
   guest: GuestRef,
   action: PowerAction,
   more: Readonly<Record<string, boolean>> = {},
-): Promise<unknown> {
+): ApiRequest | undefined {
   const { node, vmid } = guest;
   const method = powerActionsOf(guest).power[action];
-  if (!method) return Promise.resolve();
+  if (!method) return undefined;
   // A shutdown holds the guest lock until it finishes or times out. A stop must not wait for that lock.
   const overrule =
     action === 'stop' && shutdownTasks(runningTasks(), vmid).length > 0 ? { 'overrule-shutdown': true } : {};
-  return api.call(method, { node, vmid, ...overrule, ...more });
+  return requestOf(method, { node, vmid, ...overrule, ...more });
 }
+
+/** Starts the task for a power action. */
+export const startAction = (...args: Parameters<typeof actionRequest>) =>
+  sendRequests(actionRequest(...args));
 
 /** Starts the task for a power action and shows any failure as a toast. */
 export async function runAction(

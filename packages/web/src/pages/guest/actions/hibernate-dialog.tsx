@@ -1,9 +1,8 @@
 import { qemuSuspend } from '@ryokan/api/methods/qemu/qemu.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { trackTask } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -22,16 +21,14 @@ export default function HibernateDialog({ guest, onClose }: { guest: Guest; onCl
   const [storage, setStorage] = useState('');
   const size = guest.maxmem ?? 0;
   const free = storages.find((entry) => entry.storage === storage)?.avail ?? size;
+  const where = storage ? { statestorage: storage } : {};
   return (
     <FormDialog
       title={t('hibernate.title', { name: guestDisplayName(guest) })}
       submit={t('guest.hibernate')}
       ready
       onClose={onClose}
-      onSubmit={async () => {
-        const where = storage ? { statestorage: storage } : {};
-        trackTask(await api.call(qemuSuspend, { node, vmid, todisk: true, ...where }));
-      }}
+      request={requestOf(qemuSuspend, { node, vmid, todisk: true, ...where })}
     >
       <p>{t('hibernate.body', { size: format.bytes(size) })}</p>
       <SelectField

@@ -4,12 +4,11 @@ import { qemuMigrate, qemuMigratePrecondition } from '@ryokan/api/methods/migrat
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { volumeName } from '../../../api/volumes.ts';
 import type { Check } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { applyChange } from '../config/apply-change.ts';
 import { readDrive } from '../config/config-model.ts';
 import { changeDrive } from '../config/device-change.ts';
 import { MigrateForm, sameStorage } from './migrate-form.tsx';
@@ -45,17 +44,17 @@ function MigrateVm({ guest, onClose }: Props) {
       submit={t(discs.eject ? 'check.ejectAndMigrate' : 'migrate.submit')}
       found={found}
       help={t(data?.running ? 'migrate.online' : 'migrate.offline')}
-      move={async (target, storage) => {
-        await discs.eject?.();
-        return api.call(qemuMigrate, {
+      preparation={discs.eject}
+      move={(target, storage) =>
+        requestOf(qemuMigrate, {
           node,
           vmid,
           target,
           ...(data?.running ? { online: true } : {}),
           ...(found?.disks.length ? { 'with-local-disks': true } : {}),
           ...(storage === sameStorage ? {} : { targetstorage: storage }),
-        });
-      }}
+        })
+      }
     />
   );
 }
@@ -75,7 +74,7 @@ function MigrateContainer({ guest, onClose }: Props) {
       found={data && migrationOutlook(data)}
       help={t(data?.running ? 'migrate.restart' : 'migrate.offlineContainer')}
       move={(target, storage) =>
-        api.call(lxcMigrate, {
+        requestOf(lxcMigrate, {
           node,
           vmid,
           target,
@@ -111,6 +110,6 @@ function useLocalDiscs(guest: Guest, volids: readonly string[]) {
   return {
     checks: query.isPending ? [] : checks,
     isChecking: query.isPending && volids.length > 0,
-    eject: Object.keys(change).length > 0 ? () => applyChange(target, change, false) : undefined,
+    eject: Object.keys(change).length > 0 ? { target, change } : undefined,
   };
 }

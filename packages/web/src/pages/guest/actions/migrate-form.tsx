@@ -4,6 +4,7 @@ import { useNavigate } from 'react-router';
 import { guestNameOf } from '../../../api/guest-names.ts';
 import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { useNodesInMaintenance } from '../../../api/maintenance.ts';
+import { type ApiRequest, sendRequests } from '../../../api/request.ts';
 import { type Guest, guestDisplayName } from '../../../api/rows.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
@@ -13,6 +14,7 @@ import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { applyChange, type ConfigChange, changeRequest, type DialogTarget } from '../config/apply-change.ts';
 
 /** An empty storage ID keeps each disk on the storage with the same name. */
 export const sameStorage = '';
@@ -28,13 +30,15 @@ interface Props {
   readonly checks?: readonly Check[];
   readonly checking?: boolean;
   readonly submit: string;
-  readonly move: (target: string, storage: string) => Promise<string>;
+  readonly move: (target: string, storage: string) => ApiRequest;
+  /** A config change that the migration needs first. */
+  readonly preparation?: { readonly target: DialogTarget; readonly change: ConfigChange } | undefined;
   readonly onClose: () => void;
 }
 
 /** The part of the migration dialog that VMs and containers share. */
 export function MigrateForm(props: Props) {
-  const { guest, content, query, found } = props;
+  const { guest, content, query, found, preparation } = props;
   const t = useT();
   const format = useFormat();
   const offline = useOfflineNodeNames();
@@ -80,7 +84,14 @@ export function MigrateForm(props: Props) {
       checks={checks}
       checking={(!found && !query.error) || props.checking}
       onClose={props.onClose}
-      onSubmit={() => props.move(target, storage)}
+      request={[
+        preparation && changeRequest(preparation.target, preparation.change),
+        props.move(target, storage),
+      ]}
+      onSubmit={async () => {
+        if (preparation) await applyChange(preparation.target, preparation.change, false);
+        return sendRequests(props.move(target, storage));
+      }}
     >
       <SelectField
         id="target"

@@ -3,8 +3,8 @@ import { useNavigate } from 'react-router';
 import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { markGuestBeingRemoved } from '../../../api/live.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
@@ -26,11 +26,10 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
   const volumes = config.data ? volumesOf(config.data).filter(({ volid }) => isOwnedBy(volid, vmid)) : [];
   const confirmed = [String(vmid), guest.name, guest['display-name']].includes(typed.trim());
 
-  const remove = async () => {
+  const remove = async (send: () => Promise<string>) => {
     const cancelLeave = markGuestBeingRemoved(vmid);
     try {
-      const removeOptions = { purge, 'destroy-unreferenced-disks': unreferenced };
-      const task = await api.call(kindOf(guest).destroy, { node, vmid, ...removeOptions });
+      const task = await send();
       navigate(`/node/${node}`);
       return task;
     } catch (error) {
@@ -44,6 +43,12 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
       title={t('remove.title', { name: guestDisplayName(guest) })}
       confirm={t('guest.remove')}
       onClose={onClose}
+      request={requestOf(kindOf(guest).destroy, {
+        node,
+        vmid,
+        purge,
+        'destroy-unreferenced-disks': unreferenced,
+      })}
       run={remove}
     >
       <Alert isInline variant="warning" title={t('remove.warning')}>

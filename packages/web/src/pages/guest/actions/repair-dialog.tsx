@@ -2,9 +2,9 @@ import { lxcDocument, qemuDocument } from '@ryokan/api/methods/guests/guest-repa
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { AreaField } from '../../../forms/fields.tsx';
@@ -31,10 +31,8 @@ export default function RepairDialog({ guest, onClose }: { guest: Guest; onClose
       ready={draft !== undefined && draft.text !== before}
       wide
       onClose={onClose}
-      onSubmit={async () => {
-        if (draft) await api.call(repair, { node, vmid, ...draft });
-        await invalidate(read, ...configReads);
-      }}
+      request={draft && requestOf(repair, { node, vmid, ...draft })}
+      refresh={[read, ...configReads]}
     >
       <Loaded answer={answer}>
         {({ text, digest, problems }) => (

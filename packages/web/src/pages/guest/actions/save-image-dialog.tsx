@@ -2,9 +2,9 @@ import { imageSave } from '@ryokan/api/methods/guests/launch.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useNextVmid } from '../../../api/hooks.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
@@ -27,6 +27,14 @@ export default function SaveImageDialog({ guest, onClose }: { guest: Guest; onCl
   const newid = typedId ?? String(nextid ?? '');
   const pool = usePoolField(vmid, newid);
   const mayFreeze = type === 'lxc' && guest.status === 'running';
+  const params = {
+    node,
+    vmid,
+    name,
+    newid: Number(newid),
+    ...pool.params,
+    ...(storage ? { storage } : {}),
+  };
   return (
     <FormDialog
       title={t('launch.saveTitle', { name: guestDisplayName(guest) })}
@@ -35,16 +43,9 @@ export default function SaveImageDialog({ guest, onClose }: { guest: Guest; onCl
       rules={rulesOf(imageSave)}
       checks={mayFreeze ? [{ state: 'info', text: t('launch.saveFreezes') }] : []}
       onClose={onClose}
-      onSubmit={async () => {
-        const params = {
-          node,
-          vmid,
-          name,
-          newid: Number(newid),
-          ...pool.params,
-          ...(storage ? { storage } : {}),
-        };
-        trackTask(await api.call(imageSave, params), `/${type}/${newid}/summary`);
+      request={requestOf(imageSave, params)}
+      onSubmit={async (send) => {
+        trackTask(await send(), `/${type}/${newid}/summary`);
       }}
     >
       <p>{t('launch.saveHelp')}</p>

@@ -2,8 +2,8 @@ import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { volumesOf } from '../config/config-model.ts';
@@ -41,7 +41,7 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
       checks={snapshots.length > 0 ? [hasSnapshots] : []}
       checking={isLoading}
       onClose={onClose}
-      run={() => api.call(copyCalls(guest).template, { node, vmid })}
+      request={requestOf(copyCalls(guest).template, { node, vmid })}
     >
       <p>{t('template.body')}</p>
       <ul className="ry-id-list">

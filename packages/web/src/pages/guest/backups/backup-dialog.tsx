@@ -3,8 +3,9 @@ import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { type ReactNode, useState } from 'react';
 import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
+import { type Requests, requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
 import { useStorages } from '../../../api/volumes.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -26,7 +27,7 @@ export default function BackupDialog(props: { guest: Guest; state: GuestState; o
       guests={[guest]}
       isRunning={powerState(state) === 'running' || powerState(state) === 'paused'}
       onClose={onClose}
-      onSubmit={(options) => api.call(backupRun, { ...options, node: guest.node, vmid: String(guest.vmid) })}
+      request={(options) => requestOf(backupRun, { ...options, node: guest.node, vmid: String(guest.vmid) })}
     />
   );
 }
@@ -36,7 +37,8 @@ export function BackupForm(props: {
   title: string;
   guests: readonly Guest[];
   isRunning: boolean;
-  onSubmit: (options: BackupOptions) => Promise<unknown>;
+  request?: (options: BackupOptions) => Requests;
+  onSubmit?: (options: BackupOptions) => Promise<unknown>;
   onClose: () => void;
   children?: ReactNode;
 }) {
@@ -55,6 +57,14 @@ export function BackupForm(props: {
   const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));
   const storage = chosen ?? preferred?.storage ?? '';
   const [mode, setMode] = useShownState<BackupMode>(isRunning, 'snapshot');
+  const text = notes.trim();
+  const options = {
+    storage,
+    mode,
+    protected: keep,
+    remove: prunes,
+    ...(text ? { 'notes-template': text } : {}),
+  };
   const hasNoStorage = loaded && storages.length === 0;
   const openStorages = { text: t('check.openStorages'), run: () => navigate('/datacenter/storage') };
   return (
@@ -63,16 +73,8 @@ export function BackupForm(props: {
       submit={t('backup.submit')}
       ready={storage !== ''}
       onClose={onClose}
-      onSubmit={async () => {
-        const text = notes.trim();
-        const options = {
-          mode,
-          protected: keep,
-          remove: prunes,
-          ...(text ? { 'notes-template': text } : {}),
-        };
-        return props.onSubmit({ storage, ...options });
-      }}
+      request={props.request?.(options)}
+      onSubmit={(send) => props.onSubmit?.(options) ?? send()}
     >
       <SelectField
         id="storage"

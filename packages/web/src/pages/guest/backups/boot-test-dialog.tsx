@@ -1,8 +1,7 @@
 import { backupBootTest } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
-import { trackTask } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Volume } from '../../../api/volumes.ts';
 import { NumberField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -18,27 +17,18 @@ export default function BootTestDialog(props: { node: string; volume: Volume; on
   const [screenMarker, setScreenMarker] = useState('');
   const [minutes, setMinutes] = useState('10');
   const when = volume.ctime ? format.dateTime(volume.ctime) : volume.volid;
+  const markerParams = {
+    ...(marker.trim() ? { marker: marker.trim() } : {}),
+    ...(screenMarker.trim() ? { 'screen-marker': screenMarker.trim() } : {}),
+  };
+  const timeout = Math.round(Number(minutes) * 60);
   return (
     <FormDialog
       title={t('backup.testTitle', { when })}
       submit={t('backup.testSubmit')}
       ready={Number(minutes) > 0}
       onClose={onClose}
-      onSubmit={async () => {
-        const markerParams = {
-          ...(marker.trim() ? { marker: marker.trim() } : {}),
-          ...(screenMarker.trim() ? { 'screen-marker': screenMarker.trim() } : {}),
-        };
-        const timeout = Math.round(Number(minutes) * 60);
-        trackTask(
-          await api.call(backupBootTest, {
-            node,
-            volume: volume.volid,
-            timeout,
-            ...markerParams,
-          }),
-        );
-      }}
+      request={requestOf(backupBootTest, { node, volume: volume.volid, timeout, ...markerParams })}
     >
       <p>{t('backup.testBody')}</p>
       {isVmBackup(volume.volid) ? (

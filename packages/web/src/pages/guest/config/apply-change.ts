@@ -5,6 +5,7 @@ import type { TObject } from '@ryokan/api/schema/types.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { type GuestRef, kindOf } from '../../../api/guest-kinds.ts';
 import { invalidate } from '../../../api/query.ts';
+import { type ApiRequest, sendRequests } from '../../../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
@@ -35,6 +36,12 @@ export const isHotplugError = (error: unknown): boolean =>
   error instanceof ApiError &&
   Object.values(error.errors).some((text) => text.startsWith('hotplug problem - '));
 
+export function changeRequest(target: DialogTarget, change: ConfigChange, asTask = false): ApiRequest {
+  const { node, vmid, digest } = target;
+  const method = asTask && target.type === 'qemu' ? qemuConfigSetAsync : kindOf(target).setConfig;
+  return { method, params: { node, vmid, ...change, ...(digest ? { digest } : {}) } };
+}
+
 /**
  * Applies a config change. VM disks are created by a background task. All other changes are complete when the
  * API call returns.
@@ -44,21 +51,12 @@ export async function applyChange(
   change: ConfigChange,
   asTask: boolean,
 ): Promise<void> {
-  const raw = {
-    node: target.node,
-    vmid: target.vmid,
-    ...change,
-    ...(target.digest ? { digest: target.digest } : {}),
-  };
-  const method = kindOf(target).setConfig;
-  const checked = validate<TObject>(method.params, raw);
+  const request = changeRequest(target, change, asTask);
+  const checked = validate<TObject>(kindOf(target).setConfig.params, request.params);
   if (checked.errors) throw new ApiError(400, '', checked.errors);
+  const send = () => sendRequests<string | null>({ method: request.method, params: checked.value });
   if (asTask && target.type === 'qemu') {
-    const upid = await api.call(qemuConfigSetAsync, {
-      node: target.node,
-      vmid: target.vmid,
-      ...checked.value,
-    });
+    const upid = await send();
     trackTask(upid);
     // Ignore a failure here, because failed tasks are already reported elsewhere.
     if (upid && target.running)
@@ -69,9 +67,7 @@ export async function applyChange(
   } else {
     // Refresh the config even on error. A change that fails to hotplug is still stored as pending, along with
     // the reason.
-    await api
-      .call(method, { node: target.node, vmid: target.vmid, ...checked.value })
-      .finally(() => invalidate(...configReads));
+    await send().finally(() => invalidate(...configReads));
     if (target.running) void notifyAppliedOrPending(target, change);
   }
   await invalidate(...configReads);

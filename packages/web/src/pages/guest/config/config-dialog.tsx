@@ -6,7 +6,13 @@ import { rulesOf } from '../../../forms/core/rules.ts';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { applyChange, type ConfigChange, type DialogTarget, isHotplugError } from './apply-change.ts';
+import {
+  applyChange,
+  type ConfigChange,
+  changeRequest,
+  type DialogTarget,
+  isHotplugError,
+} from './apply-change.ts';
 
 export interface ConfigDialogProps {
   readonly title: string;
@@ -34,7 +40,7 @@ export function ConfigDialog(props: ConfigDialogProps) {
   return (
     <FormDialog
       title={title}
-      submit={props.submit ?? t('action.save')}
+      submit={props.submit}
       ready={change !== undefined}
       // A field may hold a member of a property string that has the name of an option.
       rules={(names, value) =>
@@ -43,6 +49,7 @@ export function ConfigDialog(props: ConfigDialogProps) {
       checks={obstacles.map((text) => ({ state: 'warning', text: localized(text) }))}
       endedBy={(error) => (isHotplugError(error) ? t('config.waitsWithProblem') : undefined)}
       onClose={onClose}
+      request={change && changeRequest(target, change, props.asTask)}
       onSubmit={async () => {
         if (change) await applyChange(target, change, props.asTask ?? false);
       }}

@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -71,16 +71,12 @@ export function Aliases({ target }: { target: FirewallTarget }) {
           title={t('firewall.removeAlias', { name: open.alias.name })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() =>
-            commitFirewallChange(
-              target,
-              api.call(target.calls.aliases.remove, {
-                ...target.path,
-                name: open.alias.name,
-                digest: open.alias.digest,
-              }),
-            )
-          }
+          request={requestOf(target.calls.aliases.remove, {
+            ...target.path,
+            name: open.alias.name,
+            digest: open.alias.digest,
+          })}
+          run={(send) => commitFirewallChange(target, send())}
         >
           <p>{t('firewall.removeAliasBody')}</p>
         </ConfirmDialog>
@@ -112,17 +108,11 @@ function AliasDialog({
     comment: alias?.comment ?? '',
   });
   const { name = '', cidr = '' } = form.values;
-  const save = () => {
-    const fields = { ...form.values, ...target.path, cidr };
-    if (!alias)
-      return commitFirewallChange(target, api.call(target.calls.aliases.create, { ...fields, name }));
-    const { digest } = alias;
-    const rename = name === alias.name ? {} : { rename: name };
-    return commitFirewallChange(
-      target,
-      api.call(target.calls.aliases.update, { ...fields, name: alias.name, digest, ...rename }),
-    );
-  };
+  const fields = { ...form.values, ...target.path, cidr };
+  const rename = name === alias?.name ? undefined : name;
+  const request = alias
+    ? requestOf(target.calls.aliases.update, { ...fields, name: alias.name, digest: alias.digest, rename })
+    : requestOf(target.calls.aliases.create, { ...fields, name });
   return (
     <FormDialog
       title={alias ? alias.name : t('firewall.addAlias')}
@@ -130,7 +120,8 @@ function AliasDialog({
       rules={rulesOf(target.calls.aliases.create)}
       ready={name !== '' && cidr !== ''}
       onClose={onClose}
-      onSubmit={save}
+      request={request}
+      onSubmit={(send) => commitFirewallChange(target, send())}
     >
       <TextField
         id="name"

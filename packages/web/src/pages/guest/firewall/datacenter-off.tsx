@@ -2,7 +2,8 @@ import { AlertActionLink } from '@patternfly/react-core';
 import { clusterFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -34,12 +35,8 @@ export function DatacenterOff() {
           title={t('firewall.datacenterOnTitle')}
           confirm={t('firewall.datacenterOn')}
           onClose={() => setConfirming(false)}
-          run={() =>
-            commitFirewallChange(
-              datacenterFirewall(true),
-              api.call(clusterFirewall.options.set, { enable: 1 }),
-            )
-          }
+          request={requestOf(clusterFirewall.options.set, { enable: 1 })}
+          run={(send) => commitFirewallChange(datacenterFirewall(true), send())}
         >
           <p>{t('firewall.datacenterOnBody')}</p>
         </ConfirmDialog>

@@ -2,7 +2,7 @@ import { AlertActionLink } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { clusterFirewall, type guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -77,20 +77,19 @@ export function Enforcement(props: Props) {
 function EnableDialog({ target, enforcement, onClose }: Props & { onClose: () => void }) {
   const t = useT();
   const { affected } = enforcement;
+  const inDatacenter = requestOf(clusterFirewall.options.set, { enable: 1 });
+  const own = requestOf(target.calls.enable, target.path);
   const enable = async () => {
     // This is a separate call, because the node that serves this page must check it for a lockout.
-    if (affected)
-      await commitFirewallChange(
-        datacenterFirewall(true),
-        api.call(clusterFirewall.options.set, { enable: 1 }),
-      );
-    await commitFirewallChange(target, api.call(target.calls.enable, target.path));
+    if (affected) await commitFirewallChange(datacenterFirewall(true), sendRequests(inDatacenter));
+    await commitFirewallChange(target, sendRequests(own));
   };
   return (
     <ConfirmDialog
       danger={false}
       title={t('firewall.enableAllTitle')}
       confirm={t('firewall.enableAll')}
+      request={affected ? [inDatacenter, own] : own}
       run={enable}
       onClose={onClose}
     >

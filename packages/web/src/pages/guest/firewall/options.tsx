@@ -1,7 +1,7 @@
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
@@ -147,18 +147,19 @@ function OptionDialog(props: {
   const [options] = useState(props.options);
   const stored = optionValue(options, row);
   const [value, setValue] = useState(stored === undefined ? '' : String(stored));
-  const save = () => {
-    // The datacenter's `enable` option is a number rather than a boolean.
-    const on = target.level === 'datacenter' ? Number(value) : value === '1';
-    const apiValue = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
-    const change = value === '' ? { delete: row.key } : { [row.key]: apiValue };
-    return commitFirewallChange(
-      target,
-      api.call(target.calls.options.set, { ...target.path, digest: options.digest, ...change }),
-    );
-  };
+  // The datacenter's `enable` option is a number rather than a boolean.
+  const on = target.level === 'datacenter' ? Number(value) : value === '1';
+  const apiValue = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
+  const change = value === '' ? { delete: row.key } : { [row.key]: apiValue };
   return (
-    <FormDialog title={t(row.label)} submit={t('action.save')} ready onClose={onClose} onSubmit={save}>
+    <FormDialog
+      title={t(row.label)}
+      submit={t('action.save')}
+      ready
+      onClose={onClose}
+      request={requestOf(target.calls.options.set, { ...target.path, digest: options.digest, ...change })}
+      onSubmit={(send) => commitFirewallChange(target, send())}
+    >
       {row.kind === 'number' ? (
         <NumberField
           id="value"

@@ -4,7 +4,7 @@ import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, type Choice, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -65,19 +65,11 @@ export default function RuleDialog(props: Props) {
   const text = (key: TextKey) => ({ id: key, ...form.text(key) });
   const action = form.text('action').value;
   const hidden = hiddenFields(text('macro').value, text('proto').value, rule);
-  const save = () => {
-    const cleared = Object.fromEntries(hidden.map((key) => [key, '']));
-    const required = {
-      ...target.path,
-      action,
-      type: form.text('type').value as 'in' | 'out' | 'forward' | 'group',
-    };
-    return commitFirewallChange(
-      target,
-      rule
-        ? api.call(update, { ...form.changesWith(cleared), ...required, pos: rule.pos })
-        : api.call(create, { ...form.valuesWith(cleared), ...required }),
-    );
+  const cleared = Object.fromEntries(hidden.map((key) => [key, '']));
+  const required = {
+    ...target.path,
+    action,
+    type: form.text('type').value as 'in' | 'out' | 'forward' | 'group',
   };
   const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group });
   const title = rule
@@ -90,7 +82,12 @@ export default function RuleDialog(props: Props) {
       rules={rulesOf(create)}
       ready={action !== ''}
       onClose={onClose}
-      onSubmit={save}
+      request={
+        rule
+          ? requestOf(update, { ...form.changesWith(cleared), ...required, pos: rule.pos })
+          : requestOf(create, { ...form.valuesWith(cleared), ...required })
+      }
+      onSubmit={(send) => commitFirewallChange(target, send())}
     >
       <CheckField id="enable" label={t('firewall.enabled')} {...form.flag('enable')} />
       {group ? (

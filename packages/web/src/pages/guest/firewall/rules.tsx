@@ -2,6 +2,7 @@ import { Button, Checkbox } from '@patternfly/react-core';
 import { textsOfBody } from '@ryokan/api/error-body.ts';
 import { lazy, Suspense, useState } from 'react';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -81,12 +82,8 @@ function RemoveRule({ target, rule, onClose }: { target: FirewallTarget; rule: R
       title={t('firewall.removeRule', { pos })}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={() =>
-        commitFirewallChange(
-          target,
-          api.call(target.calls.rules.remove, { ...target.path, pos, ...(digest ? { digest } : {}) }),
-        )
-      }
+      request={requestOf(target.calls.rules.remove, { ...target.path, pos, ...(digest ? { digest } : {}) })}
+      run={(send) => commitFirewallChange(target, send())}
     >
       <p>{t('firewall.removeRuleBody')}</p>
     </ConfirmDialog>

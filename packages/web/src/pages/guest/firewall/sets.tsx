@@ -1,7 +1,7 @@
 import { Button, Label } from '@patternfly/react-core';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -118,29 +118,29 @@ function Dialog({ target, open, onClose }: { target: FirewallTarget; open: Open;
   if (open.kind === 'add') return <SetDialog target={target} onClose={onClose} />;
   if (open.kind === 'member') return <MemberDialog target={target} set={open.set} onClose={onClose} />;
   const { set } = open;
-  const [title, body, run] = !('cidr' in open)
+  const [title, body, request] = !('cidr' in open)
     ? [
         t('firewall.removeSet', { name: set }),
         t('firewall.removeSetBody'),
-        () => api.call(target.calls.ipset.remove, { ...target.path, name: set, force: true }),
+        requestOf(target.calls.ipset.remove, { ...target.path, name: set, force: true }),
       ]
     : [
         t('firewall.removeMember', { name: open.cidr, set }),
         t('firewall.removeMemberBody'),
-        () =>
-          api.call(target.calls.ipset.take, {
-            ...target.path,
-            name: set,
-            cidr: open.cidr,
-            digest: open.digest,
-          }),
+        requestOf(target.calls.ipset.take, {
+          ...target.path,
+          name: set,
+          cidr: open.cidr,
+          digest: open.digest,
+        }),
       ];
   return (
     <ConfirmDialog
       title={title}
       confirm={t('action.remove')}
       onClose={onClose}
-      run={() => commitFirewallChange(target, run())}
+      request={request}
+      run={(send) => commitFirewallChange(target, send())}
     >
       <p>{body}</p>
     </ConfirmDialog>
@@ -158,12 +158,8 @@ function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () =>
       rules={rulesOf(target.calls.ipset.create)}
       ready={name !== ''}
       onClose={onClose}
-      onSubmit={() =>
-        commitFirewallChange(
-          target,
-          api.call(target.calls.ipset.create, { ...form.values, ...target.path, name }),
-        )
-      }
+      request={requestOf(target.calls.ipset.create, { ...form.values, ...target.path, name })}
+      onSubmit={(send) => commitFirewallChange(target, send())}
     >
       <TextField id="name" label={t('column.name')} required mono {...form.text('name')} />
       <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
@@ -190,12 +186,8 @@ function MemberDialog({
       rules={rulesOf(target.calls.ipset.add)}
       ready={cidr !== ''}
       onClose={onClose}
-      onSubmit={() =>
-        commitFirewallChange(
-          target,
-          api.call(target.calls.ipset.add, { ...form.values, ...target.path, name: set, cidr }),
-        )
-      }
+      request={requestOf(target.calls.ipset.add, { ...form.values, ...target.path, name: set, cidr })}
+      onSubmit={(send) => commitFirewallChange(target, send())}
     >
       <TextField id="cidr" label={t('firewall.addressOrAlias')} required mono {...form.text('cidr')} />
       <CheckField id="nomatch" label={t('firewall.except')} {...form.flag('nomatch')} />

@@ -7,10 +7,9 @@ import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { useState } from 'react';
 import { kindOf } from '../../../api/guest-kinds.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
-import { trackTask } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -63,6 +62,7 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
   const withRam = isRunning && guest.type === 'qemu';
   const [ram, setRam] = useShownState(withRam, withRam);
   const problem = nameProblem(name, list);
+  const text = description.trim();
   return (
     <FormDialog
       title={t('guest.snapshot')}
@@ -70,19 +70,14 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
       ready={problem === undefined}
       checks={limits}
       onClose={onClose}
-      onSubmit={async () => {
-        const text = description.trim();
-        trackTask(
-          await api.call(copyCalls(guest).take, {
-            node,
-            vmid,
-            snapname: name,
-            ...(text ? { description: text } : {}),
-            ...(expire ? { expire } : {}),
-            ...(withRam ? { vmstate: ram } : {}),
-          }),
-        );
-      }}
+      request={requestOf(copyCalls(guest).take, {
+        node,
+        vmid,
+        snapname: name,
+        ...(text ? { description: text } : {}),
+        ...(expire ? { expire } : {}),
+        ...(withRam ? { vmstate: ram } : {}),
+      })}
     >
       <TextField
         id="snapname"
@@ -142,16 +137,14 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
       submit={t('action.save')}
       ready={expire !== '' || description !== (snapshot.description ?? '')}
       onClose={onClose}
-      onSubmit={async () => {
-        await api.call(copyCalls(guest).describe, {
-          node,
-          vmid,
-          snapname: snapshot.name,
-          description,
-          ...(expire ? { expire } : {}),
-        });
-        await invalidate(...snapshotReads);
-      }}
+      request={requestOf(copyCalls(guest).describe, {
+        node,
+        vmid,
+        snapname: snapshot.name,
+        description,
+        ...(expire ? { expire } : {}),
+      })}
+      refresh={snapshotReads}
     >
       <AreaField
         id="description"
@@ -183,14 +176,12 @@ function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps
       title={t('snapshot.rollbackTitle', { name: snapshot.name })}
       confirm={t('guest.rollback')}
       onClose={onClose}
-      run={() =>
-        api.call(copyCalls(guest).rollback, {
-          node,
-          vmid,
-          snapname: snapshot.name,
-          ...(snapshot.vmstate ? {} : { start }),
-        })
-      }
+      request={requestOf(copyCalls(guest).rollback, {
+        node,
+        vmid,
+        snapname: snapshot.name,
+        ...(snapshot.vmstate ? {} : { start }),
+      })}
     >
       <Alert isInline variant="warning" title={t('snapshot.rollbackLoses', { when })}>
         {volumes.length > 0 ? (
@@ -229,14 +220,12 @@ function DeleteDialog({ guest, snapshot, list, onClose }: SnapshotProps) {
       title={t('snapshot.deleteTitle', { name: snapshot.name })}
       confirm={t('snapshot.delete')}
       onClose={onClose}
-      run={() =>
-        api.call(copyCalls(guest).remove, {
-          node,
-          vmid,
-          snapname: snapshot.name,
-          ...(force ? { force } : {}),
-        })
-      }
+      request={requestOf(copyCalls(guest).remove, {
+        node,
+        vmid,
+        snapname: snapshot.name,
+        ...(force ? { force } : {}),
+      })}
     >
       <p>{snapshot.vmstate ? t('snapshot.deleteBodyRam') : t('snapshot.deleteBody')}</p>
       {children.length > 0 ? (

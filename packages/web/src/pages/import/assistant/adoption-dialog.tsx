@@ -10,7 +10,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -57,7 +57,6 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
   const [planned, setPlanned] = useState<{ plan: GuestAdoptionPlan; draft: Draft }>();
   const [typed, setTyped] = useState('');
   const [acceptsRisk, setAcceptsRisk] = useState(false);
-  const [task, setTask] = useState<string>();
   const database = { node, path: path.trim() };
   const { hosts = [], guests = [], notes = [], risks = [] } = planned?.plan ?? {};
   const typedHosts = typed.split(/[\s,]+/).filter(Boolean);
@@ -107,17 +106,14 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
         ? [{ state: 'error', text: t('assistant.someBlocked') }]
         : notes.map((note) => noteCheck(note, t)),
       others: back('assistant.mapping'),
-      task,
-      onSubmit: async () => {
-        const upid = await api.call(guestAdoptionRun, {
-          ...database,
-          ...paramsOf(planned?.draft ?? draft),
-          'hosts-are-off': typedHosts.join(','),
-          'accept-risk': acceptsRisk,
-        });
-        setTask(upid);
-        return (await waitForTaskSuccess(upid)) === 'ok' ? upid : undefined;
-      },
+      request: requestOf(guestAdoptionRun, {
+        ...database,
+        ...paramsOf(planned?.draft ?? draft),
+        'hosts-are-off': typedHosts.join(','),
+        'accept-risk': acceptsRisk,
+      }),
+      awaitsTask: true,
+      onSubmit: (send) => send(),
       children: (
         <>
           <Alert isInline variant="warning" title={t('adoption.warning')} />

@@ -11,6 +11,7 @@ import {
 import { storageCreate, storageList, storageUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { useRef, useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { CodeBlock } from '../../../components/code-block.tsx';
 import { Facts } from '../../../components/facts.tsx';
@@ -70,19 +71,19 @@ export function ConnectDialog(props: {
     setConfirmed(false);
     return stayOpen;
   };
-  const connect = () => {
-    if (type === 'vmx') return api.call(importSourceSet, { node, source, type, path });
+  const connectRequest = (): ApiRequest => {
+    if (type === 'vmx') return requestOf(importSourceSet, { node, source, type, path });
     if (type === 'pve')
-      return api.call(importSourceSet, { ...form.valuesWith({ path: '' }), ...pins, node, source, type });
+      return requestOf(importSourceSet, { ...form.valuesWith({ path: '' }), ...pins, node, source, type });
     const login = { storage: source, username, password, ...ports, ...pins };
     return saved
-      ? api.call(storageUpdate, { ...login, ...(port ? {} : { delete: 'port' }) })
-      : api.call(storageCreate, { ...login, type, server, content: 'import' });
+      ? requestOf(storageUpdate, { ...login, ...(port ? {} : { delete: 'port' }) })
+      : requestOf(storageCreate, { ...login, type, server, content: 'import' });
   };
-  const submit = async () => {
+  const submit = async (send: () => Promise<unknown>) => {
     if (type !== 'vmx' && !pins)
       return show(await api.call(importIdentify, { node, type, server, ...ports }));
-    await connect();
+    await send();
     connected.current = source;
     void invalidate(importSourceGuests, storageList);
     return invalidate(importSourceList);
@@ -106,6 +107,7 @@ export function ConnectDialog(props: {
       checks={hasChanged ? [{ state: 'warning', text: t('assistant.identityChanged') }] : rootChecks}
       others={pins ? [{ text: t('storageWizard.back'), run: () => show() }] : []}
       failed=""
+      request={(type === 'vmx' || pins) && connectRequest()}
       onSubmit={submit}
       onClose={() => props.onClose(connected.current)}
     >

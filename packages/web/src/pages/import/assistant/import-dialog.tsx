@@ -8,7 +8,8 @@ import {
 } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -75,20 +76,17 @@ export function ImportDialog(props: {
     });
     return go('assistant.plan');
   };
-  const enqueue = async () => {
-    await api.call(importEnqueue, {
-      ...selection,
-      ...params,
-      action: isCutover ? 'cutover' : 'rehearsal',
-      guest: plans.map(({ guest }) => guest),
-      'vmid-map': isCutover ? plans.map(({ guest, vmid }) => `${guest}=${vmid}`) : [],
-      ...(bootSeconds === '' ? {} : { timeout: Number(bootSeconds) }),
-      ...(isOff ? { 'source-is-off': true } : {}),
-      ...(acceptsRisk ? { 'accept-risk': true } : {}),
-      ...(start === '' ? {} : { start: start === '1' }),
-    });
-    await invalidate(importQueue);
-  };
+  const request = requestOf(importEnqueue, {
+    ...selection,
+    ...params,
+    action: isCutover ? 'cutover' : 'rehearsal',
+    guest: plans.map(({ guest }) => guest),
+    'vmid-map': isCutover ? plans.map(({ guest, vmid }) => `${guest}=${vmid}`) : [],
+    ...(bootSeconds === '' ? {} : { timeout: Number(bootSeconds) }),
+    ...(isOff ? { 'source-is-off': true } : {}),
+    ...(acceptsRisk ? { 'accept-risk': true } : {}),
+    ...(start === '' ? {} : { start: start === '1' }),
+  });
   const back = (to: Step) => ({ text: t('storageWizard.back'), run: () => go(to) });
   const ready = plans.filter((plan) => plan.ready);
   const isBlocked = ready.length < plans.length;
@@ -131,7 +129,8 @@ export function ImportDialog(props: {
         { text: t('assistant.toCutover'), disabled: isBlocked, run: () => go('assistant.cutover') },
         back('assistant.mapping'),
       ],
-      onSubmit: enqueue,
+      request,
+      refresh: [importQueue],
       children: (
         <>
           <p>{t('assistant.planHelp')}</p>
@@ -156,7 +155,8 @@ export function ImportDialog(props: {
       danger: true,
       ready: (!isManual || isOff) && isAccepted,
       others: [back('assistant.plan')],
-      onSubmit: enqueue,
+      request,
+      refresh: [importQueue],
       children: (
         <>
           <p>{t(isManual ? 'assistant.cutoverManual' : 'assistant.cutoverHelp')}</p>

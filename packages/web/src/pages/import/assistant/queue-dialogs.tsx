@@ -10,7 +10,7 @@ import {
   importScreenshot,
 } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
@@ -57,7 +57,8 @@ export function PauseDialog({ node, entry: { id, name }, onClose }: EntryProps) 
       danger={false}
       title={t('importQueue.pauseTitle', { name })}
       confirm={t('importQueue.pause')}
-      run={() => api.call(importPause, { node, id }).finally(refresh)}
+      request={requestOf(importPause, { node, id })}
+      run={(send) => send().finally(refresh)}
       onClose={onClose}
     >
       <p>{t('importQueue.pauseBody')}</p>
@@ -72,7 +73,8 @@ export function ResumeDialog({ node, entry: { id, name, action }, onClose }: Ent
       danger={action !== 'rehearsal'}
       title={t('importQueue.resumeTitle', { name })}
       confirm={t('importQueue.resume')}
-      run={() => api.call(importResume, { node, id }).finally(refresh)}
+      request={requestOf(importResume, { node, id })}
+      run={(send) => send().finally(refresh)}
       onClose={onClose}
     >
       <p>{t(action === 'cutover' ? 'importQueue.resumeCutover' : 'importQueue.resumeBody')}</p>
@@ -88,7 +90,8 @@ export function RevertDialog({ node, entry: { id, name, action }, onClose }: Ent
     <ConfirmDialog
       title={t('importQueue.revertTitle', { name })}
       confirm={t('importQueue.revert')}
-      run={() => api.call(importRevert, { node, id, confirm }).finally(refresh)}
+      request={requestOf(importRevert, { node, id, confirm })}
+      run={(send) => send().finally(refresh)}
       onClose={onClose}
     >
       {confirm ? <Alert isInline variant="warning" title={t('importQueue.revertWarning')} /> : null}
@@ -104,7 +107,8 @@ export function ForgetDialog({ node, entry: { id, name, state }, onClose }: Entr
     <ConfirmDialog
       title={t('importQueue.forgetTitle', { name })}
       confirm={t('importQueue.forget')}
-      run={() => api.call(importForget, { node, id, force }).finally(refresh)}
+      request={requestOf(importForget, { node, id, force })}
+      run={(send) => send().finally(refresh)}
       onClose={onClose}
     >
       <p>{t('importQueue.forgetBody')}</p>

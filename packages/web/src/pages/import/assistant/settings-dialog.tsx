@@ -9,6 +9,7 @@ import {
 } from '@ryokan/api/methods/migration/adoption.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
+import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -81,8 +82,9 @@ export function SettingsDialog({
         submit={t('settingsImport.submit')}
         ready={countNew(planned.settings) > 0}
         others={[{ text: t('storageWizard.back'), run: () => show() }]}
-        onSubmit={async () => {
-          const total = countNew(await api.call(settingsImportRun, planned.request));
+        request={requestOf(settingsImportRun, planned.request)}
+        onSubmit={async (send) => {
+          const total = countNew(await send());
           toast({ variant: 'success', title: t('settingsImport.done', { total }) });
         }}
       >

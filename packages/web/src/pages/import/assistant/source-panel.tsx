@@ -8,8 +8,8 @@ import {
   importSourceRemove,
 } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -143,7 +143,8 @@ export function SourcePanel({ node, source: saved }: { node: string; source: Sou
         <ConfirmDialog
           title={t('assistant.disconnectTitle', { source })}
           confirm={t('assistant.disconnect')}
-          run={() => api.call(importSourceRemove, { node, source }).then(() => invalidate(importSourceList))}
+          request={requestOf(importSourceRemove, { node, source })}
+          refresh={[importSourceList]}
           onClose={close}
         >
           <p>{t('assistant.disconnectBody')}</p>

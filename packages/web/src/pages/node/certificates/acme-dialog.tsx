@@ -4,8 +4,8 @@ import { acmePluginList } from '@ryokan/api/methods/cluster/acme.ts';
 import { acmeDomainKeys, standalonePlugin } from '@ryokan/api/methods/node/acme-options.ts';
 import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
 import { Fragment, useState } from 'react';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -46,21 +46,18 @@ export function AcmeSettingsDialog(props: {
   const hasTooMany = domainsWithPlugin(domains).length > acmeDomainKeys.length;
   const change = (at: number, values: Partial<AcmeDomain>) =>
     setRows(rows.map((row, index) => (index === at ? { ...row, ...values } : row)));
-  const save = async () => {
-    await api.call(nodeConfigSet, {
-      node,
-      ...acmeOptionsOf({ account, domains }),
-      ...(digest ? { digest } : {}),
-    });
-    await invalidate(nodeConfigGet);
-  };
   return (
     <FormDialog
       title={t('certs.editAcme')}
       submit={t('action.save')}
       ready={!hasTooMany}
       onClose={props.onClose}
-      onSubmit={save}
+      request={requestOf(nodeConfigSet, {
+        node,
+        ...acmeOptionsOf({ account, domains }),
+        ...(digest ? { digest } : {}),
+      })}
+      refresh={[nodeConfigGet]}
     >
       <SelectField
         id="acme-account"

@@ -11,9 +11,8 @@ import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useCan } from '../../../api/privileges.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -115,17 +114,7 @@ function SettingsFacts({
 
 function TaskDialog({ node, kind, onClose }: { node: string; kind: TaskKind; onClose: () => void }) {
   const t = useT();
-  const [upid, setUpid] = useState<string>();
   const { method, title, body } = tasks[kind];
-  const run = async () => {
-    const started = await api.call(
-      method,
-      kind === 'order' || kind === 'revoke' ? { node } : { node, force: true },
-    );
-    setUpid(started);
-    await waitForTaskSuccess(started);
-    await invalidate(nodeCertificates);
-  };
   return (
     <FormDialog
       title={t(title)}
@@ -133,9 +122,10 @@ function TaskDialog({ node, kind, onClose }: { node: string; kind: TaskKind; onC
       ready
       danger={kind === 'revoke'}
       failed=""
-      task={upid}
       onClose={onClose}
-      onSubmit={run}
+      request={requestOf(method, kind === 'order' || kind === 'revoke' ? { node } : { node, force: true })}
+      awaitsTask
+      refresh={[nodeCertificates]}
     >
       <p>{t(body)}</p>
     </FormDialog>

@@ -11,8 +11,8 @@ import {
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
 import { useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
-import { invalidate, useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { useCall } from '../../../api/query.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
@@ -56,7 +56,7 @@ export default function CertificatesPage({ node }: NodeTabProps) {
                   <ChangeButton
                     label={t('certs.reissue')}
                     body={t('certs.reissueBody')}
-                    run={() => api.call(certificateReissue, { node })}
+                    request={requestOf(certificateReissue, { node })}
                   />
                 ) : null
               }
@@ -71,7 +71,7 @@ export default function CertificatesPage({ node }: NodeTabProps) {
                   <ChangeButton
                     label={t('certs.useSaved')}
                     body={t('certs.useSavedBody')}
-                    run={() => api.call(savedCertificateConfirm, { node })}
+                    request={requestOf(savedCertificateConfirm, { node })}
                   />
                 }
               >
@@ -85,19 +85,21 @@ export default function CertificatesPage({ node }: NodeTabProps) {
   );
 }
 
-function ChangeButton({ label, body, run }: { label: string; body: string; run: () => Promise<unknown> }) {
+function ChangeButton({ label, body, request }: { label: string; body: string; request: ApiRequest }) {
   const [isOpen, setOpen] = useState(false);
-  const change = async () => {
-    await run();
-    await invalidate(nodeCertificates, savedCertificate);
-  };
   return (
     <>
       <Button size="sm" variant="secondary" onClick={() => setOpen(true)}>
         {label}
       </Button>
       {isOpen ? (
-        <ConfirmDialog title={label} confirm={label} onClose={() => setOpen(false)} run={change}>
+        <ConfirmDialog
+          title={label}
+          confirm={label}
+          onClose={() => setOpen(false)}
+          request={request}
+          refresh={[nodeCertificates, savedCertificate]}
+        >
           <p>{body}</p>
         </ConfirmDialog>
       ) : null}
@@ -133,10 +135,8 @@ function CustomPanel({ node, custom }: { node: string; custom: Certificate | und
           title={t('certs.removeTitle')}
           confirm={t('action.remove')}
           onClose={close}
-          run={async () => {
-            await api.call(certificateRemove, { node });
-            await invalidate(nodeCertificates);
-          }}
+          request={requestOf(certificateRemove, { node })}
+          refresh={[nodeCertificates]}
         >
           <p>{t('certs.removeBody')}</p>
         </ConfirmDialog>

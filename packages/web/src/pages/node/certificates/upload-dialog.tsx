@@ -1,8 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { certificateUpload, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
 import { useRef, useState } from 'react';
-import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { AreaField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -19,15 +18,13 @@ export function UploadCertificateDialog(props: { node: string; replaces: boolean
       submit={t(replaces ? 'certs.replace' : 'certs.install')}
       ready={certificates.trim() !== ''}
       onClose={props.onClose}
-      onSubmit={async () => {
-        await api.call(certificateUpload, {
-          node,
-          certificates,
-          force: replaces,
-          ...(key.trim() ? { key } : {}),
-        });
-        await invalidate(nodeCertificates);
-      }}
+      request={requestOf(certificateUpload, {
+        node,
+        certificates,
+        force: replaces,
+        ...(key.trim() ? { key } : {}),
+      })}
+      refresh={[nodeCertificates]}
     >
       <PemField
         id="certificate-chain"

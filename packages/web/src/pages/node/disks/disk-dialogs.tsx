@@ -12,7 +12,7 @@ import {
   disksZfsCreate,
 } from '@ryokan/api/methods/storage/disks.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -50,7 +50,7 @@ export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what
       confirm={t(wipes ? 'disks.wipe' : 'disks.initialize')}
       disabled={typed.trim() !== confirmationTextOf(disk)}
       onClose={onClose}
-      run={() => api.call(wipes ? disksWipe : disksInitGpt, { node, disk: disk.devpath })}
+      request={requestOf(wipes ? disksWipe : disksInitGpt, { node, disk: disk.devpath })}
     >
       <Alert isInline variant="warning" title={t('disks.lost')}>
         {nameOf(disk)}
@@ -99,14 +99,14 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
     raidlevel,
     (kind === 'zfs' ? chosen : [disk]).map(({ size }) => size),
   );
-  const create = () => {
+  const createRequest = () => {
     const common = { node, name, add_storage: true };
     const device = disk.devpath;
-    if (kind === 'lvmthin') return api.call(disksThinCreate, { ...common, device });
-    if (kind === 'lvm') return api.call(disksLvmCreate, { ...common, device });
-    if (kind === 'directory') return api.call(disksDirectoryCreate, { ...common, device });
+    if (kind === 'lvmthin') return requestOf(disksThinCreate, { ...common, device });
+    if (kind === 'lvm') return requestOf(disksLvmCreate, { ...common, device });
+    if (kind === 'directory') return requestOf(disksDirectoryCreate, { ...common, device });
     const devices = chosen.map((member) => member.devpath).join(',');
-    return api.call(disksZfsCreate, { ...common, devices, raidlevel });
+    return requestOf(disksZfsCreate, { ...common, devices, raidlevel });
   };
   const toggle = (path: string, on: boolean) =>
     setExtraDisks(on ? [...extraDisks, path] : extraDisks.filter((other) => other !== path));
@@ -116,7 +116,7 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
       confirm={t('disks.create')}
       disabled={typed.trim() !== confirmationTextOf(disk) || !isStorageName(name)}
       onClose={onClose}
-      run={create}
+      request={createRequest()}
     >
       <SelectField
         id="disk-kind"

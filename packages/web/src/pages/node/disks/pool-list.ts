@@ -12,7 +12,7 @@ import {
   disksZfsRemove,
 } from '@ryokan/api/methods/storage/disks.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import type { Tone } from '../../../components/badge.tsx';
 import type { StorageKind } from './disk-layout.ts';
 
@@ -114,11 +114,11 @@ export interface Cleanup {
   readonly 'cleanup-disks': boolean;
 }
 
-export function removePool(node: string, pool: DiskPool, cleanup: Cleanup): Promise<string> {
+export function poolRemoval(node: string, pool: DiskPool, cleanup: Cleanup): ApiRequest {
   const { kind, name, group = '' } = pool;
   const params = { node, name, ...cleanup };
-  if (kind === 'zfs') return api.call(disksZfsRemove, params);
-  if (kind === 'lvm') return api.call(disksLvmRemove, params);
-  if (kind === 'directory') return api.call(disksDirectoryRemove, params);
-  return api.call(disksThinRemove, { ...params, 'volume-group': group });
+  if (kind === 'zfs') return requestOf(disksZfsRemove, params);
+  if (kind === 'lvm') return requestOf(disksLvmRemove, params);
+  if (kind === 'directory') return requestOf(disksDirectoryRemove, params);
+  return requestOf(disksThinRemove, { ...params, 'volume-group': group });
 }

@@ -14,7 +14,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { NodeTabProps } from '../node-page.tsx';
 import type { StorageKind } from './disk-layout.ts';
-import { type DiskPool, healthTone, poolKey, removePool, usePools } from './pool-list.ts';
+import { type DiskPool, healthTone, poolKey, poolRemoval, usePools } from './pool-list.ts';
 import { PoolStatusDialog } from './pool-status-dialog.tsx';
 
 const poolTaskPattern = /^(dir(create|remove)|lvm|zfs)/;
@@ -136,7 +136,7 @@ function RemovePool({ node, pool, onClose }: { node: string; pool: DiskPool; onC
       confirm={t('action.remove')}
       disabled={typed.trim() !== name}
       onClose={onClose}
-      run={() => removePool(node, pool, { 'cleanup-config': storages, 'cleanup-disks': disks })}
+      request={poolRemoval(node, pool, { 'cleanup-config': storages, 'cleanup-disks': disks })}
     >
       <p>{t(pool.kind === 'directory' && !disks ? 'disks.removeKeeps' : 'disks.removeLoses')}</p>
       <CheckField

@@ -7,7 +7,7 @@ import {
 import { disksList } from '@ryokan/api/methods/storage/disks.ts';
 import { textsIn } from '@ryokan/api/text.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { useChoice } from '../../../forms/core/shown-state.ts';
 import { SelectField } from '../../../forms/fields.tsx';
@@ -72,7 +72,7 @@ export function ReplaceDialog({ node, onClose }: { node: string; onClose: () => 
       checks={checks}
       checking={checking}
       onClose={onClose}
-      onSubmit={() => api.call(disksReplace, { node, member, disk })}
+      request={requestOf(disksReplace, { node, member, disk })}
     >
       <SelectField
         id="replace-member"

@@ -1,13 +1,13 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { commitNetworkChange, type Interface } from './calls.ts';
+import { type Interface, refreshNetwork } from './calls.ts';
 import { useInterfaceType } from './interface-type.ts';
 
 export type InterfaceKind = 'bridge' | 'bond' | 'vlan' | 'eth' | 'OVSBridge';
@@ -83,26 +83,21 @@ export function InterfaceDialog(props: {
   });
   const isAutomatic = (key: TextKey) =>
     (dhcp && /^(cidr|gateway)$/.test(key)) || (auto6 && /^(cidr|gateway)6$/.test(key));
-  const save = () => {
-    const filledKeys = texts.filter((key) => values[key].trim() !== '' && !isAutomatic(key));
-    const removed = texts.filter((key) => entry?.[key] !== undefined && values[key].trim() === '');
-    const fields = {
-      ...Object.fromEntries(filledKeys.map((key) => [key, values[key].trim()])),
-      ...(dhcp ? { method: 'dhcp' } : entry?.method === 'dhcp' && !values.cidr ? { method: 'manual' } : {}),
-      ...(auto6
-        ? { method6: 'auto' }
-        : entry?.method6 === 'auto' && !values.cidr6
-          ? { method6: 'manual' }
-          : {}),
-      ...(type === 'bridge' ? { bridge_vlan_aware: form.flag('bridge_vlan_aware').value } : {}),
-      autostart: form.flag('autostart').value,
-    };
-    const params = { node, iface, type, ...fields } as unknown as ParamsOf<typeof nodeNetworkCreate>;
-    const more = removed.length > 0 ? { delete: removed.join(',') } : {};
-    return commitNetworkChange(
-      entry ? api.call(nodeNetworkSet, { ...params, ...more }) : api.call(nodeNetworkCreate, params),
-    );
+  const filledKeys = texts.filter((key) => values[key].trim() !== '' && !isAutomatic(key));
+  const removed = texts.filter((key) => entry?.[key] !== undefined && values[key].trim() === '');
+  const fields = {
+    ...Object.fromEntries(filledKeys.map((key) => [key, values[key].trim()])),
+    ...(dhcp ? { method: 'dhcp' } : entry?.method === 'dhcp' && !values.cidr ? { method: 'manual' } : {}),
+    ...(auto6
+      ? { method6: 'auto' }
+      : entry?.method6 === 'auto' && !values.cidr6
+        ? { method6: 'manual' }
+        : {}),
+    ...(type === 'bridge' ? { bridge_vlan_aware: form.flag('bridge_vlan_aware').value } : {}),
+    autostart: form.flag('autostart').value,
   };
+  const params = { node, iface, type, ...fields } as unknown as ParamsOf<typeof nodeNetworkCreate>;
+  const more = removed.length > 0 ? { delete: removed.join(',') } : {};
   return (
     <FormDialog
       wide
@@ -113,7 +108,10 @@ export function InterfaceDialog(props: {
       rules={rulesOf(nodeNetworkCreate)}
       ready={iface !== ''}
       onClose={props.onClose}
-      onSubmit={save}
+      request={
+        entry ? requestOf(nodeNetworkSet, { ...params, ...more }) : requestOf(nodeNetworkCreate, params)
+      }
+      refresh={refreshNetwork}
     >
       {entry ? null : (
         <TextField

@@ -2,7 +2,8 @@ import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { type nodeNatBridgeLeases, nodeNatBridgeRemove } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
-import { api, hasAreaPrivilege } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
+import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -98,7 +99,7 @@ export function NatPanel({ node, nat }: { node: string; nat: Nat }) {
           title={t('natBridge.removeTitle', { iface: nat.iface })}
           confirm={t('action.remove')}
           onClose={() => setOpen(undefined)}
-          run={() => api.call(nodeNatBridgeRemove, { node, iface: nat.iface ?? '' })}
+          request={requestOf(nodeNatBridgeRemove, { node, iface: nat.iface ?? '' })}
         >
           <p>{t('natBridge.removeBody')}</p>
         </ConfirmDialog>

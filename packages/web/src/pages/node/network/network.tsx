@@ -11,6 +11,7 @@ import { textFromWire } from '@ryokan/api/text.ts';
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api, hasAreaPrivilege } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -149,7 +150,8 @@ export default function NodeNetwork({ node }: NodeTabProps) {
           title={t('hostNetwork.removeTitle', { iface: open.entry.iface })}
           confirm={t('action.remove')}
           onClose={close}
-          run={() => commitNetworkChange(api.call(nodeNetworkDelete, { node, iface: open.entry.iface }))}
+          request={requestOf(nodeNetworkDelete, { node, iface: open.entry.iface })}
+          refresh={refreshNetwork}
         >
           <p>{t('hostNetwork.removeBody')}</p>
         </ConfirmDialog>

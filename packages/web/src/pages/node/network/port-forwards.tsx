@@ -8,8 +8,8 @@ import { useState } from 'react';
 import { useResources } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { guestDisplayName, isGuest } from '../../../api/rows.ts';
-import { api } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -88,7 +88,8 @@ export function PortForwards({ node }: { node: string }) {
           title={t('portForward.remove', { port: `${removing.port}/${removing.proto}` })}
           confirm={t('action.remove')}
           onClose={() => setRemoving(undefined)}
-          run={() => api.call(portForwardRemove, { node, ...removing }).then(refresh)}
+          request={requestOf(portForwardRemove, { node, ...removing })}
+          refresh={refresh}
         >
           <p>{t('portForward.removeBody')}</p>
         </ConfirmDialog>
@@ -115,17 +116,19 @@ function AddDialog({
   const [vmid, guestPort] = [form.text('vmid').value, form.text('guest-port').value];
   const check = (text: string) =>
     /^[1-9]\d*$/.test(text) && Number(text) < 65_536 ? undefined : t('portForward.badPort');
-  const save = () =>
-    api
-      .call(portForwardAdd, { ...form.values, node, vmid: Number(vmid), 'guest-port': Number(guestPort) })
-      .then(refresh);
   return (
     <FormDialog
       title={t('portForward.add')}
       submit={t('action.save')}
       ready={vmid !== '' && guestPort !== ''}
       onClose={onClose}
-      onSubmit={save}
+      request={requestOf(portForwardAdd, {
+        ...form.values,
+        node,
+        vmid: Number(vmid),
+        'guest-port': Number(guestPort),
+      })}
+      refresh={refresh}
     >
       <SelectField id="vmid" label={t('portForward.guest')} choices={guests} {...form.text('vmid')} />
       <TextField

@@ -1,6 +1,6 @@
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -35,22 +35,14 @@ export function NetworkSetupDialog(props: {
    * Creates the interface, or updates it if the name exists. An existing address or gateway is removed unless
    * the setting includes one.
    */
-  const upsertInterface = async ({ iface, type, fields }: InterfaceSetting) => {
+  const upsertRequest = ({ iface, type, fields }: InterfaceSetting) => {
     const present = interfaces.find((candidate) => candidate.iface === iface);
-    if (!present) return api.call(nodeNetworkCreate, { node, iface, type, ...fields });
+    if (!present) return requestOf(nodeNetworkCreate, { node, iface, type, ...fields });
     const removed = (['cidr', 'gateway'] as const).filter((key) => present[key] && !fields[key]);
     const deleteParam = removed.length > 0 ? { delete: removed.join(',') } : {};
-    return api.call(nodeNetworkSet, { node, iface, type, ...fields, ...deleteParam });
+    return requestOf(nodeNetworkSet, { node, iface, type, ...fields, ...deleteParam });
   };
-  const save = async () => {
-    const layout = { pattern, port, cidr, gateway, management, storage, storageCidr };
-    try {
-      for (const setting of settingsOf(layout, interfaces)) await upsertInterface(setting);
-    } finally {
-      // After a failure, the next attempt must update the interfaces that were already created.
-      await refreshNetwork();
-    }
-  };
+  const layout = { pattern, port, cidr, gateway, management, storage, storageCidr };
   const hasStorage = storageCidr !== '';
   const isSameVlan = hasStorage && storage !== '' && Number(storage) === Number(management);
   const hasVlanIds = management !== '' && (!hasStorage || storage !== '') && !isSameVlan;
@@ -63,7 +55,9 @@ export function NetworkSetupDialog(props: {
       ready={port !== '' && cidr !== '' && hasVlanIds && !isUnmanaged}
       rules={rulesOf(nodeNetworkCreate)}
       onClose={props.onClose}
-      onSubmit={save}
+      request={settingsOf(layout, interfaces).map(upsertRequest)}
+      // After a failure, the next attempt must update the interfaces that were already created.
+      onSubmit={(send) => send().finally(refreshNetwork)}
     >
       <p>{t(isUnmanaged ? 'hostNetwork.startForeign' : 'hostNetwork.startHelp')}</p>
       <SelectField

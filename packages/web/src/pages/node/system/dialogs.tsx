@@ -8,7 +8,7 @@ import { nodeTimeSync, nodeTimeSyncSet, nodeTimeZoneSet } from '@ryokan/api/meth
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type ReactNode, useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -26,9 +26,7 @@ function SettingsDialog(props: {
   title: string;
   ready?: boolean;
   wide?: boolean;
-  /** The method that `save` calls. */
-  method: Method;
-  save: () => Promise<unknown>;
+  request: ApiRequest;
   /** The query that shows these settings. */
   shownBy: { readonly id: string };
   onClose: () => void;
@@ -40,10 +38,11 @@ function SettingsDialog(props: {
       title={t('system.edit', { title: props.title })}
       submit={t('action.save')}
       ready={props.ready ?? true}
-      rules={rulesOf(props.method)}
+      rules={rulesOf(props.request.method)}
       wide={props.wide ?? false}
       onClose={props.onClose}
-      onSubmit={() => props.save().finally(() => invalidate(props.shownBy))}
+      request={props.request}
+      onSubmit={(send) => send().finally(() => invalidate(props.shownBy))}
     >
       {props.children}
     </FormDialog>
@@ -57,8 +56,7 @@ export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof no
     <SettingsDialog
       title={t('system.timeZone')}
       ready={timezone.trim() !== ''}
-      method={nodeTimeZoneSet}
-      save={() => api.call(nodeTimeZoneSet, { node, timezone: timezone.trim() })}
+      request={requestOf(nodeTimeZoneSet, { node, timezone: timezone.trim() })}
       shownBy={nodeTime}
       onClose={onClose}
     >
@@ -82,8 +80,7 @@ export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof no
   return (
     <SettingsDialog
       title={t('system.timeSync')}
-      method={nodeTimeSyncSet}
-      save={() => api.call(nodeTimeSyncSet, { node, enable, 'ntp-servers': servers })}
+      request={requestOf(nodeTimeSyncSet, { node, enable, 'ntp-servers': servers })}
       shownBy={nodeTimeSync}
       onClose={onClose}
     >
@@ -119,8 +116,7 @@ export function DnsDialog({ node, present, onClose }: DialogProps<typeof nodeDns
     <SettingsDialog
       title={t('tab.dns')}
       ready={search !== undefined}
-      method={nodeDnsSet}
-      save={() => api.call(nodeDnsSet, { node, search: search ?? '', ...servers })}
+      request={requestOf(nodeDnsSet, { node, search: search ?? '', ...servers })}
       shownBy={nodeDns}
       onClose={onClose}
     >
@@ -153,8 +149,7 @@ export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeH
     <SettingsDialog
       wide
       title={t('system.hosts')}
-      method={nodeHostsSet}
-      save={() => api.call(nodeHostsSet, { node, ...hosts })}
+      request={requestOf(nodeHostsSet, { node, ...hosts })}
       shownBy={nodeHosts}
       onClose={onClose}
     >
@@ -194,8 +189,7 @@ export function WakeOnLanDialog({ node, present, onClose }: DialogProps<typeof n
     <SettingsDialog
       title={t('system.wakeOnLan')}
       ready={mac !== undefined || Object.keys(sender).length === 0}
-      method={nodeConfigSet}
-      save={() => api.call(nodeConfigSet, { ...form.changesWith({ wakeonlan }), node })}
+      request={requestOf(nodeConfigSet, { ...form.changesWith({ wakeonlan }), node })}
       shownBy={nodeConfigGet}
       onClose={onClose}
     >
@@ -229,8 +223,7 @@ export function KsmDialog({ node, present, onClose }: DialogProps<typeof nodeCon
     <SettingsDialog
       title={t('system.ksm')}
       ready
-      method={nodeConfigSet}
-      save={() => api.call(nodeConfigSet, { ...form.changes, node })}
+      request={requestOf(nodeConfigSet, { ...form.changes, node })}
       shownBy={nodeConfigGet}
       onClose={onClose}
     >

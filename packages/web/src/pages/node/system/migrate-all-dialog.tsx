@@ -7,6 +7,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
+import { requestOf } from '../../../api/request.ts';
 import type { Guest, Resource } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
@@ -116,14 +117,12 @@ export function MigrateAllDialog(props: {
       checking={found === undefined}
       failed=""
       onClose={props.onClose}
-      onSubmit={() =>
-        api.call(nodeMigrateall, {
-          node,
-          target,
-          vms: moving.map(({ vmid }) => vmid).join(','),
-          'with-local-disks': true,
-        })
-      }
+      request={requestOf(nodeMigrateall, {
+        node,
+        target,
+        vms: moving.map(({ vmid }) => vmid).join(','),
+        'with-local-disks': true,
+      })}
     >
       <SelectField
         id="target"

@@ -10,6 +10,7 @@ import { useResources } from '../../../api/hooks.ts';
 import { useMayAskHa, useNodesInMaintenance } from '../../../api/maintenance.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { type Guest, isGuest } from '../../../api/rows.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
@@ -18,17 +19,16 @@ import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
-import { type Override, useOverride } from '../../../forms/override-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { isActive, MigrateAllDialog } from './migrate-all-dialog.tsx';
 
 const calls = {
-  reboot: (node: string, override: Override) => api.call(nodePower, { node, command: 'reboot', ...override }),
-  shutdown: (node: string) => api.call(nodePower, { node, command: 'shutdown' }),
-  watchdog: (node: string, override: Override) => api.call(nodeTestWatchdog, { node, ...override }),
-  maintenance: (node: string) => api.call(nodeMaintenance, { node, 'maintenance-mode': 'enable' }),
-  endMaintenance: (node: string) => api.call(nodeMaintenance, { node, 'maintenance-mode': 'disable' }),
+  reboot: (node: string) => requestOf(nodePower, { node, command: 'reboot' }),
+  shutdown: (node: string) => requestOf(nodePower, { node, command: 'shutdown' }),
+  watchdog: (node: string) => requestOf(nodeTestWatchdog, { node }),
+  maintenance: (node: string) => requestOf(nodeMaintenance, { node, 'maintenance-mode': 'enable' }),
+  endMaintenance: (node: string) => requestOf(nodeMaintenance, { node, 'maintenance-mode': 'disable' }),
 };
 type Action = keyof typeof calls;
 
@@ -177,9 +177,6 @@ function ActionDialog(props: {
   const t = useT();
   const endsNode = action !== 'maintenance' && action !== 'endMaintenance';
   const forecast = useCall(haWhatIf, { node }, { enabled: useMayAskHa() && endsNode, staleTime: 0 });
-  const override = useOverride(
-    action === 'reboot' || action === 'watchdog' ? t('form.overrideRisk.blocked') : undefined,
-  );
   const remedy = onMigrate && { text: t('system.migrateAll'), run: onMigrate };
   const staying = running.filter((guest) => !guest.hastate).length;
   const checks: Check[] = [
@@ -202,14 +199,15 @@ function ActionDialog(props: {
       checking={forecast.isLoading}
       failed=""
       onClose={props.onClose}
-      onSubmit={async () => {
-        await override.attempt((params) => calls[action](node, params));
+      request={calls[action](node)}
+      risk={action === 'reboot' || action === 'watchdog' ? t('form.overrideRisk.blocked') : undefined}
+      onSubmit={async (send) => {
+        await send();
         toast({ variant: 'info', title: t(texts[action].begun, { node }) });
         if (!endsNode) await invalidate(haStatus);
       }}
     >
       <p>{t(texts[action].about)}</p>
-      {override.field}
     </FormDialog>
   );
 }

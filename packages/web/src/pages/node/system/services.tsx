@@ -8,8 +8,8 @@ import {
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
+import { requestOf, sendRequests } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
-import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Panel } from '../../../components/facts.tsx';
@@ -65,8 +65,8 @@ export function ServicesPanel({ node, mayEdit }: SystemPanelProps) {
   const t = useT();
   const query = useCall(nodeServices, { node }, { everyMs: 5000 });
   const [asked, setAsked] = useState<Request>();
-  const send = ({ row, action }: Request) =>
-    api.call(nodeServiceCommands[action], { node, service: row.service as ServiceName });
+  const requestFor = ({ row, action }: Request) =>
+    requestOf(nodeServiceCommands[action], { node, service: row.service as ServiceName });
   const entries = (row: Row): MenuEntry[] =>
     actionsOf(row).map((action) => ({
       key: action,
@@ -76,7 +76,9 @@ export function ServicesPanel({ node, mayEdit }: SystemPanelProps) {
       onClick: () =>
         action === 'stop' || action === 'restart'
           ? setAsked({ row, action })
-          : void run(t('system.actionFailed', { name: row.service }), () => send({ row, action })),
+          : void run(t('system.actionFailed', { name: row.service }), () =>
+              sendRequests(requestFor({ row, action })),
+            ),
     }));
   const note = reasonOf(query.data?.find(isUnknown));
   return (
@@ -111,7 +113,7 @@ export function ServicesPanel({ node, mayEdit }: SystemPanelProps) {
             name: asked.row.service,
           })}
           confirm={t(labels[asked.action])}
-          run={() => send(asked)}
+          request={requestFor(asked)}
           onClose={() => setAsked(undefined)}
         >
           {t(warningOf(asked.row))}

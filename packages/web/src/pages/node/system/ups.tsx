@@ -6,7 +6,7 @@ import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { invalidate } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Facts } from '../../../components/facts.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
@@ -80,11 +80,8 @@ export function UpsDialog(props: {
       submit={t('action.save')}
       ready
       onClose={props.onClose}
-      onSubmit={() =>
-        api
-          .call(nodeConfigSet, { ...changes, node: props.node })
-          .finally(() => invalidate(nodeConfigGet, nodeUps))
-      }
+      request={requestOf(nodeConfigSet, { ...changes, node: props.node })}
+      onSubmit={(send) => send().finally(() => invalidate(nodeConfigGet, nodeUps))}
     >
       <TextField
         {...field('source')}

@@ -11,6 +11,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -23,7 +24,6 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
 import { CheckField } from '../../../forms/fields.tsx';
-import { useOverride } from '../../../forms/override-field.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { CleanupDialog } from './cleanup-dialog.tsx';
@@ -177,7 +177,6 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
 function InstallDialog({ node, status, onClose }: { node: string; status: Status; onClose: () => void }) {
   const t = useT();
   const [removes, setRemoves] = useState(false);
-  const override = useOverride(t('form.overrideRisk.blocked'));
   const { digest, removals, updates, security } = status;
   return (
     <ConfirmDialog
@@ -186,11 +185,8 @@ function InstallDialog({ node, status, onClose }: { node: string; status: Status
       danger={removals.length > 0}
       disabled={removals.length > 0 && !removes}
       onClose={onClose}
-      run={() =>
-        override.attempt((params) =>
-          api.call(nodeAptUpgrade, { node, digest, 'allow-removals': removes, ...params }),
-        )
-      }
+      request={requestOf(nodeAptUpgrade, { node, digest, 'allow-removals': removes })}
+      risk={t('form.overrideRisk.blocked')}
     >
       <p>{t('updates.counts', { updates, security })}</p>
       <p>{t('updates.installBody')}</p>
@@ -202,7 +198,6 @@ function InstallDialog({ node, status, onClose }: { node: string; status: Status
           onChange={setRemoves}
         />
       ) : null}
-      {override.field}
     </ConfirmDialog>
   );
 }

@@ -1,6 +1,6 @@
 import { nodeAptCleanup, nodeAptCleanupPlan } from '@ryokan/api/methods/node/packages.ts';
 import { useCall } from '../../../api/query.ts';
-import { api } from '../../../api/session.ts';
+import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -31,7 +31,7 @@ export function CleanupDialog({ node, onClose }: { node: string; onClose: () => 
       confirm={t('updates.cleanup')}
       disabled={!kernels && !downloads}
       onClose={onClose}
-      run={() => api.call(nodeAptCleanup, { node, kernels, downloads, digest: answer.data?.digest ?? '' })}
+      request={requestOf(nodeAptCleanup, { node, kernels, downloads, digest: answer.data?.digest ?? '' })}
     >
       <Loaded answer={answer}>
         {(plan) => (

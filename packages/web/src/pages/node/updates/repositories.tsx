@@ -9,6 +9,7 @@ import {
 import { useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
+import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
@@ -152,10 +153,8 @@ function AddDialog({ node, listing, onClose }: { node: string; listing: Listing;
       confirm={t('updates.addRepository')}
       danger={false}
       onClose={onClose}
-      run={async () => {
-        await api.call(nodeAptRepositoryAdd, { node, handle, digest: listing.digest });
-        await invalidate(nodeAptRepositories);
-      }}
+      request={requestOf(nodeAptRepositoryAdd, { node, handle, digest: listing.digest })}
+      refresh={[nodeAptRepositories]}
     >
       <SelectField
         id="handle"

@@ -2,6 +2,7 @@ import { Button, Label } from '@patternfly/react-core';
 import { agentActions, agentQueries } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../../api/query.ts';
+import { requestOf } from '../../../../api/request.ts';
 import { run } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
 import { ConfirmDialog } from '../../../../components/confirm-dialog.tsx';
@@ -71,6 +72,7 @@ export function FileSystemActions(props: { node: string; vmid: number; info: unk
           title={t('agent.freezeTitle')}
           confirm={t('agent.freeze')}
           onClose={() => setConfirming(false)}
+          request={requestOf(agentActions['guest-fsfreeze-freeze'], target)}
           run={() => setFrozen(true)}
         >
           <p>{t('agent.freezeBody')}</p>

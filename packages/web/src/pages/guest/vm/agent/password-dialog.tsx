@@ -1,6 +1,6 @@
 import { agentSetUserPassword } from '@ryokan/api/methods/qemu/qemu-agent.ts';
 import { useState } from 'react';
-import { api } from '../../../../api/session.ts';
+import { requestOf } from '../../../../api/request.ts';
 import { toast } from '../../../../components/feedback/toasts.tsx';
 import { TextField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
@@ -22,8 +22,9 @@ export default function PasswordDialog(props: { node: string; vmid: number; onCl
       submit={t('agent.setPassword')}
       ready={username.trim() !== '' && password.length >= minPasswordLength}
       onClose={props.onClose}
-      onSubmit={async () => {
-        await api.call(agentSetUserPassword, { node, vmid, username: username.trim(), password });
+      request={requestOf(agentSetUserPassword, { node, vmid, username: username.trim(), password })}
+      onSubmit={async (send) => {
+        await send();
         toast({ variant: 'success', title: t('agent.passwordSet', { user: username.trim() }) });
       }}
     >

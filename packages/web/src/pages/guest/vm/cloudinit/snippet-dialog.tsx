@@ -6,7 +6,8 @@ import {
   snippetWrite,
 } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../../../api/query.ts';
+import { useCall } from '../../../../api/query.ts';
+import { requestOf } from '../../../../api/request.ts';
 import { run } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
 import { volumeName } from '../../../../api/volumes.ts';
@@ -67,6 +68,7 @@ export default function SnippetDialog(props: Props) {
       : run(t('config.failed'), async () =>
           setText(await api.call(cloudInitDump, { node, vmid, type: kind })),
         );
+  const digest = opened?.digest ?? '';
   return (
     <FormDialog
       title={volid ? t('cloudinit.snippetTitle', { name }) : t('cloudinit.newSnippet')}
@@ -74,10 +76,10 @@ export default function SnippetDialog(props: Props) {
       ready={text !== undefined && isValidName && !isTaken && !tooLong && text !== read}
       wide
       onClose={props.onClose}
-      onSubmit={async () => {
-        const digest = opened?.digest ?? '';
-        const saved = await api.call(snippetWrite, { node, storage, name, content: text ?? '', digest });
-        await invalidate(snippetRead, ...configReads);
+      request={requestOf(snippetWrite, { node, storage, name, content: text ?? '', digest })}
+      refresh={[snippetRead, ...configReads]}
+      onSubmit={async (send) => {
+        const saved = await send();
         props.onSaved(saved.volid);
       }}
     >

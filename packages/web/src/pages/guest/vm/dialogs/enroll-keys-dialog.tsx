@@ -1,7 +1,6 @@
 import { qemuEnrollEfiKeys } from '@ryokan/api/methods/qemu/qemu-firmware.ts';
 import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
-import { trackTask } from '../../../../api/run.ts';
-import { api } from '../../../../api/session.ts';
+import { requestOf } from '../../../../api/request.ts';
 import { Alert } from '../../../../components/feedback/alert.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -17,9 +16,7 @@ export function EnrollKeysDialog({ target: { node, vmid, running }, onClose }: D
       submit={t('disk.enrollSubmit')}
       ready={!running}
       onClose={onClose}
-      onSubmit={async () => {
-        trackTask(await api.call(qemuEnrollEfiKeys, { node, vmid }));
-      }}
+      request={requestOf(qemuEnrollEfiKeys, { node, vmid })}
     >
       <p>{t('disk.enrollHelp')}</p>
       <Alert variant="warning" isInline component="p" title="BitLocker">

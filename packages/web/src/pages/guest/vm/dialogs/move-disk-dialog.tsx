@@ -3,7 +3,6 @@ import { useQueries } from '@tanstack/react-query';
 import { useState } from 'react';
 import { type GuestRef, kindOf } from '../../../../api/guest-kinds.ts';
 import { queryOf, useCall } from '../../../../api/query.ts';
-import { trackTask } from '../../../../api/run.ts';
 import { useStorages } from '../../../../api/volumes.ts';
 import { CopyTargetFields } from '../../../../forms/copy-target.tsx';
 import type { DiskFormat } from '../../../../forms/disk-formats.ts';
@@ -11,7 +10,7 @@ import { CheckField, NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { parseSize } from '../../../../util/format.ts';
-import { copyCalls, startMove } from '../../actions/copy-calls.ts';
+import { copyCalls, moveRequest } from '../../actions/copy-calls.ts';
 import { type Config, volumesOf } from '../../config/config-model.ts';
 import { currentName, type Snapshot } from '../../snapshots/snapshot-tree.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
@@ -58,16 +57,12 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
       submit={t('disk.move')}
       ready={storage !== '' || format !== '' || becomesSubvolume}
       onClose={onClose}
-      onSubmit={async () => {
-        trackTask(
-          await startMove(target, row.id, {
-            storage: storage || currentStorage,
-            delete: remove,
-            ...(format ? { format: format as DiskFormat } : {}),
-            ...(Number(limit) > 0 ? { bwlimit: Number(limit) * 1024 } : {}),
-          }),
-        );
-      }}
+      request={moveRequest(target, row.id, {
+        storage: storage || currentStorage,
+        delete: remove,
+        ...(format ? { format: format as DiskFormat } : {}),
+        ...(Number(limit) > 0 ? { bwlimit: Number(limit) * 1024 } : {}),
+      })}
     >
       <p className="ry-id">{volume}</p>
       <CopyTargetFields

@@ -4,12 +4,11 @@ import { kindOf } from '../../../../api/guest-kinds.ts';
 import { useResources } from '../../../../api/hooks.ts';
 import { useCall } from '../../../../api/query.ts';
 import { isGuest, labelOf } from '../../../../api/rows.ts';
-import { trackTask } from '../../../../api/run.ts';
 import { useUnseen } from '../../../../api/visibility.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
-import { startMove } from '../../actions/copy-calls.ts';
+import { moveRequest } from '../../actions/copy-calls.ts';
 import { freeKey } from '../../config/config-model.ts';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { volumeOf } from '../hardware-model.ts';
@@ -44,15 +43,11 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
       submit={t('disk.reassign')}
       ready={key !== undefined}
       onClose={onClose}
-      onSubmit={async () => {
-        trackTask(
-          await startMove(target, row.id, {
-            'target-vmid': Number(chosen),
-            ...(key ? { to: key } : {}),
-            ...(other.data?.digest ? { 'target-digest': other.data.digest } : {}),
-          }),
-        );
-      }}
+      request={moveRequest(target, row.id, {
+        'target-vmid': Number(chosen),
+        ...(key ? { to: key } : {}),
+        ...(other.data?.digest ? { 'target-digest': other.data.digest } : {}),
+      })}
     >
       <p className="ry-id">{volumeOf(row)?.volid}</p>
       <div className="ry-form-grid">

@@ -2,7 +2,7 @@ import { useState } from 'react';
 import { ConfirmDialog } from '../../../../components/confirm-dialog.tsx';
 import { CheckField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
-import { applyChange, type ConfigChange } from '../../config/apply-change.ts';
+import { applyChange, type ConfigChange, changeRequest } from '../../config/apply-change.ts';
 import { deviceName } from '../../config/device-text.tsx';
 import type { DiskDialogProps } from '../device-dialogs.tsx';
 import { hasVolume, volumeOf } from '../hardware-model.ts';
@@ -17,7 +17,7 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
   const [destroy, setDestroy] = useState(unused);
   // The `unlink` call takes no digest, and by now the key may name another volume than the dialog shows.
   const force: ConfigChange = destroy && hasVolume(row) && target.type === 'qemu' ? { force: '1' } : {};
-  const remove = () => applyChange(target, { delete: row.id, ...force }, false);
+  const change = { delete: row.id, ...force };
   const confirm = destroy ? 'hardware.removeVolume' : hasVolume(row) ? 'hardware.detach' : 'action.remove';
   const explanation = destroy
     ? 'hardware.volumeGoes'
@@ -31,7 +31,8 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
       title={t('hardware.removeTitle', { device: deviceName(row, t) })}
       confirm={t(confirm)}
       onClose={onClose}
-      run={remove}
+      request={changeRequest(target, change)}
+      run={() => applyChange(target, change, false)}
     >
       {hasVolume(row) ? <p className="ry-id">{volumeOf(row)?.volid}</p> : null}
       <p>{t(explanation)}</p>

@@ -1,7 +1,6 @@
 import { useState } from 'react';
 import { kindOf } from '../../../../api/guest-kinds.ts';
-import { trackTask } from '../../../../api/run.ts';
-import { api } from '../../../../api/session.ts';
+import { requestOf } from '../../../../api/request.ts';
 import { useStorages } from '../../../../api/volumes.ts';
 import { NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
@@ -20,25 +19,20 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
   const { storages } = useStorages(target.node, target.type === 'lxc' ? 'rootdir' : 'images');
   const storage = storages.find((entry) => volumeOf(row)?.volid.startsWith(`${entry.storage}:`));
   const free = storage?.avail ?? Number.POSITIVE_INFINITY;
+  const { node, vmid, digest } = target;
   return (
     <FormDialog
       title={t('disk.growTitle', { key: row.id })}
       submit={t('hardware.grow')}
       ready={Number(grow) > 0}
       onClose={onClose}
-      onSubmit={async () => {
-        const { node, vmid, digest } = target;
-        const size = `+${grow.trim()}G`;
-        trackTask(
-          await api.call(kindOf(target).resize, {
-            node,
-            vmid,
-            disk: row.id,
-            size,
-            ...(digest ? { digest } : {}),
-          }),
-        );
-      }}
+      request={requestOf(kindOf(target).resize, {
+        node,
+        vmid,
+        disk: row.id,
+        size: `+${grow.trim()}G`,
+        ...(digest ? { digest } : {}),
+      })}
     >
       <NumberField
         id="grow"
