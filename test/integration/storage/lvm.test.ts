@@ -11,7 +11,7 @@ import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
   const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 900 });
-  expect(output.trim()).toMatch(/6 passed, 0 failed, 0 skipped$/);
+  expect(output.trim()).toMatch(/7 passed, 0 failed, 0 skipped$/);
 }, 930_000);
 
 it.each(['ryokan-missing', '..'])('reports that the volume group %s does not exist', async (name) => {

@@ -2,12 +2,15 @@
  * Tests the lifecycle of a disk on LVM volume groups. Runs on User-Mode Linux (see
  * test/integration/storage/lvm.test.ts).
  */
+
 import { open, readdir, writeFile } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
+import { checkReplicaStaging } from '../../support/storage/replica-staging.ts';
 import { checkDiskLifecycle } from '../../support/storage/short-conformance.ts';
+import { servicesWithStorages } from '../../support/storage/storage-services.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 const mib = 1024 ** 2;
@@ -48,6 +51,12 @@ it('preserves disk data on thick volumes with snapshots as volume chains', () =>
       async () => {},
     ),
   );
+});
+
+it('stages the changes to a replica on thick and thin volumes', async () => {
+  const text = 'lvm: thick\n\tvgname data\n\nlvmthin: thin\n\tvgname data\n\tthinpool pool\n';
+  const services = await servicesWithStorages(text, '/run/staging');
+  for (const id of ['thick', 'thin']) await checkReplicaStaging(services, id);
 });
 
 it('uses disks, snapshots, templates and clones created by Proxmox VE', async () => {
