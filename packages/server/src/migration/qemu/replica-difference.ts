@@ -12,8 +12,9 @@ import { type Mirror, startMirror, waitForBlockJobs } from '../../guests/qemu/co
 import { imageNode, removeNodes, runningDiskSize } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
-import { piecesIn, type Range, rangesIn } from '../../replication/qemu/disk-difference.ts';
+import { piecesIn, rangesIn } from '../../replication/qemu/disk-difference.ts';
 import { NbdClient } from '../../storage/nbd/client.ts';
+import type { Range } from '../../storage/nbd/extents.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { isWrittenReplica, type MovingVolume } from './offer.ts';

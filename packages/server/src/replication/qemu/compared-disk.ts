@@ -5,6 +5,7 @@
 
 import { sha256OnThread } from '../../host/native/sha256.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { extentsIn } from '../../storage/nbd/extents.ts';
 import { streamTruncatedError } from '../../storage/streams/format.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { maxRecordBytes } from '../increment.ts';
@@ -107,15 +108,8 @@ function digestOfZeros(length: number): Promise<Buffer> {
 /** Returns one flag per part, which is 1 unless the part is known to be all zeros. */
 async function partsWithData(disk: ReadDisk): Promise<Uint8Array> {
   const parts = new Uint8Array(Math.ceil(disk.size / maxRecordBytes));
-  for (let offset = 0; offset < disk.size; ) {
-    for (const { length, zero } of await disk.extents(
-      offset,
-      Math.min(maxNbdRangeBytes, disk.size - offset),
-    )) {
-      const end = Math.min(disk.size, offset + length);
-      if (!zero) parts.fill(1, Math.floor(offset / maxRecordBytes), Math.ceil(end / maxRecordBytes));
-      offset = end;
-    }
-  }
+  for await (const { offset, length, zero } of extentsIn(disk, { offset: 0, length: disk.size }))
+    if (!zero)
+      parts.fill(1, Math.floor(offset / maxRecordBytes), Math.ceil((offset + length) / maxRecordBytes));
   return parts;
 }

@@ -3,15 +3,11 @@
  * states of a disk.
  */
 
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/nbd/client.ts';
+import { extentsIn, type Range } from '../../storage/nbd/extents.ts';
 import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
 import { releaseRecordBuffer, shareRecordBuffer } from '../record-buffers.ts';
 import type { ReadDisk } from './compared-disk.ts';
-
-export interface Range {
-  readonly offset: number;
-  readonly length: number;
-}
 
 /** Yields the changed ranges, or the whole disk if the changes are unknown. */
 export async function* rangesIn(
@@ -19,13 +15,8 @@ export async function* rangesIn(
   size: number,
 ): AsyncGenerator<Range> {
   if (!changes) return yield { offset: 0, length: size };
-  for (let offset = 0; offset < size; ) {
-    for (const { length, zero } of await changes.extents(offset, Math.min(maxNbdRangeBytes, size - offset))) {
-      const end = Math.min(size, offset + length);
-      if (!zero) yield { offset, length: end - offset };
-      offset = end;
-    }
-  }
+  for await (const { zero, ...range } of extentsIn(changes, { offset: 0, length: size }))
+    if (!zero) yield range;
 }
 
 /** Splits a range into pieces that each fit in one record. */
@@ -34,16 +25,10 @@ export async function* piecesIn(
   range: Range,
   recordBytes = maxRecordBytes,
 ): AsyncGenerator<Range & { readonly zero: boolean }> {
-  const last = range.offset + range.length;
-  for (let offset = range.offset; offset < last; ) {
-    for (const extent of await disk.extents(offset, Math.min(maxNbdRangeBytes, last - offset))) {
-      const end = Math.min(last, offset + extent.length);
-      while (offset < end) {
-        const length = Math.min(extent.zero ? maxNbdRangeBytes : recordBytes, end - offset);
-        yield { offset, length, zero: extent.zero };
-        offset += length;
-      }
-    }
+  for await (const { offset, length, zero } of extentsIn(disk, range)) {
+    const step = zero ? length : recordBytes;
+    for (let done = 0; done < length; done += step)
+      yield { offset: offset + done, length: Math.min(step, length - done), zero };
   }
 }
 

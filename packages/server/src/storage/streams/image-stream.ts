@@ -1,6 +1,7 @@
 /** Streams the content of a disk from or to an NBD server, with several requests in flight. */
 import type { ByteReader } from '../../util/byte-reader.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../nbd/client.ts';
+import type { NbdClient } from '../nbd/client.ts';
+import { extentsIn } from '../nbd/extents.ts';
 import { type ByteSink, streamTooLongError, streamTruncatedError } from './format.ts';
 
 const partSize = 1024 ** 2;
@@ -31,27 +32,21 @@ export async function sendDisk(
     onBytes?.(first.part.length);
     if (first.buffer) free.push(first.buffer);
   };
-  for (let offset = 0; offset < disk.size; ) {
-    for (const { length, zero } of await disk.extents(
-      offset,
-      Math.min(maxNbdRangeBytes, disk.size - offset),
-    )) {
-      const end = Math.min(disk.size, offset + length);
-      while (offset < end) {
-        signal.throwIfAborted();
-        const size = Math.min(partSize, end - offset);
-        if (reading.length >= maxPartsInFlight) await take();
-        if (zero) reading.push({ part: zeros.subarray(0, size), done: Promise.resolve() });
-        else {
-          while (free.length === 0) await take();
-          const buffer = free.pop() as Buffer;
-          const part = buffer.subarray(0, size);
-          const done = disk.read(offset, part);
-          // Avoid an unhandled rejection. The error is thrown when this read is awaited.
-          done.catch(() => {});
-          reading.push({ buffer, part, done });
-        }
-        offset += size;
+  for await (const { offset: start, length, zero } of extentsIn(disk, { offset: 0, length: disk.size })) {
+    const end = start + length;
+    for (let offset = start; offset < end; offset += partSize) {
+      signal.throwIfAborted();
+      const size = Math.min(partSize, end - offset);
+      if (reading.length >= maxPartsInFlight) await take();
+      if (zero) reading.push({ part: zeros.subarray(0, size), done: Promise.resolve() });
+      else {
+        while (free.length === 0) await take();
+        const buffer = free.pop() as Buffer;
+        const part = buffer.subarray(0, size);
+        const done = disk.read(offset, part);
+        // Avoid an unhandled rejection. The error is thrown when this read is awaited.
+        done.catch(() => {});
+        reading.push({ buffer, part, done });
       }
     }
   }
