@@ -18,6 +18,7 @@ import { dataPaths } from '../../packages/server/src/host/paths.ts';
 import { cgroupMounts } from '../../packages/server/src/host/process/cgroup.ts';
 import { controlGroupName } from '../../packages/server/src/host/process/cgroup-name.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { sleep, waitFor } from '../support/node/wait.ts';
 import {
@@ -34,7 +35,7 @@ const vmid = 1300;
 /** Maximum time from the fault until the guest's process exists on another node. */
 const failoverLimitSeconds = 20;
 
-const folder = join(tmpdir(), `ryf-${process.pid}`);
+const folder = newLabFolder();
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
 const reports = join(shared, 'reports');
 const image = join(shared, 'images', String(vmid), `vm-${vmid}-disk-0.raw`);

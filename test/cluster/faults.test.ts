@@ -11,7 +11,6 @@
  * @module-tag safety
  */
 import { copyFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
@@ -19,6 +18,7 @@ import { configBackups } from '../../packages/server/src/config-store/backup-fil
 import { dataPaths } from '../../packages/server/src/host/paths.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { Random } from '../stress/fuzz/random.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { sleep } from '../support/node/wait.ts';
 import { Clients } from './clients.ts';
@@ -32,7 +32,7 @@ const faultFilter = new RegExp(process.env.RYOKAN_CLUSTER_FAULTS ?? '');
 /** Maximum time for the nodes to converge after a fault ends. */
 const convergenceTimeoutMs = 5000;
 
-const folder = join(tmpdir(), `ryc-${process.pid}`);
+const folder = newLabFolder();
 const lab = (word: string) =>
   run(join(projectRoot, 'ryokan'), ['lab', word, '--data', folder], { timeout: 180_000 });
 const cluster = new LabCluster(folder);

@@ -11,10 +11,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
 import { chooseInMenu, logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { installRecordGuest } from '../support/vm/record-guest.ts';
 
-const folder = join(tmpdir(), `ryh-${process.pid}`);
+const folder = newLabFolder();
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 180_000 });

@@ -4,7 +4,6 @@
  * and takes screenshots.
  */
 import { writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
@@ -12,9 +11,10 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 
-const folder = join(tmpdir(), `ryb-${process.pid}`);
+const folder = newLabFolder();
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 /** Root password that is valid only on the lab machines, which get their own shadow file. */

@@ -6,15 +6,15 @@
  *
  * @module-tag safety
  */
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { sleep } from '../support/node/wait.ts';
 
-const folder = join(tmpdir(), `ryl-${process.pid}`);
+const folder = newLabFolder();
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const waitOptions = { timeout: 60_000, interval: 250 };

@@ -5,7 +5,6 @@
  * @module-tag safety
  */
 import { existsSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
@@ -21,9 +20,10 @@ import { openSqliteStore } from '../../packages/server/src/config-store/sqlite/s
 import { installedPath } from '../../packages/server/src/host/install-layout.ts';
 import { clusterFiles, dataPaths } from '../../packages/server/src/host/paths.ts';
 import { run } from '../../packages/server/src/host/process/exec.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { projectRoot } from '../support/node/node.ts';
 
-const folder = join(tmpdir(), `ryv-${process.pid}`);
+const folder = newLabFolder();
 const lab = (...words: string[]) =>
   run(join(projectRoot, 'ryokan'), ['lab', ...words, '--data', folder], { timeout: 300_000 });
 const eventually = <T>(check: () => T | Promise<T>) => vi.waitFor(check, { timeout: 90_000, interval: 1500 });

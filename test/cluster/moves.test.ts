@@ -11,12 +11,13 @@ import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
 import { backupGate } from '../support/node/backup-gate.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { waitFor } from '../support/node/wait.ts';
 
-const folder = join(tmpdir(), `ryv-${process.pid}`);
+const folder = newLabFolder();
 const shared = mkdtempSync(join(tmpdir(), 'ryokan-shared-'));
 const cluster = new LabCluster(folder);
 const lab = (word: string) =>

@@ -5,7 +5,6 @@
  * @module-tag safety
  */
 import { readdirSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
@@ -22,11 +21,12 @@ import {
   pressInDialog,
   uploadInDialog,
 } from '../support/browser/web-ui.ts';
+import { newLabFolder } from '../support/cluster/lab-folder.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildInstallerIso } from '../support/images/installer-iso.ts';
 import { projectRoot } from '../support/node/node.ts';
 
-const folder = join(tmpdir(), `ryw-${process.pid}`);
+const folder = newLabFolder();
 const ryokan = (...words: string[]) => run(join(projectRoot, 'ryokan'), words, { timeout: 240_000 });
 const lab = (...words: string[]) => ryokan('lab', ...words, '--data', folder);
 const cluster = new LabCluster(folder);

@@ -1,9 +1,9 @@
 /** Tests the lifecycle of the trial cluster that `./ryokan lab` creates, from `up` to `down`. */
 import { existsSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { newLabFolder } from '../../support/cluster/lab-folder.ts';
 import { formOf, HttpClient } from '../../support/node/http-client.ts';
 import { projectRoot } from '../../support/node/node.ts';
 
@@ -13,7 +13,7 @@ interface Status {
 }
 
 const program = join(projectRoot, 'ryokan');
-const data = join(tmpdir(), `ryl-${process.pid}`);
+const data = newLabFolder();
 const lab = async (...args: string[]) =>
   (await run(program, ['lab', ...args, '--data', data], { timeout: 120_000 })).stdout;
 const status = async () => JSON.parse(await lab('status', '--output-format', 'json')) as Status;

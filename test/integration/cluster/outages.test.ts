@@ -6,7 +6,6 @@
  * @module-tag safety
  */
 import { readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
@@ -16,10 +15,11 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { Victim } from '../../cluster/faults.ts';
 import { slowDisk } from '../../cluster/invariants/faults.ts';
+import { newLabFolder } from '../../support/cluster/lab-folder.ts';
 import { projectRoot } from '../../support/node/node.ts';
 import { sleep } from '../../support/node/wait.ts';
 
-const folder = join(tmpdir(), `ryo-${process.pid}`);
+const folder = newLabFolder();
 const lab = (word: string) =>
   run(join(projectRoot, 'ryokan'), ['lab', word, '--data', folder], { timeout: 240_000 });
 const eventually = <T>(check: () => Promise<T>) => vi.waitFor(check, { timeout: 90_000, interval: 500 });

@@ -5,7 +5,6 @@
  * @module-tag safety
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
@@ -14,10 +13,11 @@ import { controlGroupName } from '@ryokan/server/host/process/cgroup-name.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { canRun } from '../../cluster/can-run.ts';
+import { newLabFolder } from '../../support/cluster/lab-folder.ts';
 import { projectRoot, ryokanProgram } from '../../support/node/node.ts';
 import { sleep } from '../../support/node/wait.ts';
 
-const folder = join(tmpdir(), `ryw-${process.pid}`);
+const folder = newLabFolder();
 const configFolder = `${folder}-pve`;
 const ryokan = ryokanProgram(projectRoot);
 const [first, second] = new LabCluster(folder, 2).nodes as [LabNode, LabNode];

@@ -3,7 +3,6 @@
  * builds on the previous ones.
  */
 import { mkdir, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
 import { migrationOutlook } from '@ryokan/api/methods/migration/outlook.ts';
@@ -11,6 +10,7 @@ import { sendGuardRequest } from '@ryokan/server/cluster/fencing/guard.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { newLabFolder } from '../cluster/lab-folder.ts';
 import { rootHeaders } from '../cluster/lab-login.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
 import { writeBusyboxTemplate } from '../images/busybox-template.ts';
@@ -27,7 +27,7 @@ const movingVm = 100;
 const container = 200;
 
 export function defineClusterUpgradeTests(commit: string): void {
-  const lab = new LabCluster(join(tmpdir(), `ryu-${process.pid}`));
+  const lab = new LabCluster(newLabFolder());
   const nodes = lab.nodes.map((node) => new LabMember(node, projectRoot));
   const [first, second, third] = nodes as [LabMember, LabMember, LabMember];
   const shared = `${lab.folder}-shared`;
