@@ -9,6 +9,7 @@ import WebSocket from 'ws';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
+import { countColors, decodePng } from '../../support/vm/png.ts';
 
 let node: TestNode;
 let admin: ApiSession;
@@ -65,6 +66,16 @@ const waitForOutput = (text: () => string, pattern: RegExp, timeout = 20) =>
     timeout,
     what: () => `${pattern} in ${JSON.stringify(text().slice(-300))}`,
   });
+
+test('previews the screen of a VM for concurrent callers, and returns nothing without a display', async () => {
+  const preview = (vmid: number) =>
+    admin.call<{ screenshot?: string }>('GET', `${node.path}/qemu/${vmid}/screen`);
+  const colors = async () =>
+    countColors(decodePng(Buffer.from((await preview(101)).screenshot ?? '', 'base64')));
+  await expect.poll(colors, { timeout: 30_000 }).toBeGreaterThan(1);
+  await Promise.all([colors(), colors(), colors()]);
+  expect(await preview(100)).toEqual({});
+});
 
 describe('VNC console', () => {
   test("proxies the guest's VNC server over the WebSocket with password authentication", async () => {

@@ -314,6 +314,22 @@ export const qemuSendkey = defineMethod({
   cli: { command: 'qm sendkey', args: ['vmid', 'key'] },
 });
 
+export const qemuScreen = defineMethod({
+  id: 'qemu.screen',
+  verb: 'GET',
+  path: `${base}/screen`,
+  description: "Returns a picture of the guest's screen, reduced to at most 800 pixels on each side.",
+  params: Type.Object(guest),
+  returns: Type.Object({
+    screenshot: Type.Optional(
+      Type.String({ description: 'PNG, in base64. Absent if the VM is stopped or has no display.' }),
+    ),
+  }),
+  permission: consolePermission,
+  proxyTo: 'node',
+  extension: true,
+});
+
 export const qemuMonitor = defineMethod({
   id: 'qemu.monitor',
   verb: 'POST',

@@ -11,6 +11,7 @@ import {
   qemuList,
   qemuMonitor,
   qemuPending,
+  qemuScreen,
   qemuSendkey,
   qemuStatusCurrent,
   qemuStatusIndex,
@@ -27,16 +28,20 @@ import { readGuest, salvageGuest } from '../../../guests/core/guest-store.ts';
 import { authorizeAllocateSpace, authorizeSkiplock } from '../../../guests/core/permissions.ts';
 import { sectionOf } from '../../../guests/core/snapshots/section.ts';
 import type { GuestSummary } from '../../../guests/core/summary.ts';
+import { loadLocalGuest } from '../../../guests/guest.ts';
 import { describeInvalidVmValues, readQemuConfig } from '../../../guests/qemu/config.ts';
 import { parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { startCommand } from '../../../guests/qemu/lifecycle/planned-start.ts';
 import { requireRunningVm } from '../../../guests/qemu/lifecycle/power.ts';
+import { screenPreview } from '../../../guests/qemu/monitor/screen-preview.ts';
 import { authorizeVmConfigChange } from '../../../guests/qemu/permissions.ts';
 import type { QmpClient } from '../../../guests/qemu/qmp/client.ts';
+import { QmpError } from '../../../guests/qemu/qmp/client.ts';
 import { assertSpaceForNewDisks } from '../../../guests/qemu/resize.ts';
 import { qemuRunPaths } from '../../../guests/qemu/run-paths.ts';
 import { planUpdate, updateVm } from '../../../guests/qemu/update.ts';
 import { guestHaStatus } from '../../../ha/cluster-state.ts';
+import { Coalescer } from '../../../util/coalesce.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
@@ -228,6 +233,20 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
 function monitorHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const runMonitorCommand = async (vmid: number, line: string) =>
     humanCommand(await services.monitor.connection(vmid), line);
+  const previews = new Coalescer<Buffer | undefined>();
+  table.on(qemuScreen, async ({ vmid }) => {
+    const vm = loadLocalGuest(services, 'qemu', vmid);
+    try {
+      const png = await previews.run(String(vmid), async () =>
+        screenPreview(services.paths, vmid, await services.monitor.connection(vmid)),
+      );
+      return png ? { screenshot: png.toString('base64') } : {};
+    } catch (error) {
+      // QEMU refuses the command if the VM has no display.
+      if (error instanceof QmpError || !vm.isRunning()) return {};
+      throw error;
+    }
+  });
   const checkSendkey = ({ vmid, key, skiplock }: ParamsOf<typeof qemuSendkey>, call: Call): string => {
     authorizeSkiplock(call, skiplock);
     requireRunningVm(services, vmid);
