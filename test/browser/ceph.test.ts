@@ -29,7 +29,7 @@ afterAll(async () => {
 const button = (name: string) => page.getByRole('button', { name, exact: true });
 const row = (text: string) => page.getByRole('row').filter({ hasText: text });
 const showSection = (name: string) =>
-  page.locator('.ry-section-switch').getByText(name, { exact: true }).click();
+  page.getByRole('navigation', { name: 'Ceph' }).getByText(name, { exact: true }).click();
 
 test(
   'the wizard turns the unused disks into a storage',

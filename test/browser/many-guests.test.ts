@@ -149,7 +149,7 @@ test('finds guests, pages, settings and manual topics in both languages', async 
   expect((await find('web')).join()).toContain('Security › The Web UI');
   await find('language 日本語');
   await page.keyboard.press('Enter');
-  await page.getByRole('heading', { name: 'データセンター' }).waitFor();
+  await page.getByRole('navigation', { name: 'データセンター' }).waitFor();
   expect((await find('proxy'))[0]).toContain('プロキシ');
   await screenshot(page, 'palette-japanese');
   await page.keyboard.press('Enter');

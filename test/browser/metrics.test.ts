@@ -62,7 +62,7 @@ test('shows that a token is refused, and that the metrics arrive once it is corr
   await choose('Remove');
   await pressInDialog(page, 'Remove');
   await page.getByText('No metric servers').waitFor();
-  await page.getByRole('button', { name: 'Prometheus' }).click();
+  await page.getByRole('link', { name: 'Prometheus' }).click();
   await page.getByText(`127.0.0.1:${node.port}`).waitFor();
   await screenshot(page, 'metrics-prometheus');
 });

@@ -23,6 +23,8 @@ afterAll(async () => {
   await machine?.remove();
 });
 
+const openPart = (name: string) =>
+  page.getByRole('navigation', { name: 'SDN' }).getByRole('link', { name, exact: true }).click();
 const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
 async function submit(button: string, fields: Record<string, string> = {}): Promise<void> {
   for (const [id, text] of Object.entries(fields)) await page.locator(`#${id}`).fill(text);
@@ -40,7 +42,7 @@ test('creates a private network from its name, then edits it and discards the ch
   );
   await screenshot(page, 'sdn-diagram');
 
-  await press('Subnets');
+  await openPart('Subnets');
   await press('Reserve address');
   await submit('Save', { ip: '10.78.0.9' });
   await page.getByRole('row', { name: /10.78.0.9 Reserved/ }).waitFor();
@@ -55,12 +57,12 @@ test('creates a private network from its name, then edits it and discards the ch
   });
   await page.getByRole('row', { name: /10.78.0.254.*To be changed/ }).waitFor();
 
-  await press('Firewall');
+  await openPart('Firewall');
   await press('Add rule');
   await submit('Save');
 
   // The bridge is hidden by the second choice, and the server would refuse it.
-  await press('Zones and VNets');
+  await openPart('Zones and VNets');
   await press('Add zone');
   await page.locator('#type').selectOption('vlan');
   await page.locator('#bridge').fill('vmbr0');

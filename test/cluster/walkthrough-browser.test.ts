@@ -124,7 +124,8 @@ async function addBackupStorage(): Promise<void> {
 
 async function createVm(): Promise<void> {
   const iso = await buildInstallerIso(testCacheDir());
-  await followChecklist('Start with a VM');
+  await open('/datacenter/summary');
+  await button('Create VM').click();
   await page.getByRole('textbox', { name: 'Name', exact: true }).fill('web');
   await expect.poll(() => page.getByRole('spinbutton', { name: /VMID/ }).inputValue(), slow).toBe('100');
   await button('Next').click();

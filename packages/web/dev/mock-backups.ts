@@ -3,9 +3,9 @@ import { fail, ok, type Route } from './mock-reply.ts';
 
 const now = () => Math.floor(Date.now() / 1000);
 const day = 86_400;
-/** A black PNG of 320 × 200 pixels. */
-const blackScreen =
-  'iVBORw0KGgoAAAANSUhEUgAAAUAAAADIAQAAAACxfwUGAAAAHklEQVR42u3BAQ0AAADCoPdPbQ8HFAAAAAAAAADwYiAIAAFD65fuAAAAAElFTkSuQmCC';
+/** A login prompt as a PNG of 320 × 200 pixels. */
+const loginScreen =
+  'iVBORw0KGgoAAAANSUhEUgAAAUAAAADIAQAAAACxfwUGAAABQElEQVR42u2UsWrDMBCGjw6eMmS8IQ/hKZjihzEdbvIcNAjTRzM13GT6Ag0hU+ZOJUNwe5IoTUhxVOjU/t8gy+aT7rDETwTA3+ZIe7ZHrUqvYULsbdgT03JJfCa21IRXOWiaUKU2NFRRWdrwhdhH4+lN7+KEXBFFF0R3LnpXuS31kxZNtR0H4oIG76zq6aTnpUVbXgj1O100LKMQ1zRoa2JZXoqTsBfaPSsHsY47TjJdi72w7aOqZRA5iC+90IzYPHzu+K3YahRF1VbEHpXeNYjr9YV49L7eCN2rf5xq2QzUefsTnjparbou89SK3ONd5N8DAMA1IQst3/imGLKQ80SXrHk1ZSH7TbW9IcYsZB1Z5gunLMwQU8T9TJzvMWVhhpiysLaUlF+OuDH2kSE6XHoAAAAAAAAAAAAAAAD4F3wAOJeHiMNqlLkAAAAASUVORK5CYII=';
 
 /** Time of the last boot test of every guest. */
 export const testTime = Date.parse('2026-12-03T01:10:00Z') / 1000;
@@ -114,7 +114,8 @@ export const backupRoutes: Route[] = [
       ]);
     },
   ],
-  ['GET /nodes/([^/]+)/vzdump/boot-test/(\\d+)', () => ok({ screenshot: blackScreen })],
+  ['GET /nodes/([^/]+)/qemu/(\\d+)/screen', () => ok({ screenshot: loginScreen })],
+  ['GET /nodes/([^/]+)/vzdump/boot-test/(\\d+)', () => ok({ screenshot: loginScreen })],
   ['GET /cluster/backup-info/not-backed-up', () => ok([])],
   [
     'GET /cluster/backup-info/guests',

@@ -22,7 +22,7 @@ const objects = [
     `summary guests shell system network disks disks?part=pools disks?part=multipath ceph firewall certificates
      updates updates?part=history repositories tasks logs logs?part=access logs?part=report`,
   ],
-  ['/qemu/100', 7, `${guestViews} serial hardware cloudinit agent`],
+  ['/qemu/101', 7, `${guestViews} serial hardware cloudinit agent`],
   ['/lxc/200', 7, `${guestViews} resources network dns`],
   ['/storage/pve1/local', 8, 'summary iso vztmpl backup permissions'],
 ] as const;
@@ -49,6 +49,14 @@ const crampedMenus = () =>
 test('opens every earlier URL, with menus that fit a laptop in Japanese', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/tasks', laptop, 'ja');
+    // The sample data has no container.
+    await page.route('**/cluster/resources*', async (route) => {
+      const { data } = await (await route.fetch()).json();
+      const container = { id: 'lxc/200', type: 'lxc', vmid: 200, node: 'pve1', status: 'stopped' };
+      await route.fulfill({ json: { data: [...data, container] } });
+    });
+    await page.reload();
+    await page.locator('h1').waitFor();
     expect(await page.locator('.ry-section-links a').count()).toBeLessThanOrEqual(10);
     for (const [base, maxTabs, views] of objects) {
       for (const url of views.split(/\s+/).map((view) => `${base}/${view}`)) {
@@ -59,3 +67,37 @@ test('opens every earlier URL, with menus that fit a laptop in Japanese', async 
     }
   });
 }, 180_000);
+
+test('shows findings, guests and free capacity on the first screen, and a guest with its ways in', async () => {
+  await withServer(1000, async (server) => {
+    const { page } = await open(server, '/datacenter/summary', laptop, 'ja');
+    const expectInView = async (selector: string) => {
+      const bottomOf = (what: string) =>
+        page
+          .locator(what)
+          .first()
+          .evaluate((element) => element.getBoundingClientRect().bottom);
+      expect(await bottomOf(selector), selector).toBeLessThan(await bottomOf('main'));
+    };
+    for (const selector of ['.ry-strip', '.ry-health', '.ry-panel:has(td .ry-object-link)'])
+      await expectInView(selector);
+    await visit(page, '/qemu/100/summary');
+    for (const selector of ['.ry-screen-preview img', 'text=ssh root@192.0.2.10'])
+      await expectInView(selector);
+  });
+});
+
+test('offers a user of guests only the sections that they may open, by keyboard', async () => {
+  await withServer(3, async (server) => {
+    const { page } = await open(server, '/datacenter/tasks', laptop);
+    const session = { username: 'kai@pve', csrf: 'x', cap: { vms: { 'VM.Audit': 1 } }, renewed: Date.now() };
+    await page.addInitScript((text) => localStorage.setItem('ryokan.session', text), JSON.stringify(session));
+    await page.goto(`${server.url}/datacenter/users?part=groups`);
+    await page.waitForURL('**/datacenter/summary');
+    const sections = page.getByRole('navigation', { name: 'Datacenter' });
+    expect(await sections.textContent()).not.toMatch(/Storage|Networks|Cluster|Settings/);
+    await sections.getByRole('link', { name: 'Overview' }).press('Tab');
+    await page.keyboard.press('Enter');
+    await page.getByRole('heading', { level: 1, name: 'Guests' }).waitFor();
+  });
+});

@@ -23,7 +23,7 @@ const browser = await launchBrowser();
 try {
   for (const language of ['en', 'ja']) {
     const context = await browser.newContext({
-      viewport: { width: 1440, height: 640 },
+      viewport: { width: 1366, height: 768 },
       locale: language,
       timezoneId: 'UTC',
       colorScheme: 'light',

@@ -50,7 +50,7 @@ test('does not claim health when the findings cannot be read, and hides the chec
   await withServer(0, async (server) => {
     const { page } = await open(server, '/datacenter/summary');
     await page.getByText('No problems', { exact: true }).waitFor();
-    await page.getByRole('link', { name: 'Start with a VM' }).waitFor();
+    await page.getByRole('button', { name: 'Launch tiny' }).waitFor();
     await page.getByRole('button', { name: 'Hide', exact: true }).click();
     await page.getByRole('heading', { name: 'First steps' }).waitFor({ state: 'detached' });
     await page.route('**/cluster/health', (route) =>

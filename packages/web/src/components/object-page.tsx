@@ -43,16 +43,10 @@ export function ObjectPage(props: {
         <div className="ry-page-actions">{props.actions}</div>
       </header>
       {groups.length > 1 ? (
-        <TabBar label={t('nav.tabs')} basePath={basePath} tabs={groups} tab={siblings[0]?.key} />
+        <TabBar label={t('nav.tabs')} prefix={`${basePath}/`} tabs={groups} tab={siblings[0]?.key} />
       ) : null}
-      {open && siblings.length > 1 ? (
-        <TabBar
-          isSecondary
-          label={t('nav.subtabs', { name: groupOf(open) })}
-          basePath={basePath}
-          tabs={siblings}
-          tab={tab}
-        />
+      {siblings.length > 1 ? (
+        <TabBar isSecondary label={t('nav.subtabs')} prefix={`${basePath}/`} tabs={siblings} tab={tab} />
       ) : null}
       <div className="ry-page-body">
         <Suspense fallback={<Loading />}>{props.children}</Suspense>

@@ -29,7 +29,8 @@ export function useOpenTab(pages: object): string {
 
 export function TabBar(props: {
   label: string;
-  basePath: string;
+  /** The part of each URL before the key. */
+  prefix: string;
   tabs: readonly PageTab[];
   tab: string | undefined;
   isSecondary?: boolean;
@@ -48,7 +49,7 @@ export function TabBar(props: {
       <ul>
         {props.tabs.map(({ key, title }) => (
           <li key={key}>
-            <Link to={`${props.basePath}/${key}`} aria-current={key === tab ? 'page' : undefined}>
+            <Link to={props.prefix + key} aria-current={key === tab ? 'page' : undefined}>
               {title}
             </Link>
           </li>

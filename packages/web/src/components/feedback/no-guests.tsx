@@ -16,7 +16,9 @@ export function NoGuests({ node }: { node?: string }) {
       action={
         hasAreaPrivilege('vms', 'VM.Allocate') ? (
           <>
-            <Button onClick={() => navigate(`/create/launch${query}`)}>{t('create.launch')}</Button>
+            <Button onClick={() => navigate(`/create/launch?image=qemu/tiny${query.replace('?', '&')}`)}>
+              {t('summary.launchTiny')}
+            </Button>
             <Button variant="secondary" onClick={() => navigate(`/create/qemu${query}`)}>
               {t('create.vm')}
             </Button>

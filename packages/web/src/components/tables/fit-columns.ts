@@ -1,4 +1,4 @@
-/** Leaves out optional columns of a table that is too narrow, for example beside the side navigation. */
+/** Leaves out optional columns of a table that is too narrow, for example in a side column. */
 import { type RefObject, useLayoutEffect, useState } from 'react';
 
 interface ColumnSize {

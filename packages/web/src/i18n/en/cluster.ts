@@ -24,8 +24,8 @@ export const cluster = {
     'Every change is written to the disks of a majority of these members. 99% of the writes complete within the write time.',
   'cluster.info': 'Join information',
   'cluster.infoAbout':
-    'Copy this text. On the new node, open Datacenter → Cluster, select Join cluster and paste it. It is valid for one hour. Treat it like a password.',
-  'cluster.infoHelp': 'On a node of the cluster: Datacenter → Cluster → Join information.',
+    'Copy this text. On the new node, open Cluster, select Join cluster and paste it. It is valid for one hour. Treat it like a password.',
+  'cluster.infoHelp': 'On a node of the cluster: Cluster → Join information.',
   'cluster.infoWrong': 'This is not valid join information. Copy the whole text again.',
   'cluster.join': 'Join cluster',
   'cluster.joinAbout':

@@ -19,7 +19,7 @@ export const devices = {
   'directory.directIo': 'Direct I/O',
   'directory.directIoHelp': "Files that the guest opens with O_DIRECT bypass the node's page cache.",
   'directory.mountHelp': 'To mount it in the guest: mount -t virtiofs {{tag}} /mnt',
-  'directory.noMapping': 'No directory mappings available. Create one under Datacenter → Mappings.',
+  'directory.noMapping': 'No directory mappings available. Create one under Settings → Mappings.',
   'directory.notHere': 'not available on {{node}}',
   'directory.xattr': 'Extended attributes',
   'disk.aio': 'Async I/O',

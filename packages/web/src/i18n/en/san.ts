@@ -35,5 +35,5 @@ export const san = {
     'Enlarge the LUN on the array first. {{storage}} is extended once every node sees the new size.',
   'san.otherMaps': 'Multipath devices that are not managed here: {{total}}',
   'san.none': 'No SAN is configured on this node',
-  'san.noneBody': 'To add one, choose Connect SAN under Datacenter → Storage.',
+  'san.noneBody': 'To add one, choose Connect SAN under Storage.',
 } as const;

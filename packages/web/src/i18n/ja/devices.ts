@@ -20,8 +20,7 @@ export const devices = {
   'directory.directIo': 'ダイレクト I/O',
   'directory.directIoHelp': 'ゲストが O_DIRECT で開いたファイルは、ノードのページキャッシュを経由しません。',
   'directory.mountHelp': 'ゲストでのマウント方法: mount -t virtiofs {{tag}} /mnt',
-  'directory.noMapping':
-    'ディレクトリマッピングがありません。「データセンター」>「マッピング」で作成してください。',
+  'directory.noMapping': 'ディレクトリマッピングがありません。「設定 → マッピング」で作成してください。',
   'directory.notHere': '{{node}} では利用不可',
   'directory.xattr': '拡張属性',
   'disk.aio': '非同期 I/O',

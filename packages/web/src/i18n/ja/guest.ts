@@ -76,8 +76,10 @@ export const guest = {
   'summary.containers': 'コンテナ',
   'summary.cpusUsed': '{{used}} / {{total}} CPU',
   'summary.cpus_other': '{{count}} CPU',
-  'summary.firstGuest': '仮想マシンは ISO イメージからインストールし、コンテナはテンプレートから作成します。',
+  'summary.firstGuest': '組み込みイメージ tiny は、ダウンロードせずに起動できる小さな Linux です。',
+  'summary.free': '使用 (空き {{free}})',
   'summary.guests': 'ゲスト',
+  'summary.launchTiny': 'tiny を起動',
   'summary.machines': '仮想マシン',
   'summary.noGuests': 'ゲストはありません',
   'summary.nodes': 'ノード',
@@ -116,6 +118,9 @@ export const guest = {
   'connect.forwardHelp':
     'ノードに接続できるすべてのコンピュータから、このゲストの SSH に接続できるようになります。',
   'connect.forwardFailed': 'ポートを転送できませんでした',
+  'connect.console': 'コンソールを開く',
+  'connect.stopped': '接続するには、ゲストを起動してください。',
+  'connect.windows': 'コンソールを使うか、Windows でリモートデスクトップを有効にしてください。',
   'connect.ready': 'SSH で接続できます。',
   'portForward.title': 'ポート転送',
 } as const;

@@ -56,7 +56,7 @@ export default function DatacenterPage() {
   const offered = datacenterTabs(t);
   const section = offered.find(({ key }) => key === tab)?.group;
   if (!section) return <Navigate to="/datacenter/summary" replace />;
-  const unused = unusedClusterTabs(rows);
+  const unused = section === t('tab.cluster') ? [] : unusedClusterTabs(rows);
   const views = offered
     .filter(({ group }) => group === section)
     .map(({ key, title }) => ({ key, title, unlisted: unused.includes(key) }));

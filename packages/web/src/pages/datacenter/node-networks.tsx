@@ -1,4 +1,5 @@
 import { useNodeNames } from '../../api/hooks.ts';
+import { useCan } from '../../api/privileges.ts';
 import { UnlessOffline } from '../../components/feedback/unless-offline.tsx';
 import { useT } from '../../i18n/index.ts';
 import NodeNetwork from '../node/network/network.tsx';
@@ -7,7 +8,9 @@ import { Sections } from './section.tsx';
 /** The bridges and interfaces of each node, which users expect next to the other networks. */
 export default function NodeNetworks() {
   const t = useT();
-  const sections = useNodeNames().map((node) => ({
+  const can = useCan();
+  const nodes = useNodeNames().filter((node) => can(`/nodes/${node}`, 'Sys.Audit'));
+  const sections = nodes.map((node) => ({
     key: node,
     title: node,
     content: (
@@ -16,9 +19,5 @@ export default function NodeNetworks() {
       </UnlessOffline>
     ),
   }));
-  return sections.length > 1 ? (
-    <Sections label={t('column.node')} sections={sections} />
-  ) : (
-    sections[0]?.content
-  );
+  return nodes.length > 0 ? <Sections label={t('column.node')} sections={sections} /> : null;
 }

@@ -15,6 +15,7 @@ import { Checklist, useChecklist } from './checklist/checklist.tsx';
 import { HealthOverview, useHealth } from './health/overview.tsx';
 import { type Totals, totalsOf } from './totals.ts';
 
+/** Shows on the first screen how much capacity is left, what needs attention, and what is running. */
 export default function DatacenterSummary() {
   const { rows, loaded } = useResources();
   const health = useHealth();
@@ -23,19 +24,19 @@ export default function DatacenterSummary() {
   if (!loaded || health.isLoading || checklist.isLoading) return <Loading />;
   const nodes = rows.filter((row) => row.type === 'node');
   return (
-    <div className="ry-summary">
-      <HealthOverview health={health} />
-      <Checklist steps={checklist.steps} />
+    <div className="ry-summary ry-overview">
       <TotalsStrip totals={totalsOf(rows)} />
       <Columns
         side={
           <>
+            <GuestOverview rows={rows.filter(isGuest)} all="/datacenter/search?kind=guest" most={9} />
             <Nodes nodes={nodes} />
-            <RecentFailures />
           </>
         }
       >
-        <GuestOverview rows={rows.filter(isGuest)} all="/datacenter/search?kind=guest" most={18} />
+        <HealthOverview health={health} steps={checklist.steps} />
+        <Checklist steps={checklist.steps} />
+        <RecentFailures />
       </Columns>
     </div>
   );
@@ -53,7 +54,7 @@ function TotalsStrip({ totals }: { totals: Totals }) {
   const { guests, cpu, memory, storage } = totals;
   const share = (usage: Usage) => usage.used / usage.total;
   const bytes = (usage: Usage) =>
-    t('summary.of', { used: format.bytes(usage.used), total: format.bytes(usage.total) });
+    t('summary.free', { free: format.bytes(Math.max(0, usage.total - usage.used)) });
   const states = [
     [guests.running, 'good'],
     [guests.paused + guests.troubled, 'warn'],

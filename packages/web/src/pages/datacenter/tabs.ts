@@ -63,7 +63,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
   ];
 }
 
-/** Returns the tabs that the navigation of a single node omits. Links and the palette still open them. */
+/** Returns the tabs that a single node lists only under Cluster, if at all. Links and the palette still open them. */
 export function unusedClusterTabs(rows: readonly Resource[]): string[] {
   if (rows.filter(({ type }) => type === 'node').length > 1) return [];
   const usesHa = rows.some(({ hastate }) => hastate !== undefined);

@@ -18,7 +18,7 @@ import { Facts, Panel } from '../../components/facts.tsx';
 import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
-import { Connection } from './connection.tsx';
+import { ConnectCard } from './connect-card.tsx';
 import type { GuestTabProps } from './guest-page.tsx';
 import { Notes } from './notes.tsx';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
@@ -81,24 +81,9 @@ export function GuestSummary(
         // that the list does not have yet.
         warning={textIn(guest, 'warning') ?? textIn(current ?? {}, 'warning')}
       />
-      <Strip>
-        <UsageFigure
-          label={t('column.cpu')}
-          share={running ? (metrics.cpu ?? 0) : 0}
-          detail={t('summary.cpus', { count })}
-        />
-        <ByteUsageFigure label={t('column.memory')} used={running ? metrics.mem : 0} total={metrics.maxmem} />
-        {props.figures}
-        <TrafficFigures running={running} measured={metrics} />
-      </Strip>
       <Columns
         side={
           <>
-            {running && config && !String(config.ostype).startsWith('w') ? (
-              <Panel title={t('connect.title')}>
-                <Connection key={guest.vmid} guest={guest} title="SSH" />
-              </Panel>
-            ) : null}
             <Panel title={t('summary.details')}>
               <Facts rows={[...props.facts, forwarding]} />
             </Panel>
@@ -106,6 +91,21 @@ export function GuestSummary(
           </>
         }
       >
+        {guest.template ? null : <ConnectCard guest={guest} running={running} />}
+        <Strip>
+          <UsageFigure
+            label={t('column.cpu')}
+            share={running ? (metrics.cpu ?? 0) : 0}
+            detail={t('summary.cpus', { count })}
+          />
+          <ByteUsageFigure
+            label={t('column.memory')}
+            used={running ? metrics.mem : 0}
+            total={metrics.maxmem}
+          />
+          {props.figures}
+          <TrafficFigures running={running} measured={metrics} />
+        </Strip>
         <ProtectionCard guest={guest} state={state} />
         <GuestPlots guest={guest} />
       </Columns>

@@ -126,8 +126,7 @@ export const health = {
     '1 つの障害で両方を失わないように、別のディスクまたは別のマシンにバックアップしてください。',
   'health.someWithoutJob': 'どのバックアップジョブの対象にもなっていないゲストがあります。',
   'health.allWithoutJob': 'バックアップジョブの対象になっているゲストがありません。',
-  'health.withoutJobRemedy':
-    '「データセンター」の「バックアップ」で、ゲストを有効なジョブに追加してください。',
+  'health.withoutJobRemedy': '「保護 → バックアップ」で、ゲストを有効なジョブに追加してください。',
   'health.noDiskBackedUp':
     'すべてのディスクが除外されているため、バックアップに設定しか含まれないゲストがあります。',
   'health.noDiskBackedUpRemedy': 'データのあるディスクで、オプション「backup」を有効にしてください。',

@@ -69,14 +69,14 @@ export const notification = {
   'notification.defaultMatcherDisabled':
     'マッチャー「{0}」が無効なため、「{1}」には通知が届きません。マッチャーを有効にするか、ターゲットを別のマッチャーに追加してください。',
   'notification.targetRemedy':
-    '「データセンター → 通知」でメールサーバか Webhook を追加し、動作しないターゲットは修正するか無効にしてください。',
+    '「設定 → 通知」でメールサーバか Webhook を追加し、動作しないターゲットは修正するか無効にしてください。',
   'notification.targetUnusable': 'ターゲット「{0}」に通知を送信できません。',
   'notification.templateTooLarge': 'テンプレートの出力が大きすぎます',
   'notification.undelivered':
-    '「{0}」への通知が {1} 件配信されていません。「データセンター → 通知」の履歴を確認してください。',
+    '「{0}」への通知が {1} 件配信されていません。「設定 → 通知」の履歴を確認してください。',
   'notification.undeliveredRemedy':
     'ターゲットかそのサーバを修正してから、失敗した通知を履歴から再送してください。',
-  'notification.matcherRemedy': '「データセンター → 通知」でマッチャーを修正してください。',
+  'notification.matcherRemedy': '「設定 → 通知」でマッチャーを修正してください。',
   'notification.impossibleRules':
     'マッチャー「{0}」のルールを満たす通知はありません。複数の値のいずれかに一致させるには、warning,error のように 1 つのルールに列挙するか、いずれかのルールに一致すればよい設定にしてください。',
   'notification.matcherNeverMatches': 'マッチャー「{0}」からは通知が一切送信されません。',

@@ -72,11 +72,13 @@ export function Checklist({ steps }: { steps: readonly Step[] }) {
     >
       <ol>
         {steps.map(({ texts: [title, about, action], path, isDone }, index) => (
-          <li key={title} className={isDone ? 'ry-step-done' : undefined}>
-            <strong>
-              {index + 1}. {t(title)}
-            </strong>
-            <p className="ry-subtle">{t(about)}</p>
+          <li key={title}>
+            <div>
+              <strong className={isDone ? 'ry-subtle' : undefined}>
+                {index + 1}. {t(title)}
+              </strong>
+              {isDone ? null : <p className="ry-subtle">{t(about)}</p>}
+            </div>
             {isDone ? <Badge tone="good">{t('checklist.done')}</Badge> : <Link to={path}>{t(action)}</Link>}
           </li>
         ))}

@@ -1,14 +1,22 @@
-/** The steps from an empty node to a protected guest. Each one is derived from the actual state. */
-import { isGuest, type Resource } from '../../../api/rows.ts';
+/** The steps that prepare a new node for guests and their backups. Each one is derived from the actual state. */
+import type { Resource } from '../../../api/rows.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
-import type { Report } from '../health/severity.tsx';
+import { localId } from '../health/groups.ts';
+import type { Finding, Report } from '../health/severity.tsx';
 
 export interface Step {
   readonly texts: readonly [title: PlainKey, about: PlainKey, action: PlainKey];
   readonly path: string;
   /** Undefined while the state is unknown. */
   readonly isDone: boolean | undefined;
+  /** Matches the IDs of the findings that ask for the same action. */
+  readonly findings?: RegExp;
 }
+
+/** Checks whether an open step already says what the finding says. A critical finding is never a mere step. */
+export const isOpenStep = (steps: readonly Step[], found: Finding): boolean =>
+  found.severity !== 'danger' &&
+  steps.some(({ isDone, findings }) => !isDone && findings?.test(localId(found)));
 
 export interface StepSources {
   readonly rows: readonly Resource[];
@@ -41,21 +49,19 @@ export function stepsOf({ rows, report, hasBackupJob, hasDelivered, hasRecoveryK
       texts: ['checklist.storage', 'checklist.storageAbout', 'checklist.storageAction'],
       path: '/datacenter/storage',
       isDone: hasBackupStorage(rows),
-    },
-    {
-      texts: ['checklist.guest', 'checklist.guestAbout', 'checklist.guestAction'],
-      path: '/create/qemu',
-      isDone: rows.some((row) => isGuest(row) && !row.template),
+      findings: /^backups-same-disk-local$/,
     },
     {
       texts: ['checklist.backup', 'checklist.backupAbout', 'checklist.backupAction'],
       path: '/datacenter/backups',
       isDone: hasBackupJob,
+      findings: /^backups-no-job$/,
     },
     {
       texts: ['checklist.notification', 'checklist.notificationAbout', 'checklist.notificationAction'],
       path: '/datacenter/notifications',
       isDone: hasDelivered,
+      findings: /^(notification-target-mail-to-root|system-mail)$/,
     },
     {
       texts: ['checklist.key', 'checklist.keyAbout', 'checklist.keyAction'],

@@ -95,7 +95,7 @@ export function FindingTable(props: {
           <button type="button" className="ry-finding-link" onClick={() => showDetails(group.findings)}>
             {heading(group.findings)}
           </button>
-          <Context group={group} />
+          <Context group={group}>{inline && !isNarrow ? remedy(group) : null}</Context>
           {isNarrow ? (
             <div className="ry-finding-line">
               <Severity found={group.first} />
@@ -126,7 +126,7 @@ export function FindingTable(props: {
         label={t('findings.title')}
         rows={groups}
         rowKey={({ key }) => key}
-        columns={inline ? columns : [...columns, since]}
+        columns={inline ? columns.slice(0, 2) : [...columns, since]}
         {...(inline ? { inline } : { filterBy: searched, initialSort: { key: 'severity' } })}
         menu={{
           nameOf: ({ findings }) => heading(findings),
@@ -200,7 +200,7 @@ function Remedy(props: { findings: Findings; onOpen: (open: Open) => void; child
 }
 
 /** Names the affected nodes and guests, and shows the evidence if all findings have the same. */
-function Context({ group: { first, findings } }: { group: FindingGroup }) {
+function Context({ group: { first, findings }, children }: { group: FindingGroup; children: ReactNode }) {
   const t = useT();
   const { rows } = useResources();
   const vmids = guestsOf(findings);
@@ -231,6 +231,7 @@ function Context({ group: { first, findings } }: { group: FindingGroup }) {
         <span>{t('findings.more', { count: vmids.length - maxNamedGuests })}</span>
       ) : null}
       {evidence === undefined ? null : <Evidence text={evidence} />}
+      {children}
     </div>
   );
 }

@@ -3,7 +3,7 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { describe, expect, test } from 'vitest';
 import { condition, type Resource } from '../../../api/rows.ts';
 import type { Translate } from '../../../i18n/index.ts';
-import { stepsOf } from '../checklist/steps.ts';
+import { isOpenStep, stepsOf } from '../checklist/steps.ts';
 import { findingsOfNode, groupFindings } from './groups.ts';
 import { remedyPage } from './remedies.ts';
 import type { Finding, Report } from './severity.tsx';
@@ -184,6 +184,16 @@ test('the checklist leaves a step unknown without a bridge check, and for an unr
     hasRecoveryKey: undefined,
   });
   expect(steps.slice(0, 2).map(({ isDone }) => isDone)).toEqual([undefined, undefined]);
+});
+
+test('a warning gives way to the checklist only while its step is open', () => {
+  const steps = (hasBackupJob: boolean) =>
+    stepsOf({ rows, report: undefined, hasBackupJob, hasDelivered: true, hasRecoveryKey: true });
+  const noJob = found('backups', 'backups-no-job');
+  expect(isOpenStep(steps(false), noJob)).toBe(true);
+  expect(isOpenStep(steps(true), noJob)).toBe(false);
+  expect(isOpenStep(steps(false), { ...noJob, severity: 'danger' })).toBe(false);
+  expect(isOpenStep(steps(false), overdue(100))).toBe(false);
 });
 
 test('a replica on an offline node is at risk before its next run is due', () => {

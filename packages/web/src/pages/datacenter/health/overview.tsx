@@ -12,12 +12,15 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
+import { isOpenStep, type Step } from '../checklist/steps.ts';
 import { FindingTable } from './finding-table.tsx';
 import { type FindingGroup, groupFindings, isMuted, isMutedProblem } from './groups.ts';
 import { type Report, useReport } from './severity.tsx';
 import { verdictOf, vitalsOf } from './vitals.ts';
 
 const maxShown = 5;
+/** Fewer findings fit on the first screen below the answers. */
+const maxShownInOverview = 3;
 const verdicts = {
   danger: ['bad', 'findings.verdict.danger'],
   warning: ['warn', 'findings.verdict.warning'],
@@ -37,7 +40,7 @@ export function useHealth() {
 export type Health = ReturnType<typeof useHealth>;
 
 /** Shows whether the datacenter is safe: an answer for each area, and the most urgent findings. */
-export function HealthOverview({ health }: { health: Health }) {
+export function HealthOverview({ health, steps }: { health: Health; steps: readonly Step[] }) {
   const { audits, report } = health;
   const t = useT();
   const { rows } = useResources();
@@ -48,13 +51,16 @@ export function HealthOverview({ health }: { health: Health }) {
   const hasReplicas = replicaTargets && replicaTargets.length > 0;
   const vitals = vitalsOf({ rows, audits, report, hasReplicas, replicaTargets }, t);
   const groups = report && groupFindings(report.findings, offlineNodes);
-  const urgent = (groups ?? []).filter(({ first }) => !isMuted(first) && first.severity !== 'info');
+  const urgent = (groups ?? []).filter(
+    ({ first, findings }) =>
+      !isMuted(first) && first.severity !== 'info' && !findings.every((found) => isOpenStep(steps, found)),
+  );
   return (
     <HealthPanel
       health={health}
       status={verdictOf(vitals, groups)}
       total={groups?.length}
-      groups={urgent}
+      groups={urgent.slice(0, maxShownInOverview)}
       hasMuted={groups?.some(isMutedProblem)}
     >
       {report?.findings
