@@ -20,7 +20,7 @@ export async function firstBootCommand(args: string[]): Promise<number> {
   return 0;
 }
 
-const noMailNotice = 'No email is sent until you add a mail server under Datacenter > Notifications.';
+const noMailNotice = 'No email is sent until you add a mail server under Settings > Notifications.';
 const seeJournal = "See 'journalctl -u ryokan-first-boot'.";
 
 export async function firstBoot(

@@ -78,8 +78,8 @@ export const successRows = ({ network }: Plan, t: Translate): Row[] => [
   gap,
   note(
     t(
-      'The node sends no email until you add a mail server under Datacenter > Notifications.',
-      '「データセンター」の「通知」でメールサーバを追加するまで、メールは送信されません。',
+      'The node sends no email until you add a mail server under Settings > Notifications.',
+      '「設定 → 通知」でメールサーバを追加するまで、メールは送信されません。',
     ),
     'warning',
   ),

@@ -28,7 +28,7 @@ export const metricServersCheck = (sender: Pick<MetricSender, 'deliveries'>): He
               isCommon: true,
               remedy: msg(
                 'metrics.undeliveredRemedy',
-              )`Check the server, or correct or disable it under Datacenter, Metrics.`,
+              )`Check the server, or correct or disable it under Settings → Metrics.`,
             },
           )
         : [],

@@ -35,7 +35,7 @@ export const notificationDeliveryCheck = (store: ConfigStore, root: string, now 
 
 const targetRemedy = msg(
   'notification.targetRemedy',
-)`Under Datacenter → Notifications, add a mail server or a webhook, and correct or disable the targets that do not work.`;
+)`Under Settings → Notifications, add a mail server or a webhook, and correct or disable the targets that do not work.`;
 const targetUnusable = (name: string) =>
   msg('notification.targetUnusable')`Notifications cannot be sent to the target '${name}'.`;
 
@@ -118,7 +118,7 @@ function matcherFindings(matcher: Section): Finding[] {
           'notification.matcherUnknownName',
         )`The matcher '${matcher.id}' tests for a field or type that does not exist.`
       : msg('notification.matcherNeverMatches')`The matcher '${matcher.id}' never sends a notification.`;
-  const remedy = msg('notification.matcherRemedy')`Correct the matcher under Datacenter → Notifications.`;
+  const remedy = msg('notification.matcherRemedy')`Correct the matcher under Settings → Notifications.`;
   const evidence = joinTexts(problems, '\n');
   return [
     finding(`notification-matcher-${matcher.id}`, 'warning', text, { evidence, remedy, isCommon: true }),
@@ -149,7 +149,7 @@ function deliveryFindings(store: ConfigStore, deliveries: readonly Delivery[], n
     if (!undelivered[0]) return [];
     const text = msg(
       'notification.undelivered',
-    )`Notifications to '${name}' have not been delivered (${undelivered.length}). See the history under Datacenter → Notifications.`;
+    )`Notifications to '${name}' have not been delivered (${undelivered.length}). See the history under Settings → Notifications.`;
     const remedy = msg(
       'notification.undeliveredRemedy',
     )`Correct the target or its server, then send the failed notifications again from the history.`;

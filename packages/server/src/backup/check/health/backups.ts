@@ -168,7 +168,7 @@ function uncoveredFindings(vmids: readonly number[], hasCoveredGuests: boolean):
   const text = hasCoveredGuests
     ? msg('health.someWithoutJob')`Some guests are in no backup job.`
     : msg('health.allWithoutJob')`No guest is in a backup job.`;
-  const advice = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Datacenter → Backups.`;
+  const advice = msg('health.withoutJobRemedy')`Add the guests to an enabled job under Protection → Backups.`;
   const severity = hasCoveredGuests ? 'info' : 'warning';
   return [finding('backups-no-job', severity, text, { guests: vmids, remedy: advice })];
 }
