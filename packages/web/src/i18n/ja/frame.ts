@@ -43,7 +43,7 @@ export const frame = {
   'nav.images': 'イメージ',
   'nav.myMachines': 'マイマシン',
   'nav.networks': 'ネットワーク',
-  'nav.overview': '概要',
+  'nav.overview': 'ホーム',
   'nav.skip': '本文へ移動',
   'nav.subtabs': 'このタブの項目',
   'nav.tabs': 'ビュー',
