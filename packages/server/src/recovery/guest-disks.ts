@@ -79,7 +79,6 @@ async function restoreAndCommit(
   const present = readGuest(store, type, settings.node, vmid);
   await assertStillMissing(services, { type, vmid, properties: present.file.properties }, request);
   const { restoringFrom } = restoreRecords(store, vmid);
-  // This comes first, because a new volume can get the name of a lost one.
   let file = await withoutLostVolumes(services, driver, present.file, task);
   await services.beforeRestore?.(vmid, describeGuest(type, file.properties), task);
   await reuseFreedMemory();

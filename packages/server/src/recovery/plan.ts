@@ -22,6 +22,7 @@ import {
 import { attachedVolumesIn, volumeExists } from '../guests/core/owned-volumes.ts';
 import { parseStartup, warnOfAbsentGuests } from '../guests/startup-order.ts';
 import { listBackups, type SearchContext, type UsableBackup, usableBackups } from './backups.ts';
+import { matchDisks } from './match-disks.ts';
 
 export interface RecoveryContext extends SearchContext {
   /** Undefined for all guests of this node. */
@@ -163,9 +164,22 @@ async function planGuest(
         'diskRecovery.noBackup',
       )`No storage of this node has a usable backup of the guest. Add the storage that has one.`,
     };
-  const disks = missing.flatMap(
-    (disk) => matchDisk(guest, disk, backup.properties, context.targetStorage) ?? [],
-  );
+  const { matches, uncertain } = matchDisks(guest.type, guest.properties, backup.properties);
+  const disks = missing.flatMap((disk) => {
+    const saved = matches.get(disk.key);
+    if (!saved) return [];
+    if (uncertain.includes(disk.key))
+      context.warn(
+        msg(
+          'diskRecovery.uncertainDisk',
+        )`The disks of guest ${guest.vmid} have been renamed or exchanged since the backup. ${disk.key} gets the data that ${saved.key} had then. Check it after the restore.`,
+      );
+    return {
+      ...disk,
+      savedKey: saved.key,
+      storage: context.targetStorage ?? parseVolumeId(saved.volid).storage,
+    };
+  });
   for (const { storage } of disks) assertTarget(context.services, guest.type, storage);
   const keys = missing.flatMap(({ key }) => (disks.some((disk) => disk.key === key) ? [] : key)).join(', ');
   return {
@@ -178,26 +192,6 @@ async function planGuest(
       : undefined,
     withOlderBackup: () => planGuest(context, guest, missing, backups),
   };
-}
-
-/** Since the backup, the disk may have got another key, or moved to another volume. */
-function matchDisk(
-  { type, properties }: LocalGuest,
-  disk: GuestDisk,
-  saved: ConfigProperties,
-  targetStorage: string | undefined,
-): MatchedDisk | undefined {
-  const { driver, writer, restorer } = backupStrategies[type];
-  const { included } = writer.coverage(saved);
-  const attached = attachedVolumesIn(properties, driver.config).map(({ volid }) => volid);
-  const isPredecessor = ({ key, volid }: GuestDisk) =>
-    key === disk.key &&
-    !attached.includes(volid) &&
-    restorer.replacesVolume(key, properties[key] ?? '', saved[key] ?? '');
-  const match = included.find(({ volid }) => volid === disk.volid) ?? included.find(isPredecessor);
-  return (
-    match && { ...disk, savedKey: match.key, storage: targetStorage ?? parseVolumeId(match.volid).storage }
-  );
 }
 
 function assertTarget({ storage: storages }: GuestServices, type: GuestType, storage: string): void {

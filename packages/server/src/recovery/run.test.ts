@@ -1,5 +1,5 @@
-/** Tests the recovery of templates and their linked clones on a real folder. */
-import { rm } from 'node:fs/promises';
+/** Tests the recovery of renamed disks, templates and linked clones on a real folder. */
+import { readFile, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
@@ -27,6 +27,48 @@ function recover(task = testTask()): Promise<void> {
   );
 }
 
+/** Each disk is filled with its key. */
+async function backUp(vmid: number, config: string, keys: readonly string[]): Promise<void> {
+  const { datastore } = await bed.services.storage.driver('local');
+  const backup = await datastore?.begin({ type: 'vm', vmid, time: 1000 });
+  if (!backup) throw new Error('the storage has no datastore');
+  const map = keys.map((key) => `#qmdump#map:${key}:drive-${key}:local:raw:\n`).join('');
+  await backup.addBlob('qemu-server.conf', Buffer.from(config + map));
+  for (const key of keys) {
+    const disk = await backup.beginIndex(`drive-${key}.img`, size);
+    await disk.finish(new FixedIndex(size, (await addChunk(disk, Buffer.alloc(size, `${key} `))).digest));
+  }
+  await backup.finish();
+}
+
+// A disk is written as key:number:size.
+test.each([
+  ['a restore has exchanged their names', 'scsi0:1:1 scsi1:0:1', 'scsi0:0:1 scsi1:1:1', 'scsi0 scsi1'],
+  ['a migration has shifted their names', 'scsi0:1:1 scsi1:2:2', 'scsi0:0:1 scsi1:1:2', 'scsi0 scsi1'],
+  [
+    'the EFI disk has got the name of another',
+    'efidisk0:0:1 sata0:1:1',
+    'efidisk0:1:1 sata0:0:1',
+    'efidisk0 sata0',
+  ],
+  ['the user has exchanged their keys', 'scsi0:0:1 scsi1:1:2', 'scsi0:1:2 scsi1:0:1', 'scsi1 scsi0'],
+  ['the user has shifted their keys', 'scsi0:0:1 scsi1:1:1', 'scsi1:0:1 scsi2:1:1', 'scsi0 scsi1'],
+])('gives each disk its own data after %s', async (_change, saved, present, expected) => {
+  const { storage, store } = bed.services;
+  const configOf = (disks: string) =>
+    `meta: uid=a\n${disks.replace(/(\w+):(\d):(\d) ?/g, '$1: local:100/vm-100-disk-$2.raw,size=$3M\n')}`;
+  const keysOf = (disks: string) => disks.replace(/:\d/g, '').split(' ');
+  await backUp(100, configOf(saved), keysOf(saved));
+  await registerGuest(store, 'qemu', 'pve1', 100, configOf(present), 'test');
+  await recover();
+  const { properties } = readGuest(store, 'qemu', 'pve1', 100).file;
+  const contents = keysOf(present).map(async (key) => {
+    const path = await storage.path(properties[key]?.split(',')[0] ?? '');
+    return (await readFile(path, 'latin1')).split(' ', 1);
+  });
+  expect((await Promise.all(contents)).join(' ')).toBe(expected);
+});
+
 test('fails for a linked clone that has lost its base', async () => {
   const { storage, store } = bed.services;
   const base = await storage.makeBase(await storage.allocate('local', { vmid: 900, format: 'qcow2', size }));
@@ -42,19 +84,7 @@ test('converts the disks of a template if the task ends right after it has resto
   const { storage, store } = bed.services;
   const config = 'meta: uid=a\nscsi0: local:900/base-900-disk-0.raw,size=1M\ntemplate: 1\n';
   await registerGuest(store, 'qemu', 'pve1', 900, config, 'test');
-  const backup = await (await storage.driver('local')).datastore?.begin({
-    type: 'vm',
-    vmid: 900,
-    time: 1000,
-  });
-  if (!backup) throw new Error('the storage has no datastore');
-  await backup.addBlob(
-    'qemu-server.conf',
-    Buffer.from(`${config}#qmdump#map:scsi0:drive-scsi0:local:raw:\n`),
-  );
-  const disk = await backup.beginIndex('drive-scsi0.img', size);
-  await disk.finish(new FixedIndex(size, (await addChunk(disk, Buffer.alloc(size, 1))).digest));
-  await backup.finish();
+  await backUp(900, config, ['scsi0']);
 
   const abort = new AbortController();
   let remaining = undoRecords([]);

@@ -30,5 +30,7 @@ export const diskRecovery = {
     'スナップショット「{0}」は一部のディスクを失っているため、ロールバックできません。--force を付けて削除してください。',
   'diskRecovery.storageUnreadable':
     'ストレージ「{0}」を読み取れません。より新しいバックアップがある可能性があります: {1}',
+  'diskRecovery.uncertainDisk':
+    'ゲスト {0} のディスクは、バックアップ後に名前が変わったか、入れ替えられています。{1} にはバックアップ時の {2} のデータをリストアします。リストア後に内容を確認してください。',
   'diskRecovery.verifying': '「{0}」が破損していないか確認しています',
 } as const;

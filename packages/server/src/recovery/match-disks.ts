@@ -1,0 +1,51 @@
+/**
+ * Finds the disks of a guest in the config of its backup. Neither a key nor a volume ID identifies a disk: the user can
+ * attach it under another key, and a restore or migration numbers the volumes again, so that one gets the ID of another.
+ */
+import { backupStrategies } from '../backup/strategies.ts';
+import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import type { GuestDisk } from '../guests/core/driver.ts';
+import type { GuestType } from '../guests/core/guest-store.ts';
+import { attachedVolumesIn } from '../guests/core/owned-volumes.ts';
+
+/** The disks in the backup, by their present keys. */
+type Matches = ReadonlyMap<string, GuestDisk>;
+
+const sizeIn = (text = '') => /(?:^|,)size=([^,]+)/.exec(text)?.[1];
+
+/** Matches all disks by key and by volume ID, and returns the better fit. `uncertain` has the keys that a tie affects. */
+export function matchDisks(
+  type: GuestType,
+  present: ConfigProperties,
+  saved: ConfigProperties,
+): { readonly matches: Matches; readonly uncertain: readonly string[] } {
+  const { driver, writer, restorer } = backupStrategies[type];
+  const { included } = writer.coverage(saved);
+  const attached = attachedVolumesIn(present, driver.config);
+  const fits = (key: string, old: GuestDisk) =>
+    (key === 'rootfs') === (old.key === 'rootfs') &&
+    restorer.replacesVolume(key, present[key] ?? '', saved[old.key] ?? '');
+  const byKey = new Map<string, GuestDisk>();
+  const byVolume = new Map<string, GuestDisk>();
+  for (const { key, volid } of attached) {
+    const sameVolume = included.find((old) => old.volid === volid);
+    const sameKey = included.find((old) => old.key === key && (old === sameVolume || fits(key, old)));
+    if (sameKey) byKey.set(key, sameKey);
+    if (sameVolume) byVolume.set(key, sameVolume);
+    else if (sameKey && !attached.some((disk) => disk.volid === sameKey.volid)) byVolume.set(key, sameKey);
+  }
+  const scoreOf = (matches: Matches) =>
+    [...matches].reduce(
+      (sum, [key, old]) =>
+        sum + 1 + Number(fits(key, old)) + Number(sizeIn(present[key]) === sizeIn(saved[old.key])),
+      0,
+    );
+  const lead = scoreOf(byKey) - scoreOf(byVolume);
+  if (lead !== 0) return { matches: lead > 0 ? byKey : byVolume, uncertain: [] };
+  const keysOf = (disks: readonly GuestDisk[]) => disks.map(({ key }) => key).sort();
+  const hasSameKeys = keysOf(attached).join() === keysOf(attachedVolumesIn(saved, driver.config)).join();
+  return {
+    matches: hasSameKeys ? byKey : byVolume,
+    uncertain: keysOf(attached).filter((key) => byKey.get(key) !== byVolume.get(key)),
+  };
+}
