@@ -49,7 +49,7 @@ const datastoreOf = async (storage: string) =>
   (await bed.services.storage.driver(storage)).datastore as Datastore;
 
 async function backUp(storage: string, time: number, uid = 'aaa'): Promise<string> {
-  const backup = await (await datastoreOf(storage)).begin({ type: 'ct', vmid: 100, time });
+  const backup = await (await datastoreOf(storage)).begin({ type: 'ct', vmid: 100, time, keepsTime: true });
   await backup.addBlob('pct.conf', Buffer.from(`hostname: web\nmeta: uid=${uid}\n`));
   await backup.finish();
   return backup.name;
@@ -156,6 +156,28 @@ test.each([
   await backUp('near', 1000);
   await backUp('far', time, uid);
   expect(await copy()).toEqual(Array(count).fill(expect.stringContaining('was not copied')));
+});
+
+test.each(['far', 'near'])(
+  "copies a backup once although a drill has made a later one on '%s'",
+  async (storage) => {
+    await registerGuest(bed.services.store, 'lxc', 'pve1', 100, 'meta: uid=aaa,rtime=1\n', 'test');
+    await backUp('near', 500, 'aaa,rtime=1');
+    await copy();
+    await backUp(storage, 1010, 'aaa,rtime=2');
+    await copy();
+    await backUp('near', 1000, 'aaa,rtime=1');
+    expect([await copy(), await copy()]).toEqual([[], []]);
+    const copies = await bed.services.storage.list('far', { content: 'backup' });
+    expect(copies.map(({ ctime }) => ctime)).toEqual([500, 1000, 1010]);
+  },
+);
+
+test("warns that the copies of another site's backups are not pruned", async () => {
+  await registerGuest(bed.services.store, 'lxc', 'pve1', 100, 'meta: uid=aaa,rtime=2\n', 'test');
+  await bed.call('PUT', '/storage/far', { 'prune-backups': 'keep-last=1' });
+  for (const time of [1000, 2000]) await backUp('near', time, 'aaa,rtime=1');
+  expect(await copy()).toEqual([expect.stringContaining('pvesm adopt-backups far 100')]);
 });
 
 test("fails if a guest's directory on the source cannot be listed", async () => {

@@ -21,7 +21,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
-import { pruneRecords } from '../core/ownership.ts';
+import { ownershipOf, pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { identityIn, readBackupIdentity } from './backup-identity.ts';
 import { knownDamage } from './known-damage.ts';
@@ -133,9 +133,11 @@ async function copyFrom(
     task.warn(
       msg('backup.nothingToCopy')`storage '${from}' has no deduplicated backup of the selected guests`,
     );
+  const overtaken = await overtakenByOtherSite(services, source, offered, copies, task.signal);
   // The time 0 stands for a directory that cannot be listed. Its copy fails, which reports it.
   const missing = offered
     .filter((backup) => backup.time === 0 || backup.time > (newest.get(guestOf(backup))?.time ?? 0))
+    .concat(overtaken)
     .sort((a, b) => a.time - b.time);
   const latest = [...newest.values()].map(({ volid, vmid, time }) => ({ volid, vmid, ctime: time }));
   const damaged = await latestWithLostChunks(storages, to, latest);
@@ -218,6 +220,37 @@ const newestPerGuest = <Backup extends ListedBackup>(backups: readonly Backup[])
 const hasTimeOf = (backup: ListedBackup, copy: { readonly time: number }): boolean =>
   copy.time <= backup.time + timeMarginSeconds;
 
+const identityAtSource = (source: CopySource, { name }: ListedBackup, signal: AbortSignal) =>
+  source.open(name).then((stored) => identityIn(stored, signal).finally(() => stored.close()));
+
+/** Returns this cluster's backups whose only later copies are from another site that has the same guest, as in a drill. */
+async function overtakenByOtherSite(
+  services: GuestServices,
+  source: CopySource,
+  offered: readonly ListedBackup[],
+  copies: readonly (ListedBackup & { readonly volid: string })[],
+  signal: AbortSignal,
+): Promise<ListedBackup[]> {
+  const overtaken: ListedBackup[] = [];
+  for (const [guest, newest] of newestPerGuest(copies)) {
+    const earlier = offered.filter((backup) => guestOf(backup) === guest && backup.time <= newest.time);
+    if (earlier.length === 0) continue;
+    const ownership = await ownershipOf(services, newest.vmid);
+    let copiedUntil = 0;
+    for (const copy of copies.filter((other) => guestOf(other) === guest).sort((a, b) => b.time - a.time)) {
+      const identity = await readBackupIdentity(services.storage, copy.volid, signal).catch(() => undefined);
+      if (identity && ownership.isOfOtherSite(identity, copy.time)) continue;
+      copiedUntil = copy.time;
+      break;
+    }
+    for (const backup of earlier.filter(({ time }) => time > copiedUntil)) {
+      const identity = await identityAtSource(source, backup, signal).catch(() => undefined);
+      if (identity && ownership.isOwn(identity, backup.time)) overtaken.push(backup);
+    }
+  }
+  return overtaken;
+}
+
 /** Returns false if each of the `later` backups has a wrong date, or is known to belong to another guest. */
 async function isCoveredBy(
   storages: GuestServices['storage'],
@@ -229,7 +262,7 @@ async function isCoveredBy(
   for (const copy of later) {
     if (!hasTimeOf(backup, copy) && copy.time > Date.now() / 1000 + timeMarginSeconds) continue;
     const [own, other] = await Promise.all([
-      source.open(backup.name).then((stored) => identityIn(stored, signal).finally(() => stored.close())),
+      identityAtSource(source, backup, signal),
       readBackupIdentity(storages, copy.volid, signal),
     ]).catch(() => []);
     if (!own || !other || isSameGuest(own, other)) return true;

@@ -202,8 +202,10 @@ export async function pruneBackups(
         'reclaim.skippedByPrune',
       )`retention skips the backups of other guests with this VMID (${uncovered}). To adopt or remove them, see: pvesm reclaimable`,
     );
+  // A task that copies the backups of another site adds to them with every run.
+  const isGrowing = marked.some(({ volid, isOfOtherSite }) => isOfOtherSite && volid === filter.sameGuestAs);
   for (const vmid of new Set(marked.flatMap(({ isOfOtherSite, vmid }) => (isOfOtherSite && vmid) || [])))
-    task.log(
+    task[isGrowing ? 'warn' : 'log'](
       msg(
         'reclaim.otherSiteSkipped',
       )`retention skips the backups of guest ${vmid} that another site has made. If that site no longer needs them, run: pvesm adopt-backups ${storage} ${vmid}`,
