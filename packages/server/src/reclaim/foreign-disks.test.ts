@@ -13,7 +13,9 @@ import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { removeOldVolumes } from '../backup/restore/replaced-guest.ts';
 import { ClusterClient } from '../cluster/rpc/cluster-client.ts';
+import { markNodeRestored } from '../config-store/backup-files.ts';
 import { destroyGuest } from '../guests/core/destroy.ts';
 import { registerGuest, removeGuest } from '../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../guests/core/owned-volumes.ts';
@@ -109,6 +111,24 @@ test('watches a recently written disk, and objects only if it changes', async ()
     assertDiskIdle(bed.services.storage, volid, testTask(), watch);
   await expect(check(() => appendFile(image, 'data'))).rejects.toThrow('has just written');
   await check(async () => {});
+});
+
+test('after restore-node, watches a recently written disk before it destroys or replaces it', async () => {
+  const { services } = bed;
+  await registerGuest(services.store, 'qemu', 'pve1', 200, `scsi0: ${volid}\n`, 'test');
+  await markNodeRestored(services.paths.root);
+  // The task is aborted as soon as it announces the watch.
+  const newTask = () => {
+    const abort = new AbortController();
+    return testTask({ signal: abort.signal, log: (line) => /watching/.test(String(line)) && abort.abort() });
+  };
+  const destroy = () => destroyGuest(services, guestDrivers.qemu, 200, { unreferenced: false }, newTask());
+  await expect(destroy()).rejects.toThrow('aborted');
+  await removeOldVolumes(services, 200, [volid], newTask());
+  expect(existsSync(image)).toBe(true);
+  await age();
+  await destroy();
+  expect(existsSync(image)).toBe(false);
 });
 
 test('does not count an older shared disk as an unreferenced disk of a guest', async () => {

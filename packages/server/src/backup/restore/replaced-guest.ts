@@ -4,6 +4,7 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
+import { assertIdleOnOriginalNode } from '../../guests/core/destroy.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
@@ -198,6 +199,7 @@ export async function removeOldVolumes(
   for (const volid of withoutForeignReferences(services, vmid, volids, task)) {
     try {
       await assertNoForeignUser(services, [volid]);
+      await assertIdleOnOriginalNode(services, vmid, [volid], task);
       await services.storage.remove(volid, 'requested');
       task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
     } catch (error) {

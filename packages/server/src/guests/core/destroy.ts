@@ -3,13 +3,20 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { nodeRestoredAt } from '../../config-store/backup-files.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
-import { findOtherHolder, reasonToKeep, volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
+import {
+  findOtherHolder,
+  reasonToKeep,
+  volumeExists,
+  volumesOfGuest,
+  withoutForeignReferences,
+} from './owned-volumes.ts';
 import { removeWithVolumes } from './removal.ts';
 
 /** Destroys a local guest. The caller must hold the guest lock. */
@@ -33,6 +40,7 @@ export async function destroyGuest(
   const volumes = await volumesToRemove(services, driver, { vmid, file }, options, task, (volid) =>
     assertDiskIdle(services.storage, volid, task),
   );
+  await assertIdleOnOriginalNode(services, vmid, driver.config.ownedVolumes(vmid, file), task);
   task.signal.throwIfAborted();
   await removeWithVolumes(services, driver, vmid, volumes, task);
 }
@@ -83,4 +91,25 @@ async function volumesToRemove(
       );
   }
   return volumes;
+}
+
+/**
+ * Throws 'state' if another host writes to a shared disk of a guest from before `restore-node`. In a drill, the original
+ * node still runs that guest, and a container takes no locks.
+ */
+export async function assertIdleOnOriginalNode(
+  services: GuestServices,
+  vmid: number,
+  volids: Iterable<string>,
+  task: Pick<TaskContext, 'log' | 'signal'>,
+): Promise<void> {
+  const { store, storage, paths } = services;
+  const restoredAtMs = nodeRestoredAt(paths.root);
+  if (restoredAtMs === undefined || ((await claimedSince(store, vmid)) ?? 0) > restoredAtMs) return;
+  const shared: string[] = [];
+  for (const volid of volids) {
+    const exists = await volumeExists(services, volid);
+    if (exists && (await mayHaveOtherHosts(storage.config(parseVolumeId(volid).storage)))) shared.push(volid);
+  }
+  await Promise.all(shared.map((volid) => assertDiskIdle(storage, volid, task)));
 }
