@@ -18,8 +18,9 @@ const filter = 'they select a view and are not submitted';
 /** Number of conditional fields without `useShownState`, and the reason or the function that makes them safe. */
 const reviewed: Readonly<Record<string, readonly [count: number, reason: string]>> = {
   'forms/copy-target.tsx': [1, fixed],
+  'forms/pool-field.tsx': [1, 'useChoice'],
   'forms/templates/catalogue-table.tsx': [1, filter],
-  'forms/upload-dialog.tsx': [3, steps],
+  'forms/upload-dialog.tsx': [2, steps],
   'forms/wizard/container/step-disks.tsx': [4, 'createParams'],
   'forms/wizard/container/step-network.tsx': [2, 'createParams'],
   'forms/wizard/general-fields.tsx': [2, fixed],
@@ -60,7 +61,8 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/guest/actions/clone-dialog.tsx': [1, cleared],
   'pages/guest/actions/migrate-form.tsx': [1, cleared],
   'pages/guest/backups/boot-test-dialog.tsx': [2, fixed],
-  'pages/guest/backups/restore-dialog.tsx': [8, dropped],
+  'pages/guest/backups/restore-dialog.tsx': [1, fixed],
+  'pages/guest/config/option-dialog.tsx': [3, fixed],
   'pages/guest/console/serial-tab.tsx': [1, filter],
   'pages/guest/container/mount-dialogs.tsx': [7, dropped],
   'pages/guest/container/net-device-dialog.tsx': [2, cleared],
@@ -102,7 +104,8 @@ interface Node {
   readonly [key: string]: unknown;
 }
 
-const field = /^<(\w*Fields?|\w+Picker|Checkbox|Radio|RadioOptions|FormSelect|TextInput|TextArea)\b/;
+const field =
+  /^<(\w*Fields?|\w+Picker|Checkbox|Radio|RadioOptions|FormSelect|StorageSelect|TextInput|TextArea)\b/;
 const branches: Readonly<Record<string, readonly string[]>> = {
   ConditionalExpression: ['consequent', 'alternate'],
   IfStatement: ['consequent', 'alternate'],

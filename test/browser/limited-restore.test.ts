@@ -65,6 +65,13 @@ test('names the missing privilege instead of reporting a hidden storage as absen
   await screenshot(page, 'e2e/restore-limited');
 });
 
+test('does not offer a storage that the user may only see', async () => {
+  await grant('/storage/local', 'PVEAuditor');
+  await openDialog();
+  await dialogText().toContain('Datastore.AllocateSpace');
+  expect(await page.locator('#storage option[value=local]').count()).toBe(0);
+});
+
 test('preselects Replace and disables the modes that the user may not use', async () => {
   await openDialog();
   await expect.poll(() => page.locator('#restore-over').isChecked(), patience).toBe(true);
@@ -91,5 +98,6 @@ test('preselects New guest if the user may create guests in a pool', async () =>
   await grant('/pool/class', 'PVEVMAdmin');
   await openDialog();
   await expect.poll(() => page.locator('#pool').inputValue(), patience).toBe('class');
+  expect(await page.locator('#pool option').allTextContents()).toEqual(['class']);
   expect(await page.locator('#restore-new').isChecked()).toBe(true);
 });

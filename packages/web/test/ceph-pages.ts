@@ -65,7 +65,7 @@ export const cephPages: readonly PageScenario[] = [
   }),
   scenario('pool-destroy', 'pools', async (page) => {
     await fromMenu(0, 1)(page);
-    await page.locator('#ceph-confirm').fill('ceph-vm');
+    await page.locator('#confirm').fill('ceph-vm');
     await submitDialog(page);
     await page.locator('#safety-override').waitFor();
   }),

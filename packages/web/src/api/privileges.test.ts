@@ -1,10 +1,24 @@
 import { expect, it } from 'vitest';
-import { isGranted, isGrantedOnAll } from './privileges.ts';
+import { isGranted, isGrantedOnAll, mayUseBridge } from './privileges.ts';
 
 const table = {
   '/vms': { 'VM.Audit': 1, 'VM.Console': 0 },
   '/vms/100': { 'VM.PowerMgmt': 0 },
 } as const;
+
+it.each([
+  ['localnetwork/br0', 'SDN.Use', 'bridge', true],
+  ['localnetwork/br0/20', 'SDN.Use', 'bridge', true],
+  ['localnetwork/br0', 'SDN.Audit', 'bridge', false],
+  ['localnetwork/br01', 'SDN.Use', 'bridge', false],
+  ['lab', 'SDN.Use', 'vnet', true],
+  ['lab', 'SDN.Use', 'bridge', false],
+  ['localnetwork', 'SDN.Use', 'vnet', false],
+])('on %s, %s allows the %s br0: %s', (path, privilege, type, isAllowed) => {
+  expect(mayUseBridge({ [`/sdn/zones/${path}`]: { [privilege]: 1 } }, { iface: 'br0', type })).toBe(
+    isAllowed,
+  );
+});
 
 it('notices objects that NoAccess or a narrower role excludes from a wider permission', () => {
   const wide = { '/': { 'VM.Audit': 1 }, '/storage/?': {} } as const;

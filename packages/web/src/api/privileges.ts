@@ -41,6 +41,19 @@ export function isGrantedOnAll(
   );
 }
 
+/** Checks `SDN.Use` on a bridge or one of its VLANs. A node does not report the zone of a VNet, so any zone counts. */
+export function mayUseBridge(
+  table: PermissionTable,
+  { iface, type }: { iface: string; type: string },
+): boolean {
+  const listed = Object.keys(table);
+  const sdnZones = listed.flatMap((path) => /^\/sdn\/zones\/(?!localnetwork\b)([^/]+)/.exec(path)?.[1] ?? []);
+  return (type === 'vnet' ? ['*', ...sdnZones] : ['localnetwork'])
+    .map((zone) => `/sdn/zones/${zone}/${iface}`)
+    .flatMap((bridge) => [bridge, ...listed.filter((path) => path.startsWith(`${bridge}/`))])
+    .some((path) => isGranted(table, path, 'SDN.Use'));
+}
+
 /** Returns undefined while the permissions are loading, and for root@pam, who needs none. */
 export function usePermissionTable(): PermissionTable | undefined {
   const isRoot = session()?.username === 'root@pam';

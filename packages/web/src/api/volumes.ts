@@ -3,6 +3,9 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeStorageList, volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { useQueries } from '@tanstack/react-query';
+import { createsVolumes } from '../forms/wizard/storage-order.ts';
+import { isWritableStorage } from '../util/storage-type.ts';
+import { useCan } from './privileges.ts';
 import { callKey, useCall } from './query.ts';
 import { api } from './session.ts';
 
@@ -24,6 +27,24 @@ export function useStorages(
     storages: data?.filter((storage) => storage.active !== 0) ?? [],
     inactive: data?.flatMap(({ storage, active }) => (active === 0 ? storage : [])) ?? [],
     loaded: data !== undefined,
+  };
+}
+
+export const diskContentOf = ({ type }: { readonly type: string }) => (type === 'lxc' ? 'rootdir' : 'images');
+
+/** Returns the storages on which the user can create a volume with this content. */
+export function useTargetStorages(node: string, content: ContentType) {
+  const can = useCan();
+  const { storages, loaded } = useStorages(node, content);
+  const privilege = ['images', 'rootdir', 'backup'].includes(content)
+    ? 'Datastore.AllocateSpace'
+    : 'Datastore.AllocateTemplate';
+  return {
+    storages: storages.filter(
+      (entry) =>
+        isWritableStorage(entry) && createsVolumes(entry) && can(`/storage/${entry.storage}`, privilege),
+    ),
+    loaded,
   };
 }
 

@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { sortBridges } from '@ryokan/api/methods/network/bridge-order.ts';
 import { nodeNetwork } from '@ryokan/api/methods/network/node-network.ts';
 import { useState } from 'react';
+import { mayUseBridge, usePermissionTable } from '../api/privileges.ts';
 import { useCall } from '../api/query.ts';
 import { hasAreaPrivilege } from '../api/session.ts';
 import { useUnseen } from '../api/visibility.ts';
@@ -9,13 +10,15 @@ import { useT } from '../i18n/index.ts';
 import { SelectField } from './fields.tsx';
 import { NatBridgeDialog } from './nat-bridge-dialog.tsx';
 
-export function useBridges(node: string): {
-  bridges: readonly string[];
-  loaded: boolean;
-  refetch: () => void;
-} {
+/** Returns the bridges to which the user may connect a guest, or with `all`, those that the user may see. */
+export function useBridges(node: string, all = false) {
+  const table = usePermissionTable();
   const { data, refetch } = useCall(nodeNetwork, { node, type: 'any_bridge' }, { enabled: node !== '' });
-  const bridges = sortBridges((data ?? []).map((bridge) => bridge.iface));
+  const bridges = sortBridges(
+    (data ?? [])
+      .filter((bridge) => all || !table || mayUseBridge(table, bridge))
+      .map((bridge) => bridge.iface),
+  );
   return { bridges, loaded: data !== undefined, refetch };
 }
 

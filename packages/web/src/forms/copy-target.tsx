@@ -1,9 +1,9 @@
 import type { GuestType } from '../api/guest-kinds.ts';
-import { useStorages } from '../api/volumes.ts';
+import { diskContentOf, useTargetStorages } from '../api/volumes.ts';
 import { useT } from '../i18n/index.ts';
-import { useFormat } from '../util/use-format.ts';
 import { diskFormats, formatLabel } from './disk-formats.ts';
 import { SelectField } from './fields.tsx';
+import { StorageSelect } from './storage-select.tsx';
 
 /** Fields for the target storage and format of copied disks. Container volumes have no choice of format. */
 export function CopyTargetFields(props: {
@@ -20,38 +20,28 @@ export function CopyTargetFields(props: {
   size?: number | undefined;
 }) {
   const t = useT();
-  const units = useFormat();
-  const { storages } = useStorages(props.node, props.type === 'lxc' ? 'rootdir' : 'images');
+  const { storages } = useTargetStorages(props.node, diskContentOf(props));
   const others = storages.filter((candidate) => candidate.storage !== props.current);
   const find = (storage: string) =>
     storages.find((candidate) => candidate.storage === (storage || props.current));
-  const chosen = props.storage || props.format ? find(props.storage) : undefined;
   const formatsOn = (storage: string): readonly string[] => {
     const supported = find(storage)?.formats?.supported;
     return diskFormats.filter((format) => supported?.includes(format) ?? format !== 'vmdk');
   };
   const formats = formatsOn(props.storage);
-  const { size = 0 } = props;
-  const free = chosen?.avail ?? size;
   return (
     <div className="ry-form-grid">
-      <SelectField
+      <StorageSelect
         id="target-storage"
         label={t('clone.storage')}
         value={props.storage}
         onChange={(storage) =>
           props.onChange({ storage, format: formatsOn(storage).includes(props.format) ? props.format : '' })
         }
-        warning={
-          size > free ? t('check.lowSpace', { free: units.bytes(free), size: units.bytes(size) }) : undefined
-        }
-        choices={[
-          { value: '', label: props.same },
-          ...others.map((entry) => ({
-            value: entry.storage,
-            label: t('wizard.storageFree', { storage: entry.storage, free: units.bytes(entry.avail ?? 0) }),
-          })),
-        ]}
+        empty={props.same}
+        storages={others}
+        size={props.size}
+        fallback={props.format ? find('') : undefined}
       />
       {props.type === 'lxc' ? null : (
         <SelectField
@@ -59,10 +49,8 @@ export function CopyTargetFields(props: {
           label={t('column.format')}
           value={props.format}
           onChange={(format) => props.onChange({ storage: props.storage, format })}
-          choices={[
-            { value: '', label: t('clone.sameFormat') },
-            ...formats.map((format) => ({ value: format, label: formatLabel(t, format) })),
-          ]}
+          empty={t('clone.sameFormat')}
+          choices={formats.map((format) => ({ value: format, label: formatLabel(t, format) }))}
         />
       )}
     </div>

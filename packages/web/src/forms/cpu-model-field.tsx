@@ -31,7 +31,7 @@ export function CpuModelField(props: {
       value={props.value}
       onChange={props.onChange}
       problem={props.problem}
-      choices={ordered.map((name) => ({ value: name, label: name }))}
+      choices={ordered}
     />
   );
 }

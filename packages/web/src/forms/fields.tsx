@@ -25,6 +25,8 @@ export function TextField(
   props: TextProps & {
     mono?: boolean;
     type?: 'text' | 'password';
+    /** Removes surrounding spaces as the user types. */
+    trim?: boolean;
     /** Autocomplete suggestions. */
     suggestions?: readonly string[];
   },
@@ -42,7 +44,7 @@ export function TextField(
         className={props.mono ? 'ry-mono-input' : ''}
         autoComplete={props.type === 'password' ? 'new-password' : 'off'}
         spellCheck="false"
-        onChange={(_, value) => props.onChange(value)}
+        onChange={(_, value) => props.onChange(props.trim ? value.trim() : value)}
         {...inputProps(props, problem)}
         {...events}
       />

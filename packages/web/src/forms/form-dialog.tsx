@@ -12,6 +12,7 @@ import { toastError } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
 import { type Check, Checks, type Remedy } from './core/checks.tsx';
 import { CommandView } from './core/command-view.tsx';
+import { type Confirmation, useConfirmation } from './core/confirmation.tsx';
 import { FormContext, type Rules, useFormState } from './core/form-state.ts';
 import { useOverride } from './override-field.tsx';
 
@@ -46,6 +47,8 @@ export interface FormDialogProps<R = unknown> {
   readonly refresh?: readonly { readonly id: string }[] | (() => unknown);
   /** Keeps the dialog open, with the progress, until the task of the request has finished. */
   readonly awaitsTask?: boolean;
+  /** Requires the user to type the name of the object. */
+  readonly confirmation?: Confirmation | undefined;
   /** The consequence of the `override` parameter, which is offered after a safety check has refused. */
   readonly risk?: string | undefined;
   /** Whether the server is already known to refuse the request without an override. */
@@ -115,7 +118,8 @@ export function FormDialog<R>(props: FormDialogProps<R>) {
     checking = false,
   } = props;
   const override = useOverride(props.risk, props.isUnsafe);
-  const isReady = (props.ready ?? true) && !override.isMissing;
+  const confirmation = useConfirmation(props.confirmation);
+  const isReady = (props.ready ?? true) && !override.isMissing && !confirmation.isMissing;
   const state = useFormState(isReady, props.rules);
   const requests = requestList(props.request).map(override.apply);
   const send = async (guard?: object) => {
@@ -247,6 +251,7 @@ export function FormDialog<R>(props: FormDialogProps<R>) {
         </div>
         <FormContext value={state.context}>
           {props.children}
+          {confirmation.field}
           {override.field}
         </FormContext>
         {checking || checks.length > 0 ? (

@@ -1,9 +1,9 @@
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
-import { useState } from 'react';
 import { requestOf } from '../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../api/run.ts';
 import { useT } from '../i18n/index.ts';
 import { rulesOf } from './core/rules.ts';
+import { useFields } from './core/use-fields.ts';
 import { TextField } from './fields.tsx';
 import { FormDialog } from './form-dialog.tsx';
 
@@ -17,8 +17,7 @@ export function NatBridgeDialog(props: {
   onMade?: (iface: string) => void;
 }) {
   const t = useT();
-  const [iface, setIface] = useState('vmbr0');
-  const [cidr, setCidr] = useState('');
+  const [{ iface, cidr }, bind] = useFields({ iface: 'vmbr0', cidr: '' });
   return (
     <FormDialog
       title={t('natBridge.title')}
@@ -27,7 +26,7 @@ export function NatBridgeDialog(props: {
       ready={iface !== ''}
       failed=""
       onClose={props.onClose}
-      request={requestOf(nodeNatBridge, { node: props.node, iface, ...(cidr ? { cidr } : {}) })}
+      request={requestOf(nodeNatBridge, { node: props.node, iface, cidr: cidr || undefined })}
       onSubmit={async (send) => {
         const upid = await send();
         if (!props.onMade) return trackTask(upid);
@@ -36,22 +35,14 @@ export function NatBridgeDialog(props: {
       }}
     >
       <p>{t('natBridge.explain')}</p>
+      <TextField {...bind('iface', 'nat-iface')} label={t('natBridge.name')} required mono trim />
       <TextField
-        id="nat-iface"
-        label={t('natBridge.name')}
-        required
-        mono
-        value={iface}
-        onChange={(value) => setIface(value.trim())}
-      />
-      <TextField
-        id="nat-cidr"
+        {...bind('cidr', 'nat-cidr')}
         label={t('natBridge.cidr')}
         help={t('natBridge.cidrHelp')}
         placeholder="10.10.10.1/24"
         mono
-        value={cidr}
-        onChange={(value) => setCidr(value.trim())}
+        trim
       />
     </FormDialog>
   );

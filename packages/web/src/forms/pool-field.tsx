@@ -17,12 +17,21 @@ export function usePools(): { poolid: string; comment?: string | undefined }[] {
   return [...listed, ...unlisted.map((poolid) => ({ poolid }))];
 }
 
-/** Returns a pool in which the user may create the guest, if they may not create it outside a pool. */
-export function useDefaultPool(vmid: string): string | undefined {
+/** Returns the pools that accept the new guest. The first choice is no pool, if the user may create it outside one. */
+export function usePoolChoices(vmid: string) {
+  const t = useT();
   const can = useCan();
-  const pool = usePools().find(({ poolid }) => can(`/pool/${poolid}`, 'VM.Allocate'));
-  return vmid === '' || can(`/vms/${vmid}`, 'VM.Allocate') ? undefined : pool?.poolid;
+  const pools = usePools().map(({ poolid, comment }) => ({
+    value: poolid,
+    label: comment ? `${poolid} (${comment})` : poolid,
+  }));
+  const own = pools.filter(({ value }) => can(`/pool/${value}`, 'VM.Allocate'));
+  const needsPool = vmid !== '' && own.length > 0 && !can(`/vms/${vmid}`, 'VM.Allocate');
+  return needsPool ? own : [{ value: '', label: t('wizard.noPool') }, ...pools];
 }
+
+/** Returns a pool in which the user may create the guest, if they may not create it outside a pool. */
+export const useDefaultPool = (vmid: string) => usePoolChoices(vmid)[0]?.value || undefined;
 
 /**
  * Returns the form field and the API parameters. A pool gives its users access to the new guest, so one is
@@ -30,24 +39,14 @@ export function useDefaultPool(vmid: string): string | undefined {
  */
 export function usePoolField(sourceVmid: number | undefined, newVmid: string) {
   const t = useT();
-  const can = useCan();
-  const listed = usePools();
+  const choices = usePoolChoices(newVmid);
   const sourcePool = useResources().rows.find(({ vmid }) => vmid !== undefined && vmid === sourceVmid)?.pool;
-  const known = [...new Set([...(sourcePool ? [sourcePool] : []), ...listed.map(({ poolid }) => poolid)])];
-  const allocatable = known.find((name) => can(`/pool/${name}`, 'VM.Allocate'));
-  const pools = ['', ...known];
-  const [pool, setPool] = useChoice(pools, can(`/vms/${newVmid}`, 'VM.Allocate') ? '' : allocatable);
+  const pools = choices.map(({ value }) => value);
+  const [pool, setPool] = useChoice(pools, pools.includes('') ? '' : sourcePool);
   return {
     params: pool === '' ? {} : { pool },
-    field:
-      pools.length > 1 ? (
-        <SelectField
-          id="pool"
-          label={t('wizard.pool')}
-          value={pool}
-          onChange={setPool}
-          choices={pools.map((name) => ({ value: name, label: name || t('wizard.noPool') }))}
-        />
-      ) : null,
+    field: pools.some(Boolean) ? (
+      <SelectField id="pool" label={t('wizard.pool')} value={pool} onChange={setPool} choices={choices} />
+    ) : null,
   };
 }

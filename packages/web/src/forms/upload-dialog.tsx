@@ -1,5 +1,5 @@
 import { Button, Form } from '@patternfly/react-core';
-import { checksumAlgorithms, volumeList } from '@ryokan/api/methods/storage/storage.ts';
+import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { sanitizeFileName } from '@ryokan/api/schema/volume-id.ts';
 import { type DragEvent, type ReactNode, useEffect, useRef, useState } from 'react';
 import { invalidate } from '../api/query.ts';
@@ -14,10 +14,12 @@ import { useT } from '../i18n/index.ts';
 import { useFormat } from '../util/use-format.ts';
 import { type Check, Checks } from './core/checks.tsx';
 import { FormContext, useFormState } from './core/form-state.ts';
-import { useChoice, useShownState } from './core/shown-state.ts';
-import { type Choice, SelectField, TextField } from './fields.tsx';
+import { useChoice } from './core/shown-state.ts';
+import { useFields } from './core/use-fields.ts';
+import { SelectField, TextField } from './fields.tsx';
 import { checksumProblem, useSpaceChecks, useStorageChecks, useVolumeExists } from './file-checks.ts';
 import { fileNameHelp, isFileName } from './file-name.ts';
+import { useChecksum } from './upload/checksum-fields.tsx';
 import { runUpload, useRunningUploads } from './upload/running-uploads.ts';
 import { UploadProgress } from './upload/upload-progress.tsx';
 
@@ -51,10 +53,9 @@ export function UploadDialog(props: UploadDialogProps) {
   const { node, storages, content, header, onClose, onDone } = props;
   const t = useT();
   const [file, setFile] = useState<File>();
-  const [filename, setFilename] = useState('');
+  const [{ filename }, bind, set] = useFields({ filename: '' });
   const [storage, setStorage] = useChoice(storages);
-  const [algorithm, setAlgorithm] = useState('');
-  const [checksum, setChecksum] = useShownState(algorithm !== '', '');
+  const { algorithm, checksum, checksumFields } = useChecksum('upload');
   const [isStarted, setStarted] = useState(false);
   const [error, setError] = useState<unknown>();
   /** ID of a volume that was found to exist only when the upload was about to start. */
@@ -86,7 +87,7 @@ export function UploadDialog(props: UploadDialogProps) {
   const choose = (next: File | undefined) => {
     if (!next || phase !== 'choose') return;
     setFile(next);
-    setFilename(sanitized(next.name));
+    set({ filename: sanitized(next.name) });
     setError(undefined);
   };
   const start = async () => {
@@ -133,10 +134,6 @@ export function UploadDialog(props: UploadDialogProps) {
     setDragOver(false);
     choose(event.dataTransfer.files[0]);
   };
-  const algorithms: Choice[] = [
-    { value: '', label: t('upload.noChecksum') },
-    ...checksumAlgorithms.map((name) => ({ value: name, label: name.toUpperCase() })),
-  ];
   return (
     <Dialog
       size={header ? 'medium' : 'small'}
@@ -213,37 +210,17 @@ export function UploadDialog(props: UploadDialogProps) {
                 label={t('column.storage')}
                 value={storage}
                 onChange={setStorage}
-                choices={storages.map((name) => ({ value: name, label: name }))}
+                choices={storages}
               />
             ) : null}
             <TextField
-              id="upload-name"
+              {...bind('filename', 'upload-name')}
               label={t('upload.name')}
               required={file !== undefined}
-              value={filename}
-              onChange={setFilename}
               {...fileNameHelp(content, filename, t)}
               mono
             />
-            <SelectField
-              id="upload-algorithm"
-              label={t('upload.checksum')}
-              help={t('upload.checksumHelp')}
-              value={algorithm}
-              onChange={setAlgorithm}
-              choices={algorithms}
-            />
-            {algorithm ? (
-              <TextField
-                id="upload-sum"
-                label={algorithm.toUpperCase()}
-                required
-                check={(text) => checksumProblem(algorithm, text, t)}
-                value={checksum}
-                onChange={setChecksum}
-                mono
-              />
-            ) : null}
+            {checksumFields}
             {checks.length > 0 ? <Checks checks={checks} onRemedy={({ run }) => void run()} /> : null}
           </FormContext>
         ) : (

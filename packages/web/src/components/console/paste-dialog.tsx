@@ -1,4 +1,4 @@
-import { useState } from 'react';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { AreaField, SelectField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -14,7 +14,7 @@ export function PasteDialog(props: {
   onType: (text: string) => void;
 }) {
   const t = useT();
-  const [text, setText] = useState('');
+  const [{ text }, bind] = useFields({ text: '' });
   const { layout } = props;
   const characters = untypable(text, props.keyboard);
   return (
@@ -29,21 +29,19 @@ export function PasteDialog(props: {
       onClose={props.onClose}
     >
       <AreaField
-        id="paste-text"
+        {...bind('text', 'paste-text')}
         label={t('console.pasteTitle')}
         help={t('console.pasteHelp')}
         problem={characters ? t('console.untypable', { layout, characters }) : undefined}
         mono
         rows={6}
-        value={text}
-        onChange={setText}
       />
       <SelectField
         id="paste-layout"
         label={t('console.layout')}
         value={layout}
         onChange={props.onLayout}
-        choices={layoutNames.map((value) => ({ value, label: value }))}
+        choices={layoutNames}
       />
     </FormDialog>
   );

@@ -12,6 +12,14 @@ export interface Choice {
   readonly group?: string;
 }
 
+/** A list, in which a string is its own label, or labels by value. */
+export type Choices = readonly (Choice | string)[] | Readonly<Record<string, string>>;
+
+export const choiceList = (choices: Choices): Choice[] =>
+  Array.isArray(choices)
+    ? choices.map((choice) => (typeof choice === 'string' ? { value: choice, label: choice } : choice))
+    : Object.entries(choices as Record<string, string>).map(([value, label]) => ({ value, label }));
+
 /** Splits the choices into consecutive runs of the same group. */
 function groupsOf(choices: readonly Choice[]): readonly (readonly [Choice, ...Choice[]])[] {
   const groups: [Choice, ...Choice[]][] = [];
@@ -33,32 +41,38 @@ const optionOf = (choice: Choice) => (
 );
 
 /** A select that always shows its value, even if it is not among the choices. See also `useChoice`. */
-export function SelectField(
+export function SelectField<V extends string = string>(
   props: FieldProps & {
-    value: string;
-    onChange: (value: string) => void;
-    choices: readonly Choice[];
+    value: V;
+    onChange: (value: NoInfer<V>) => void;
+    choices: Choices;
+    /** Label of a first choice with an empty value. */
+    empty?: string | undefined;
     children?: ReactNode;
   },
 ) {
   const t = useT();
-  const { value } = props;
+  const { value, empty } = props;
+  const offered = [
+    ...(empty === undefined ? [] : [{ value: '', label: empty }]),
+    ...choiceList(props.choices),
+  ];
   const { problem } = useFieldState(props, value);
   // A select whose value has no option shows the first option, and the form would submit another value.
   const unlistedLabel = () => {
-    if (value === '') return t(props.choices.length > 0 ? 'form.choose' : 'form.noChoices');
-    return props.choices.length > 0 ? t('form.notOffered', { value }) : value;
+    if (value === '') return t(offered.length > 0 ? 'form.choose' : 'form.noChoices');
+    return offered.length > 0 ? t('form.notOffered', { value }) : value;
   };
-  const choices = props.choices.some((choice) => choice.value === value)
-    ? props.choices
-    : [{ value, label: unlistedLabel(), disabled: true }, ...props.choices];
+  const choices = offered.some((choice) => choice.value === value)
+    ? offered
+    : [{ value, label: unlistedLabel(), disabled: true }, ...offered];
   return (
     <FieldFrame {...props} shownProblem={problem}>
       <span className="ry-select-field">
         <FormSelect
           id={props.id}
           value={value}
-          onChange={(_, next) => props.onChange(next)}
+          onChange={(_, next) => props.onChange(next as V)}
           {...inputProps(props, problem)}
         >
           {groupsOf(choices).map((group) =>

@@ -1,12 +1,12 @@
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { templateBuild } from '@ryokan/api/methods/storage/templates.ts';
-import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
 import { schemaProblem } from '../core/rules.ts';
 import { useChoice } from '../core/shown-state.ts';
+import { useFields } from '../core/use-fields.ts';
 import { SelectField, TextField } from '../fields.tsx';
 import { useStorageChecks } from '../file-checks.ts';
 import { FormDialog } from '../form-dialog.tsx';
@@ -19,8 +19,7 @@ const examples: Readonly<Record<Distribution, string>> = { debian: 'trixie', ubu
 /** Builds a template from Debian or Ubuntu packages, which works without a catalog. */
 export default function BuildDialog({ node, storages, header, onClose, onDone }: TemplateDialogProps) {
   const t = useT();
-  const [distribution, setDistribution] = useState<Distribution>('debian');
-  const [suite, setSuite] = useState('');
+  const [{ distribution, suite }, bind] = useFields({ distribution: 'debian' as Distribution, suite: '' });
   const [storage, setStorage] = useChoice(storages);
   const buildTemplate = async (send: () => Promise<unknown>) => {
     await send();
@@ -46,25 +45,18 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
       <p>{t('templates.buildHelp')}</p>
       <div className="ry-form-grid">
         <SelectField
-          id="build-distribution"
+          {...bind('distribution', 'build-distribution')}
           label={t('container.distribution')}
-          value={distribution}
-          onChange={(value) => setDistribution(value as Distribution)}
-          choices={[
-            { value: 'debian', label: 'Debian' },
-            { value: 'ubuntu', label: 'Ubuntu' },
-          ]}
+          choices={{ debian: 'Debian', ubuntu: 'Ubuntu' }}
         />
         <TextField
-          id="build-suite"
+          {...bind('suite', 'build-suite')}
           label={t('templates.release')}
           placeholder={examples[distribution]}
           check={(text) =>
             schemaProblem(templateBuild.params.properties.suite, text) &&
             t('check.release', { example: examples[distribution] })
           }
-          value={suite}
-          onChange={setSuite}
         />
         {storages.length > 1 ? (
           <SelectField
@@ -72,7 +64,7 @@ export default function BuildDialog({ node, storages, header, onClose, onDone }:
             label={t('column.storage')}
             value={storage}
             onChange={setStorage}
-            choices={storages.map((name) => ({ value: name, label: name }))}
+            choices={storages}
           />
         ) : null}
       </div>

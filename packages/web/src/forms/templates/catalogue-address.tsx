@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
+import { useFields } from '../core/use-fields.ts';
 import { TextField } from '../fields.tsx';
 import { FormError } from '../form-dialog.tsx';
 
@@ -52,8 +53,7 @@ function readCatalogue(option: unknown): Address {
 /** The form is recreated when the address changes, so `digest` always belongs to the values that it started with. */
 function AddressForm(props: Address & { digest: string | undefined }) {
   const t = useT();
-  const [url, setUrl] = useState(props.url);
-  const [keyring, setKeyring] = useState(props.keyring);
+  const [{ url, keyring }, bind] = useFields({ url: props.url, keyring: props.keyring });
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const save = async () => {
@@ -82,22 +82,18 @@ function AddressForm(props: Address & { digest: string | undefined }) {
       {error ? <FormError error={error} /> : null}
       <div className="ry-form-grid">
         <TextField
-          id="catalogue-url"
+          {...bind('url', 'catalogue-url')}
           label={t('templates.url')}
           help={t('templates.urlHelp')}
           placeholder="https://templates.example.com/aplinfo.dat.gz"
           mono
-          value={url}
-          onChange={setUrl}
         />
         <TextField
-          id="catalogue-keyring"
+          {...bind('keyring', 'catalogue-keyring')}
           label={t('templates.keyring')}
           help={t('templates.keyringHelp')}
           placeholder="/usr/share/keyrings/templates.gpg"
           mono
-          value={keyring}
-          onChange={setKeyring}
         />
       </div>
       <div>

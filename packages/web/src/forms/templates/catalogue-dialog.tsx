@@ -120,7 +120,7 @@ export default function CatalogueDialog({ node, storages, header, onClose, onDon
             label={t('templates.into')}
             value={storage}
             onChange={setStorage}
-            choices={storages.map((name) => ({ value: name, label: name }))}
+            choices={storages}
           />
         ) : null}
         {!data && !error ? <Loading /> : null}

@@ -1,4 +1,3 @@
-import { Button } from '@patternfly/react-core';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { ociPull, ociTags } from '@ryokan/api/methods/storage/templates.ts';
 import { useState } from 'react';
@@ -6,10 +5,11 @@ import { invalidate } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
-import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useT } from '../../i18n/index.ts';
+import { LookupButton } from '../core/lookup-button.tsx';
 import { schemaProblem } from '../core/rules.ts';
 import { useChoice } from '../core/shown-state.ts';
+import { useFields } from '../core/use-fields.ts';
 import { SelectField, TextField } from '../fields.tsx';
 import { useStorageChecks, useVolumeExists } from '../file-checks.ts';
 import { FormDialog } from '../form-dialog.tsx';
@@ -23,11 +23,8 @@ import { archiveName, orderedTags, parseReference } from './oci-reference.ts';
 export default function OciDialog({ node, storages, header, onClose, onDone }: TemplateDialogProps) {
   const t = useT();
   const [storage, setStorage] = useChoice(storages);
-  const [text, setText] = useState('');
-  const [chosenTag, setChosenTag] = useState('');
+  const [{ text, chosenTag }, bind, set] = useFields({ text: '', chosenTag: '' });
   const [tags, setTags] = useState<readonly string[]>();
-  const [fetchingTags, setFetchingTags] = useState(false);
-  const [tagsError, setTagsError] = useState<unknown>();
   const [upid, setUpid] = useState<string>();
   const reference = parseReference(text);
   const { repository } = reference;
@@ -50,16 +47,9 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
     });
   const tagProblem = tag === '' || isValid(`app:${tag}`) ? undefined : t('check.ociTag');
   const fetchTags = async () => {
-    setFetchingTags(true);
-    setTagsError(undefined);
-    try {
-      const found = orderedTags(await api.call(ociTags, { node, reference: repository }));
-      setTags(found);
-      if (tag === '' || !found.includes(tag)) setChosenTag(found[0] ?? '');
-    } catch (error) {
-      setTagsError(error);
-    }
-    setFetchingTags(false);
+    const found = orderedTags(await api.call(ociTags, { node, reference: repository }));
+    setTags(found);
+    if (tag === '' || !found.includes(tag)) set({ chosenTag: found[0] ?? '' });
   };
   return (
     <FormDialog
@@ -95,30 +85,17 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
         check={() => (isRepositoryValid ? undefined : t('check.ociReference'))}
         value={text}
         onChange={(value) => {
-          setText(value);
-          setChosenTag('');
+          set({ text: value, chosenTag: '' });
           setTags(undefined);
         }}
       />
-      {tagsError ? <ErrorNotice title={t('oci.tagsFailed')} error={tagsError} /> : null}
-      <div className="ry-inline-action">
-        {/* Pressing Enter fetches the tags. Once the tags are loaded, pressing Enter pulls the image. */}
-        <Button
-          type={tags ? 'button' : 'submit'}
-          variant="secondary"
-          isDisabled={repository === '' || fetchingTags}
-          isLoading={fetchingTags}
-          onClick={(event) => {
-            event.preventDefault();
-            void fetchTags();
-          }}
-        >
-          {t('oci.ask')}
-        </Button>
-        <span className="ry-subtle" role="status">
-          {tags ? t('oci.tagCount', { count: tags.length }) : ''}
-        </span>
-      </div>
+      <LookupButton
+        text={t('oci.ask')}
+        failed={t('oci.tagsFailed')}
+        disabled={repository === ''}
+        result={tags && t('oci.tagCount', { count: tags.length })}
+        run={fetchTags}
+      />
       <TextField
         id="oci-tag"
         label={t('oci.tag')}
@@ -128,7 +105,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
         problem={tagProblem}
         suggestions={tags ?? []}
         value={chosenTag || reference.tag}
-        onChange={setChosenTag}
+        onChange={bind('chosenTag').onChange}
       />
       {storages.length > 1 ? (
         <SelectField
@@ -136,7 +113,7 @@ export default function OciDialog({ node, storages, header, onClose, onDone }: T
           label={t('column.storage')}
           value={storage}
           onChange={setStorage}
-          choices={storages.map((name) => ({ value: name, label: name }))}
+          choices={storages}
         />
       ) : null}
     </FormDialog>

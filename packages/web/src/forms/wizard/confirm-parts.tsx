@@ -2,7 +2,7 @@
  * Components shared by the confirm step of both wizards: the dry-run check, the start option, and the
  * equivalent command and API request.
  */
-import { ExpandableSection, Spinner } from '@patternfly/react-core';
+import { Spinner } from '@patternfly/react-core';
 import { type ErrorBody, textsOfBody } from '@ryokan/api/error-body.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { useQuery } from '@tanstack/react-query';
@@ -13,6 +13,7 @@ import { Alert } from '../../components/feedback/alert.tsx';
 import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
+import { Advanced } from '../core/advanced.tsx';
 import { CommandView } from '../core/command-view.tsx';
 import { CheckField } from '../fields.tsx';
 import type { GuestWizard } from './general-fields.tsx';
@@ -106,11 +107,9 @@ export function EquivalentCommands(props: { method: Method; params: Params }) {
     ...Object.entries(shown).map(([key, value]) => `${key}=${value}`),
   ].join('\n');
   return (
-    <ExpandableSection toggleText={t('wizard.elsewhere')}>
-      <div className="ry-form-rows">
-        <CommandView requests={[{ method, params }]} />
-        <CodeBlock title={t('wizard.request')} text={request} />
-      </div>
-    </ExpandableSection>
+    <Advanced title={t('wizard.elsewhere')}>
+      <CommandView requests={[{ method, params }]} />
+      <CodeBlock title={t('wizard.request')} text={request} />
+    </Advanced>
   );
 }

@@ -1,8 +1,9 @@
 import type { ReactNode } from 'react';
 import { useNodeNames, useOfflineNodeNames } from '../../api/hooks.ts';
 import { useT } from '../../i18n/index.ts';
+import { bindingsOf } from '../core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../fields.tsx';
-import { usePools } from '../pool-field.tsx';
+import { usePoolChoices } from '../pool-field.tsx';
 import { VmidField } from '../vmid-field.tsx';
 import { type GuestDraft, type Problems, problemText } from './wizard-state.ts';
 
@@ -22,15 +23,14 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
   const { draft, change, problems } = wizard;
   const nodes = useNodeNames();
   const offline = useOfflineNodeNames();
-  const pools = usePools();
+  const pools = usePoolChoices(draft.vmid.trim());
+  const bind = bindingsOf(draft, change);
   return (
     <>
       {nodes.length > 1 ? (
         <SelectField
-          id="node"
+          {...bind('node')}
           label={t('column.node')}
-          value={draft.node}
-          onChange={(node) => change({ node })}
           choices={nodes.map((node) =>
             offline.includes(node)
               ? { value: node, label: t('check.nodeOffline', { node }), disabled: true }
@@ -46,43 +46,26 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
       />
       {children}
       <TextField
-        id="display-name"
+        {...bind('displayName', 'display-name')}
         label={t('options.displayName')}
         help={t('options.displayNameHelp')}
-        value={draft.displayName}
-        onChange={(displayName) => change({ displayName })}
         problem={problemText(problems, 'display-name')}
       />
       <TextField
-        id="tags"
+        {...bind('tags')}
         label={t('guest.tags')}
         help={t('wizard.tagsHelp')}
-        value={draft.tags}
-        onChange={(tags) => change({ tags })}
         problem={problemText(problems, 'tags')}
       />
-      {pools.length > 0 ? (
+      {pools.some(({ value }) => value) ? (
         <SelectField
-          id="pool"
+          {...bind('pool')}
           label={t('wizard.pool')}
-          value={draft.pool}
-          onChange={(pool) => change({ pool })}
           problem={problemText(problems, 'pool')}
-          choices={[
-            { value: '', label: t('wizard.noPool') },
-            ...pools.map(({ poolid, comment }) => ({
-              value: poolid,
-              label: comment ? `${poolid} (${comment})` : poolid,
-            })),
-          ]}
+          choices={pools}
         />
       ) : null}
-      <CheckField
-        id="onboot"
-        label={t('wizard.onboot')}
-        value={draft.onboot}
-        onChange={(onboot) => change({ onboot })}
-      />
+      <CheckField {...bind('onboot')} label={t('wizard.onboot')} />
     </>
   );
 }

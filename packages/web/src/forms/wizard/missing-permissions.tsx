@@ -1,4 +1,4 @@
-import { useCan, usePathsWith } from '../../api/privileges.ts';
+import { useCan } from '../../api/privileges.ts';
 import { useUnseen } from '../../api/visibility.ts';
 import { useStorages } from '../../api/volumes.ts';
 import { Alert } from '../../components/feedback/alert.tsx';
@@ -57,13 +57,7 @@ export function MissingPermissions(props: {
     missing.push(t('missing.disks', { node }));
   if (sources.loaded && hasUnseenStorages && sources.storages.length + sources.inactive.length === 0)
     missing.push(t('missing.source', { node }));
-  const mayUse = (bridge: string) => can(`/sdn/zones/localnetwork/${bridge}`, 'SDN.Use');
-  const hasVlanOrVnet = usePathsWith('SDN.Use').some(
-    (path) =>
-      /^\/sdn\/zones\/(?!localnetwork)/.test(path) ||
-      network.bridges.some((bridge) => path.startsWith(`/sdn/zones/localnetwork/${bridge}/`)),
-  );
-  if (network.loaded && !hasVlanOrVnet && !['*', ...network.bridges].some(mayUse))
+  if (network.loaded && network.bridges.length === 0 && !can('/sdn/zones/localnetwork/*', 'SDN.Use'))
     missing.push(t('missing.bridge', { node }));
 
   if (missing.length === 0) return null;

@@ -1,6 +1,6 @@
 /** Replaces the choices of a draft that its node does not offer, such as after a change of node. */
 import { useEffect, useRef } from 'react';
-import { type ContentType, useStorages, useVolumes } from '../../api/volumes.ts';
+import { type ContentType, useTargetStorages, useVolumes } from '../../api/volumes.ts';
 
 /**
  * Calls `check` once for each selected node, as soon as `isReady`. Later changes of the node's lists must not
@@ -29,7 +29,7 @@ export function useStoragesOfNode(
   content: ContentType,
   update: (ifOffered: (storage: string) => string) => void,
 ): void {
-  const { storages, loaded } = useStorages(node, content);
+  const { storages, loaded } = useTargetStorages(node, content);
   useOncePerNode(node, loaded, () =>
     update((storage) => (storages.some((entry) => entry.storage === storage) ? storage : '')),
   );

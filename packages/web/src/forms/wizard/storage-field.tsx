@@ -1,28 +1,18 @@
 import { useEffect } from 'react';
 import { useNodeNames } from '../../api/hooks.ts';
-import { useCan } from '../../api/privileges.ts';
 import { useUnseen } from '../../api/visibility.ts';
-import { type ContentType, useStorages } from '../../api/volumes.ts';
+import { type ContentType, useTargetStorages } from '../../api/volumes.ts';
 import { useT } from '../../i18n/index.ts';
-import { useFormat } from '../../util/use-format.ts';
-import { SelectField } from '../fields.tsx';
+import { StorageSelect } from '../storage-select.tsx';
 import { useStoragesOfNode } from './node-choices.ts';
 import { sharedFirst } from './storage-order.ts';
 import { proposedDiskSize } from './vm/draft.ts';
 import { useWizard } from './vm/vm-model.ts';
 
-/** Returns the storages of a node with the default first: one that the user may write to, and shared in a cluster. */
-export function useWizardStorages(
-  node: string,
-  content: ContentType,
-): Omit<ReturnType<typeof useStorages>, 'inactive'> {
-  const { storages, loaded } = useStorages(node, content);
-  const can = useCan();
-  const isDisk = content === 'images' || content === 'rootdir';
-  const isReadOnly = ({ storage }: { storage: string }) =>
-    Number(!can(`/storage/${storage}`, isDisk ? 'Datastore.AllocateSpace' : 'Datastore.AllocateTemplate'));
-  const ordered = useNodeNames().length > 1 ? sharedFirst(storages) : storages;
-  return { storages: [...ordered].sort((a, b) => isReadOnly(a) - isReadOnly(b)), loaded };
+/** Returns the storages for a new volume with the default first, which is a shared one in a cluster. */
+export function useWizardStorages(node: string, content: ContentType) {
+  const { storages, loaded } = useTargetStorages(node, content);
+  return { storages: useNodeNames().length > 1 ? sharedFirst(storages) : storages, loaded };
 }
 
 /** Selects a storage for the given content type and shows its free space. Defaults to the first storage. */
@@ -38,7 +28,6 @@ export function StorageField(props: {
 }) {
   const t = useT();
   const unseenStorages = useUnseen('storages');
-  const format = useFormat();
   const { storages, loaded } = useWizardStorages(props.node, props.content ?? 'images');
   const first = storages[0]?.storage ?? '';
   const known = storages.some((entry) => entry.storage === props.value);
@@ -47,24 +36,14 @@ export function StorageField(props: {
     if (loaded && !known && value !== first) onChange(first);
   }, [loaded, known, value, first, onChange]);
   return (
-    <SelectField
-      id={props.id}
-      label={props.label}
-      help={props.help}
+    <StorageSelect
+      {...props}
       value={known ? props.value : ''}
-      onChange={props.onChange}
       problem={
         loaded && storages.length === 0 ? (unseenStorages?.text ?? t('wizard.noStorage')) : props.problem
       }
-      choices={[
-        ...(known
-          ? []
-          : [{ value: '', label: loaded ? t('wizard.chooseStorage') : t('page.loading'), disabled: true }]),
-        ...storages.map((entry) => ({
-          value: entry.storage,
-          label: t('wizard.storageFree', { storage: entry.storage, free: format.bytes(entry.avail ?? 0) }),
-        })),
-      ]}
+      empty={loaded ? undefined : t('page.loading')}
+      storages={storages}
     />
   );
 }

@@ -52,7 +52,6 @@ export const backups = {
   'backup.restoreTitle': 'Restore {{name}} from {{when}}',
   'backup.sameStorage': 'Same as in the backup',
   'backup.startAfter': 'Start after restore',
-  'backup.storageFree': '{{name}} ({{size}} free)',
   'backup.submit': 'Back up',
   'backup.title': 'Back up {{name}}',
   'backup.unprotect': 'Remove protection',

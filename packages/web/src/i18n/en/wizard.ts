@@ -12,7 +12,6 @@ export const wizard = {
   'wizard.checkFailed': 'Failed to validate the configuration',
   'wizard.checking': 'Validating the configuration…',
   'wizard.chooseIso': 'Select an ISO image',
-  'wizard.chooseStorage': 'Select a storage',
   'wizard.confirm': 'Confirm',
   'wizard.cpu': 'CPU',
   'wizard.cpuTotal': 'Total vCPUs: {{count}}',

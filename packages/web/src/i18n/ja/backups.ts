@@ -55,7 +55,6 @@ export const backups = {
   'backup.restoreTitle': '{{name}} を {{when}} のバックアップからリストア',
   'backup.sameStorage': 'バックアップと同じ',
   'backup.startAfter': 'リストア後に起動',
-  'backup.storageFree': '{{name}} (空き {{size}})',
   'backup.submit': 'バックアップ',
   'backup.title': '{{name}} をバックアップ',
   'backup.unprotect': '保護を解除',

@@ -12,7 +12,6 @@ export const wizard = {
   'wizard.checkFailed': '設定を検証できませんでした',
   'wizard.checking': '設定を検証しています…',
   'wizard.chooseIso': 'ISO イメージを選択',
-  'wizard.chooseStorage': 'ストレージを選択',
   'wizard.confirm': '確認',
   'wizard.cpu': 'CPU',
   'wizard.cpuTotal': 'vCPU 合計: {{count}}',

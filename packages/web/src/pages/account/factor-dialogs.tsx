@@ -2,16 +2,18 @@
  * Dialogs for adding and removing second factors. Each asks for the password, so that a stolen session is not
  * enough to change them.
  */
-import { Button, ClipboardCopy } from '@patternfly/react-core';
+import { Button } from '@patternfly/react-core';
 import { tfaAdd, tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
 import { startRegistration } from '@simplewebauthn/browser';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { api } from '../../api/session.ts';
+import { CopyField } from '../../components/copy-field.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { QrCode } from '../../components/qr-code.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -53,9 +55,7 @@ function totpUri(userid: string, secret: string): string {
 export function AddTotpDialog({ userid, onClose }: DialogProps) {
   const t = useT();
   const [secret] = useState(newSecret);
-  const [description, setDescription] = useState('');
-  const [code, setCode] = useState('');
-  const [password, setPassword] = useState('');
+  const [{ description, code, password }, bind, set] = useFields({ description: '', code: '', password: '' });
   const uri = totpUri(userid, secret);
   return (
     <FormDialog
@@ -69,15 +69,7 @@ export function AddTotpDialog({ userid, onClose }: DialogProps) {
       <p>{t('account.scan')}</p>
       <div className="ry-qr">
         <QrCode text={uri} label={t('account.qr')} />
-        <ClipboardCopy
-          isReadOnly
-          isCode
-          hoverTip={t('action.copy')}
-          clickTip={t('action.copied')}
-          textAriaLabel={t('account.secret')}
-        >
-          {secret}
-        </ClipboardCopy>
+        <CopyField label={t('account.secret')} text={secret} />
       </div>
       <TextField
         id="totp-code"
@@ -87,24 +79,21 @@ export function AddTotpDialog({ userid, onClose }: DialogProps) {
         required
         mono
         value={code}
-        onChange={(value) => setCode(value.replace(/\s/g, ''))}
+        onChange={(value) => set({ code: value.replace(/\s/g, '') })}
       />
       <TextField
-        id="totp-description"
+        {...bind('description', 'totp-description')}
         label={t('account.description')}
         placeholder={t('account.descriptionExample')}
-        value={description}
-        onChange={setDescription}
       />
-      <PasswordField value={password} onChange={setPassword} />
+      <PasswordField {...bind('password')} />
     </FormDialog>
   );
 }
 
 export function AddKeyDialog({ userid, onClose }: DialogProps) {
   const t = useT();
-  const [description, setDescription] = useState('');
-  const [password, setPassword] = useState('');
+  const [{ description, password }, bind] = useFields({ description: '', password: '' });
   return (
     <FormDialog
       title={t('account.addKey')}
@@ -123,20 +112,18 @@ export function AddKeyDialog({ userid, onClose }: DialogProps) {
     >
       <p>{t('account.keyIntro')}</p>
       <TextField
-        id="key-description"
+        {...bind('description', 'key-description')}
         label={t('account.description')}
         placeholder={t('account.keyExample')}
-        value={description}
-        onChange={setDescription}
       />
-      <PasswordField value={password} onChange={setPassword} />
+      <PasswordField {...bind('password')} />
     </FormDialog>
   );
 }
 
 export function AddRecoveryDialog({ userid, onClose }: DialogProps) {
   const t = useT();
-  const [password, setPassword] = useState('');
+  const [{ password }, bind] = useFields({ password: '' });
   const [keys, setKeys] = useState<readonly string[]>();
   if (keys) return <RecoveryKeysDialog userid={userid} keys={keys} onClose={onClose} />;
   return (
@@ -155,7 +142,7 @@ export function AddRecoveryDialog({ userid, onClose }: DialogProps) {
       }}
     >
       <p>{t('account.recoveryIntro')}</p>
-      <PasswordField value={password} onChange={setPassword} />
+      <PasswordField {...bind('password')} />
     </FormDialog>
   );
 }
@@ -201,7 +188,7 @@ function RecoveryKeysDialog({ userid, keys, onClose }: DialogProps & { keys: rea
 
 export function RemoveFactorDialog({ userid, id, onClose }: DialogProps & { id: string }) {
   const t = useT();
-  const [password, setPassword] = useState('');
+  const [{ password }, bind] = useFields({ password: '' });
   return (
     <FormDialog
       title={t('account.removeTitle')}
@@ -212,7 +199,7 @@ export function RemoveFactorDialog({ userid, id, onClose }: DialogProps & { id: 
       refresh={[tfaUser]}
     >
       <p>{t('account.removeBody')}</p>
-      <PasswordField value={password} onChange={setPassword} />
+      <PasswordField {...bind('password')} />
     </FormDialog>
   );
 }

@@ -8,6 +8,7 @@ import { api, login, useSession } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { toast } from '../../components/feedback/toasts.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormError } from '../../forms/form-dialog.tsx';
 import { isValidNewPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
@@ -21,8 +22,7 @@ export function Password() {
   const t = useT();
   const { username = '' } = useSession() ?? {};
   const [name = '', realm = ''] = username.split(/@(?=[^@]*$)/);
-  const [currentPassword, setCurrentPassword] = useState('');
-  const [next, setNext] = useState(noPassword);
+  const [{ currentPassword, next }, bind, set] = useFields({ currentPassword: '', next: noPassword });
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const ready = isValidNewPassword(next) && currentPassword !== '' && !busy;
@@ -41,8 +41,7 @@ export function Password() {
       // If the user has a second factor, the login page prompts for it.
       await login(name, realm, password);
       await invalidate(nodeWarnings, healthReport);
-      setCurrentPassword('');
-      setNext(noPassword);
+      set({ currentPassword: '', next: noPassword });
       toast({ variant: 'success', title: t('account.passwordChanged') });
     } catch (failure) {
       setError(form.reject(failure));
@@ -63,15 +62,13 @@ export function Password() {
           <div aria-live="assertive">{error ? <FormError error={error} /> : null}</div>
           <FormContext value={form.context}>
             <TextField
-              id="own-password"
+              {...bind('currentPassword', 'own-password')}
               name="confirmation-password"
               type="password"
               label={t('account.currentPassword')}
               required
-              value={currentPassword}
-              onChange={setCurrentPassword}
             />
-            <PasswordFields value={next} onChange={setNext} />
+            <PasswordFields {...bind('next')} />
           </FormContext>
           <p className="ry-subtle">{t('account.passwordEndsSessions')}</p>
           <div>

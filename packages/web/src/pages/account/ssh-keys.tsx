@@ -8,6 +8,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Panel } from '../../components/facts.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../components/tables/value-table.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { ownAccount, SshKeysField } from '../../forms/ssh-keys-field.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -74,19 +75,18 @@ export function SshKeys() {
 
 function AddDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [text, setText] = useState('');
+  const [{ text }, bind] = useFields({ text: '' });
   // Only parsed keys are sent, so that a private key never leaves the browser.
   const keys = readSshKeys(text).lines?.join('\n') ?? '';
   return (
     <FormDialog
       title={t('account.addSshKey')}
-      submit={t('action.save')}
       ready={keys !== ''}
       onClose={onClose}
       request={requestOf(sshKeyAdd, { ...ownAccount(), 'ssh-public-keys': keys })}
       refresh={[sshKeyList]}
     >
-      <SshKeysField id="ssh-public-keys" withoutSaved value={text} onChange={setText} />
+      <SshKeysField {...bind('text', 'ssh-public-keys')} withoutSaved />
     </FormDialog>
   );
 }

@@ -1,6 +1,6 @@
 /** Form fields that several Ceph dialogs share. */
 import { useChoice } from '../../forms/core/shown-state.ts';
-import { SelectField, TextField } from '../../forms/fields.tsx';
+import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import type { Format } from '../../util/use-format.ts';
 import { useCeph } from './use-ceph.ts';
@@ -15,31 +15,9 @@ export function useNodeChoice(taken: readonly (string | undefined)[] = []) {
     nodes.find((name) => !taken.includes(name)),
   );
   const field = (
-    <SelectField
-      id="ceph-node"
-      label={t('column.node')}
-      value={node}
-      onChange={setNode}
-      choices={nodes.map((value) => ({ value, label: value }))}
-    />
+    <SelectField id="ceph-node" label={t('column.node')} value={node} onChange={setNode} choices={nodes} />
   );
   return [node, field] as const;
-}
-
-/** Asks the user to type the name of the object that will be destroyed. */
-export function NameConfirmation(props: { name: string; value: string; onChange: (value: string) => void }) {
-  const t = useT();
-  const { name, value, onChange } = props;
-  return (
-    <TextField
-      id="ceph-confirm"
-      label={t('ceph.typeName', { name })}
-      required
-      mono
-      value={value}
-      onChange={(typed) => onChange(typed.trim())}
-    />
-  );
 }
 
 interface Disk {

@@ -8,6 +8,7 @@ import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Panel } from '../../components/facts.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -98,23 +99,20 @@ const durations = [
 
 function MuteDialog({ problem, onClose }: { problem: Problem; onClose: () => void }) {
   const t = useT();
-  const [ttl, setTtl] = useState('1d');
+  const [{ ttl }, bind] = useFields({ ttl: '1d' });
   const { code } = problem;
   return (
     <FormDialog
       title={t('ceph.mute.title', { code })}
       submit={t('ceph.mute')}
-      ready
       onClose={onClose}
-      request={requestOf(cephSetHealthMute, { code, value: true, ...(ttl ? { ttl } : {}) })}
+      request={requestOf(cephSetHealthMute, { code, value: true, ttl: ttl || undefined })}
       refresh={refreshCeph}
     >
       <p>{t('ceph.mute.about')}</p>
       <SelectField
-        id="mute-ttl"
+        {...bind('ttl', 'mute-ttl')}
         label={t('column.duration')}
-        value={ttl}
-        onChange={setTtl}
         choices={durations.map(([value, label]) => ({ value, label: t(label) }))}
       />
     </FormDialog>

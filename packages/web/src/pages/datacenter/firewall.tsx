@@ -127,7 +127,6 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
   return (
     <FormDialog
       title={t('firewall.addNewGroup')}
-      submit={t('action.save')}
       rules={rulesOf(clusterFirewall.groups.create)}
       ready={group !== ''}
       onClose={onClose}

@@ -1,6 +1,7 @@
 import { type ImportMetadata, withFirmware } from '@ryokan/api/import-plan.ts';
 import { useStorages, volumeName } from '../../api/volumes.ts';
 import { BridgeField } from '../../forms/bridge-field.tsx';
+import { bindingsOf } from '../../forms/core/use-fields.ts';
 import { newDiskFormats, offeredFormat } from '../../forms/disk-formats.ts';
 import { CheckField, SelectField } from '../../forms/fields.tsx';
 import { nicModels } from '../../forms/nic-models.ts';
@@ -49,15 +50,11 @@ function DiskFields(
   const formats = storages.find((candidate) => candidate.storage === choice.storage)?.formats;
   const size =
     disk === undefined || disk === 1 || disk.size === undefined ? '' : ` · ${format.bytes(disk.size)}`;
+  const bind = bindingsOf(choice, onChange);
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
-      <CheckField
-        id={`${name}-use`}
-        label={`${diskText(disk, t)}${size}`}
-        value={choice.use}
-        onChange={(use) => onChange({ use })}
-      />
+      <CheckField {...bind('use', `${name}-use`)} label={`${diskText(disk, t)}${size}`} />
       {choice.use ? (
         <div className="ry-form-grid">
           <StorageField
@@ -72,10 +69,8 @@ function DiskFields(
           />
           {name === 'tpmstate0' ? null : (
             <SelectField
-              id={`${name}-format`}
+              {...bind('format', `${name}-format`)}
               label={t('column.format')}
-              value={choice.format}
-              onChange={(next) => onChange({ format: next })}
               choices={newDiskFormats(t, formats)}
             />
           )}

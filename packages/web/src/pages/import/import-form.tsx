@@ -11,6 +11,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { useBridges } from '../../forms/bridge-field.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
+import { bindingsOf } from '../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
 import { usePoolField } from '../../forms/pool-field.tsx';
 import { VmidField } from '../../forms/vmid-field.tsx';
@@ -71,6 +72,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
       setBusy(false);
     }
   };
+  const bind = bindingsOf(draft, change);
   return (
     <FormContext value={form.context}>
       <DetectedSettings metadata={metadata} />
@@ -89,64 +91,31 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
             onChange={setVmid}
             problem={typedVmid === undefined ? undefined : problem('vmid')}
           />
-          <TextField
-            id="name"
-            label={t('column.name')}
-            value={draft.name}
-            onChange={(name) => change({ name })}
-            problem={problem('name')}
-          />
+          <TextField {...bind('name')} label={t('column.name')} problem={problem('name')} />
+          <NumberField {...bind('cores')} label={t('hardware.cores')} min={1} problem={problem('cores')} />
           <NumberField
-            id="cores"
-            label={t('hardware.cores')}
-            min={1}
-            value={draft.cores}
-            onChange={(cores) => change({ cores })}
-            problem={problem('cores')}
-          />
-          <NumberField
-            id="memory"
+            {...bind('memory')}
             label={t('column.memory')}
             unit="MiB"
             min={16}
-            value={draft.memory}
-            onChange={(memory) => change({ memory })}
             problem={problem('memory')}
           />
           <SelectField
-            id="bios"
+            {...bind('bios')}
             label={t('import.firmware')}
-            value={draft.bios}
-            onChange={(bios) => change({ bios })}
-            choices={[
-              { value: 'seabios', label: 'SeaBIOS (BIOS)' },
-              { value: 'ovmf', label: 'OVMF (UEFI)' },
-            ]}
+            choices={{ seabios: 'SeaBIOS (BIOS)', ovmf: 'OVMF (UEFI)' }}
           />
           {pool.field}
         </div>
         <DiskChoiceFields node={node} metadata={metadata} draft={draft} change={change} problem={problem} />
         <NetChoiceFields node={node} metadata={metadata} draft={draft} change={change} problem={problem} />
         <CheckField
-          id="prepareVirtio"
+          {...bind('prepareVirtio')}
           label={t('import.prepareVirtio')}
           help={t('import.prepareVirtioHelp')}
-          value={draft.prepareVirtio}
-          onChange={(prepareVirtio) => change({ prepareVirtio })}
         />
-        <CheckField
-          id="newMacs"
-          label={t('import.newMacs')}
-          help={t('import.newMacsHelp')}
-          value={draft.newMacs}
-          onChange={(newMacs) => change({ newMacs })}
-        />
-        <CheckField
-          id="start"
-          label={t('import.start')}
-          value={draft.start}
-          onChange={(next) => change({ start: next })}
-        />
+        <CheckField {...bind('newMacs')} label={t('import.newMacs')} help={t('import.newMacsHelp')} />
+        <CheckField {...bind('start')} label={t('import.start')} />
         {error ? <ErrorNotice title={t('import.failed')} error={error} /> : null}
         <div className="ry-wizard-buttons">
           <Button type="submit" isLoading={busy} isDisabled={busy || Object.keys(problems).length > 0}>

@@ -47,10 +47,8 @@ export default function ImportPage() {
               label={t('import.sourceFormat')}
               value={format ?? ''}
               onChange={(next) => choose({ volume, format: next })}
-              choices={[
-                { value: '', label: t('import.detectFormat') },
-                ...importableFormats.map((value) => ({ value, label: value })),
-              ]}
+              empty={t('import.detectFormat')}
+              choices={importableFormats}
             />
           ) : null}
         </Form>

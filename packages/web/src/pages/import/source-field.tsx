@@ -1,13 +1,12 @@
 import { Button } from '@patternfly/react-core';
 import UploadIcon from '@patternfly/react-icons/dist/esm/icons/upload-icon';
 import { lazy, Suspense, useState } from 'react';
-import { useNodeNames } from '../../api/hooks.ts';
+import { useOnlineNodeNames } from '../../api/hooks.ts';
 import { hasAreaPrivilege } from '../../api/session.ts';
 import { useUnseen } from '../../api/visibility.ts';
-import { useStorages, useVolumes, volumeName } from '../../api/volumes.ts';
+import { useStorages, useTargetStorages, useVolumes, volumeName } from '../../api/volumes.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
-import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 
 const UploadDialog = lazy(() =>
@@ -25,11 +24,11 @@ export function SourceField(props: {
   const unseenFiles = useUnseen('files');
   const format = useFormat();
   const { node, volume, onChange } = props;
-  const nodes = useNodeNames();
+  const nodes = useOnlineNodeNames();
   const { storages, loaded: storagesLoaded } = useStorages(node, 'import');
   const { volumes, loaded, refetch } = useVolumes(node, 'import');
   const [uploading, setUploading] = useState(false);
-  const writable = storages.filter(isWritableStorage);
+  const writable = useTargetStorages(node, 'import').storages;
   const known = volumes.some((file) => file.volid === volume);
   const empty =
     loaded && volumes.length === 0 ? (unseenFiles?.title ?? t('import.noFiles')) : t('import.choose');
@@ -41,7 +40,7 @@ export function SourceField(props: {
           label={t('column.node')}
           value={node}
           onChange={(next) => onChange({ node: next, volume: '' })}
-          choices={nodes.map((name) => ({ value: name, label: name }))}
+          choices={nodes}
         />
       ) : null}
       <SelectField

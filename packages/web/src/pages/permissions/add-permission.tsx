@@ -1,9 +1,9 @@
 import { aclList, aclUpdate, groupList, roleList, userList } from '@ryokan/api/methods/access/access.ts';
 import { permissionWho, permissionWhy } from '@ryokan/api/methods/access/access-explain.ts';
-import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -17,11 +17,13 @@ type Subject = 'users' | 'groups' | 'tokens';
 export function AddPermissionDialog(props: { path?: string; onClose: () => void }) {
   const t = useT();
   const { data: roles } = useCall(roleList, {});
-  const [path, setPath] = useState(props.path ?? '/');
-  const [subject, setSubject] = useState<Subject>('users');
-  const [who, setWho] = useState('');
-  const [role, setRole] = useState('PVEAuditor');
-  const [propagate, setPropagate] = useState(true);
+  const [{ path, subject, who, role, propagate }, bind, set] = useFields({
+    path: props.path ?? '/',
+    subject: 'users' as Subject,
+    who: '',
+    role: 'PVEAuditor',
+    propagate: true,
+  });
   const names = (roles ?? []).map((entry) => entry.roleid).sort();
   const privs = roles?.find((entry) => entry.roleid === role)?.privs ?? '';
   return (
@@ -35,49 +37,33 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
       refresh={[aclList, permissionWho, permissionWhy]}
     >
       <TextField
-        id="acl-path"
+        {...bind('path', 'acl-path')}
         required={props.path === undefined}
         check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
         label={t('access.path')}
         help={props.path === undefined ? t('access.pathHelp') : undefined}
         mono
         disabled={props.path !== undefined}
-        value={path}
-        onChange={setPath}
       />
       <SelectField
         id="acl-subject"
         label={t('access.subject')}
         value={subject}
-        onChange={(value) => {
-          setSubject(value as Subject);
-          setWho('');
-        }}
-        choices={[
-          { value: 'users', label: t('column.user') },
-          { value: 'groups', label: t('access.group') },
-          { value: 'tokens', label: t('access.token') },
-        ]}
+        onChange={(value) => set({ subject: value as Subject, who: '' })}
+        choices={{ users: t('column.user'), groups: t('access.group'), tokens: t('access.token') }}
       />
-      <WhoField subject={subject} value={who} onChange={setWho} />
+      <WhoField subject={subject} {...bind('who')} />
       <SelectField
-        id="acl-role"
+        {...bind('role', 'acl-role')}
         label={t('access.role')}
         help={roleText(t, role)}
-        value={role}
-        onChange={setRole}
-        choices={(names.length > 0 ? names : [role]).map((name) => ({ value: name, label: name }))}
+        choices={names.length > 0 ? names : [role]}
       />
       <details>
         <summary>{t('rights.roleOf', { role })}</summary>
         <PrivilegeList privs={privs} />
       </details>
-      <CheckField
-        id="acl-propagate"
-        label={t('access.propagate')}
-        value={propagate}
-        onChange={setPropagate}
-      />
+      <CheckField {...bind('propagate', 'acl-propagate')} label={t('access.propagate')} />
     </FormDialog>
   );
 }
@@ -105,34 +91,9 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
   };
   const label = { users: t('column.user'), groups: t('access.group'), tokens: t('access.token') }[subject];
   const known = [...names[subject]].sort();
-  if (known.length === 0) {
-    const placeholder = examples[subject];
-    return (
-      <TextField
-        id="acl-who"
-        name={[subject, 'access.userMissing', 'access.noGroup', 'access.tokenMissing']}
-        label={label}
-        placeholder={placeholder}
-        value={value}
-        onChange={onChange}
-        required
-        mono
-      />
-    );
-  }
-  const choices = [
-    { value: '', label: '–' },
-    ...known.map((name) => ({ value: name, label: groupLabel(name) })),
-  ];
-  return (
-    <SelectField
-      name={subject}
-      id="acl-who"
-      label={label}
-      required
-      value={value}
-      onChange={onChange}
-      choices={choices}
-    />
-  );
+  const field = { id: 'acl-who', label, required: true, value, onChange };
+  const errors = [subject, 'access.userMissing', 'access.noGroup', 'access.tokenMissing'];
+  if (known.length === 0) return <TextField {...field} name={errors} placeholder={examples[subject]} mono />;
+  const choices = known.map((name) => ({ value: name, label: groupLabel(name) }));
+  return <SelectField {...field} name={subject} empty="–" choices={choices} />;
 }

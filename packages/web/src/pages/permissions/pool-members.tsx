@@ -1,6 +1,5 @@
 import { poolList, poolUpdate } from '@ryokan/api/methods/access/pools.ts';
 import { sdnVnets } from '@ryokan/api/methods/sdn/networks.ts';
-import { useState } from 'react';
 import { guestNameOf } from '../../api/guest-names.ts';
 import { invalidate, useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
@@ -9,6 +8,7 @@ import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { RowButton } from '../../components/tables/value-table.tsx';
 import { rulesOf } from '../../forms/core/rules.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -17,15 +17,31 @@ import { useT } from '../../i18n/index.ts';
 export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => void }) {
   const t = useT();
   const answer = useCall(poolList, { poolid: pool });
-  const [vms, setVms] = useState('');
-  const [storage, setStorage] = useState('');
-  const [network, setNetwork] = useState('');
+  const [{ vms, storage, network, move }, bind] = useFields({
+    vms: '',
+    storage: '',
+    network: '',
+    move: false,
+  });
   const vnets = useCall(sdnVnets.list, {}).data ?? [];
-  const [move, setMove] = useState(false);
-  const removeMember = (name: string, member: { vms: string } | { storage: string } | { network: string }) =>
-    void run(t('access.removeFailed', { name }), () =>
-      api.call(poolUpdate, { poolid: pool, ...member, delete: true }).then(() => invalidate(poolList)),
-    );
+  const item = (name: string, member: { vms: string } | { storage: string } | { network: string }) => (
+    <li key={name}>
+      <span className="ry-inline-list">
+        <span className="ry-id">{name}</span>
+        <RowButton
+          text={t('action.remove')}
+          label={t('action.removeOf', { device: name })}
+          onClick={() =>
+            void run(t('access.removeFailed', { name }), () =>
+              api
+                .call(poolUpdate, { poolid: pool, ...member, delete: true })
+                .then(() => invalidate(poolList)),
+            )
+          }
+        />
+      </span>
+    </li>
+  );
   return (
     <FormDialog
       title={t('rights.poolMembers', { pool })}
@@ -45,35 +61,12 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
       <Loaded answer={answer}>
         {([poolDetails]) => (
           <ul className="ry-word-list">
-            {(poolDetails?.members ?? []).map((member) => {
-              const name = member.vmid === undefined ? (member.storage ?? '') : guestNameOf(member.vmid);
-              const memberParams =
-                member.vmid === undefined ? { storage: name } : { vms: String(member.vmid) };
-              return (
-                <li key={member.id}>
-                  <span className="ry-inline-list">
-                    <span className="ry-id">{name}</span>
-                    <RowButton
-                      text={t('action.remove')}
-                      label={t('action.removeOf', { device: name })}
-                      onClick={() => removeMember(name, memberParams)}
-                    />
-                  </span>
-                </li>
-              );
-            })}
-            {poolDetails?.networks?.map((name) => (
-              <li key={name}>
-                <span className="ry-inline-list">
-                  <span className="ry-id">{name}</span>
-                  <RowButton
-                    text={t('action.remove')}
-                    label={t('action.removeOf', { device: name })}
-                    onClick={() => removeMember(name, { network: name })}
-                  />
-                </span>
-              </li>
-            ))}
+            {poolDetails?.members?.map(({ vmid, storage: name = '' }) =>
+              vmid === undefined
+                ? item(name, { storage: name })
+                : item(guestNameOf(vmid), { vms: String(vmid) }),
+            )}
+            {poolDetails?.networks?.map((name) => item(name, { network: name }))}
             {poolDetails?.members?.length || poolDetails?.networks?.length ? null : (
               <li className="ry-subtle">–</li>
             )}
@@ -81,33 +74,27 @@ export function PoolMembers({ pool, onClose }: { pool: string; onClose: () => vo
         )}
       </Loaded>
       <TextField
-        id="pool-vms"
+        {...bind('vms', 'pool-vms')}
         name={['vms', 'guest.missing']}
         label={t('rights.poolVms')}
         placeholder="100,101"
         mono
-        value={vms}
-        onChange={setVms}
       />
       <TextField
-        id="pool-storage"
+        {...bind('storage', 'pool-storage')}
         name={['storage', 'storage.missing']}
         label={t('rights.poolStorages')}
         placeholder="local"
         mono
-        value={storage}
-        onChange={setStorage}
       />
       <TextField
-        id="pool-network"
+        {...bind('network', 'pool-network')}
         label={t('rights.poolNetworks')}
         placeholder="vnet/localnetwork/vmbr0"
         suggestions={vnets.map(({ zone, vnet }) => `vnet/${zone}/${vnet}`)}
         mono
-        value={network}
-        onChange={setNetwork}
       />
-      <CheckField id="pool-move" label={t('rights.poolMove')} value={move} onChange={setMove} />
+      <CheckField {...bind('move', 'pool-move')} label={t('rights.poolMove')} />
     </FormDialog>
   );
 }

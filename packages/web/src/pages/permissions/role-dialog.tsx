@@ -1,8 +1,8 @@
 import { roleCreate, roleList, roleUpdate } from '@ryokan/api/methods/access/access.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
-import { useState } from 'react';
 import { requestOf } from '../../api/request.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -16,16 +16,10 @@ const areas = [...new Set(all.map((name) => name.split('.')[0] ?? ''))];
 /** Dialog for creating a custom role or, if `role` is given, editing its privileges. */
 export function RoleDialog(props: { role?: string; privs?: string; onClose: () => void }) {
   const t = useT();
-  const [name, setName] = useState(props.role ?? '');
-  const [chosen, setChosen] = useState<ReadonlySet<string>>(
-    new Set((props.privs ?? '').split(',').filter(Boolean)),
-  );
-  const choose = (priv: string, wanted: boolean) => {
-    const next = new Set(chosen);
-    if (wanted) next.add(priv);
-    else next.delete(priv);
-    setChosen(next);
-  };
+  const [{ name, chosen }, bind, set] = useFields({
+    name: props.role ?? '',
+    chosen: (props.privs ?? '').split(',').filter(Boolean),
+  });
   const isNew = props.role === undefined;
   return (
     <FormDialog
@@ -35,18 +29,11 @@ export function RoleDialog(props: { role?: string; privs?: string; onClose: () =
       rules={rulesOf(roleCreate)}
       ready={/^[A-Za-z0-9.\-_]+$/.test(name)}
       onClose={props.onClose}
-      request={requestOf(isNew ? roleCreate : roleUpdate, { roleid: name, privs: [...chosen].join(',') })}
+      request={requestOf(isNew ? roleCreate : roleUpdate, { roleid: name, privs: chosen.join(',') })}
       refresh={[roleList]}
     >
       {isNew ? (
-        <TextField
-          id="role-id"
-          name="roleid"
-          label={t('access.role')}
-          required
-          value={name}
-          onChange={setName}
-        />
+        <TextField {...bind('name', 'role-id')} name="roleid" label={t('access.role')} required />
       ) : null}
       {areas.map((area) => (
         <fieldset key={area} className="ry-privilege-area">
@@ -59,8 +46,10 @@ export function RoleDialog(props: { role?: string; privs?: string; onClose: () =
                 id={`priv-${priv}`}
                 label={privilegeText(t, priv)}
                 help={priv}
-                value={chosen.has(priv)}
-                onChange={(wanted) => choose(priv, wanted)}
+                value={chosen.includes(priv)}
+                onChange={(wanted) =>
+                  set({ chosen: wanted ? [...chosen, priv] : chosen.filter((other) => other !== priv) })
+                }
               />
             ))}
         </fieldset>

@@ -1,13 +1,15 @@
-import { Button, ClipboardCopy } from '@patternfly/react-core';
+import { Button } from '@patternfly/react-core';
 import { tokenCreate, userList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
 import { requestOf } from '../../api/request.ts';
 import { useSession } from '../../api/session.ts';
+import { CopyField } from '../../components/copy-field.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { useChoice } from '../../forms/core/shown-state.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -19,7 +21,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
   const [userid, setUserid] = useChoice(users, session?.username);
   const form = useEditForm(tokenCreate, undefined, { privsep: true });
   const { tokenid = '' } = form.values;
-  const [days, setDays] = useState('0');
+  const [{ days }, bind] = useFields({ days: '0' });
   const [newToken, setNewToken] = useState<{ id: string; secret: string }>();
   if (newToken) return <SecretDialog id={newToken.id} secret={newToken.secret} onClose={onClose} />;
   return (
@@ -48,7 +50,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         label={t('column.user')}
         value={userid}
         onChange={setUserid}
-        choices={users.map((user) => ({ value: user, label: user }))}
+        choices={users}
       />
       <TextField id="token-id" label={t('access.token')} required mono {...form.text('tokenid')} />
       <CheckField
@@ -58,10 +60,8 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         {...form.flag('privsep')}
       />
       <SelectField
-        id="token-days"
+        {...bind('days', 'token-days')}
         label={t('rights.expiresIn')}
-        value={days}
-        onChange={setDays}
         choices={['0', '30', '90', '365'].map((option) => ({
           value: option,
           label: option === '0' ? t('access.never') : t('rights.days', { count: Number(option) }),
@@ -86,34 +86,10 @@ export function SecretDialog({ id, secret, onClose }: { id: string; secret: stri
     >
       <div className="ry-form-rows">
         <Alert isInline variant="warning" title={t('access.secretOnce')} />
-        <ClipboardCopy
-          isReadOnly
-          isCode
-          hoverTip={t('action.copy')}
-          clickTip={t('action.copied')}
-          textAriaLabel={t('access.token')}
-        >
-          {id}
-        </ClipboardCopy>
-        <ClipboardCopy
-          isReadOnly
-          isCode
-          hoverTip={t('action.copy')}
-          clickTip={t('action.copied')}
-          textAriaLabel={t('access.secretTitle')}
-        >
-          {secret}
-        </ClipboardCopy>
+        <CopyField label={t('access.token')} text={id} />
+        <CopyField label={t('access.secretTitle')} text={secret} />
         <p>{t('rights.curl')}</p>
-        <ClipboardCopy
-          isReadOnly
-          isCode
-          hoverTip={t('action.copy')}
-          clickTip={t('action.copied')}
-          textAriaLabel={t('rights.curl')}
-        >
-          {curl}
-        </ClipboardCopy>
+        <CopyField label={t('rights.curl')} text={curl} />
       </div>
     </Dialog>
   );

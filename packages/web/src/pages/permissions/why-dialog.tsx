@@ -1,11 +1,11 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { permissionWhy } from '@ryokan/api/methods/access/access-explain.ts';
 import { privileges } from '@ryokan/api/privileges.ts';
-import { useState } from 'react';
 import { useCall } from '../../api/query.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { useGroupLabel } from './group-label.ts';
@@ -52,16 +52,16 @@ export function WhyDialog(props: { userid: string; path: string; onClose: () => 
   const t = useT();
   const { userid, path } = props;
   const choices = orderedFor(path);
-  const [privilege, setPrivilege] = useState(path.startsWith('/vms') ? 'VM.PowerMgmt' : (choices[0] ?? ''));
+  const [{ privilege }, bind] = useFields({
+    privilege: path.startsWith('/vms') ? 'VM.PowerMgmt' : (choices[0] ?? ''),
+  });
   const answer = useCall(permissionWhy, { userid, path, privilege });
   return (
     <Dialog size="medium" title={t('rights.whyTitle', { path })} about={userid} onClose={props.onClose}>
       <div className="ry-form-rows">
         <SelectField
-          id="why-privilege"
+          {...bind('privilege', 'why-privilege')}
           label={t('rights.privilege')}
-          value={privilege}
-          onChange={setPrivilege}
           choices={choices.map((option) => ({
             value: option,
             label: `${privilegeText(t, option)} (${option})`,

@@ -95,7 +95,6 @@ export function QuotaDialog({
   return (
     <FormDialog
       title={t('quotas.editTitle', { pool })}
-      submit={t('action.save')}
       rules={rulesOf(quotaSet)}
       ready={form.text('end').value !== incomplete}
       onClose={onClose}

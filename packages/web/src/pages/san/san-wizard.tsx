@@ -15,6 +15,7 @@ import { ChecksField } from '../../forms/checks-field.tsx';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { useChoice } from '../../forms/core/shown-state.ts';
 import { StepDialog, type StepProps } from '../../forms/core/step-dialog.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../forms/fields.tsx';
 import { stayOpen } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -33,11 +34,10 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
   const allNodes = useNodeNames();
   const [step, setStep] = useState<Step>('storageOption.portal');
   const [chosenNodes, setNodes] = useState<readonly string[]>();
-  const [portal, setPortal] = useState('');
+  const [{ portal, wwid }, bind, set] = useFields({ portal: '', wwid: '' });
   const [probe, setProbe] = useState<Probe>();
   const targets = probe && !probe.luns ? probe.targets : [];
   const [target, setTarget] = useChoice(targets.map((entry) => entry.target));
-  const [wwid, setWwid] = useState('');
   const lun = probe?.luns?.find((entry) => entry.wwid === wwid);
   const nodes = chosenNodes ?? allNodes;
   const connection = { node: nodes[0] ?? '', ...(portal.trim() ? { portal: portal.trim() } : {}) };
@@ -55,7 +55,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
     const request = { ...connection, ...(chosen ? { target, transport: chosen.transport } : {}) };
     const result = await api.call(sanProbe, request);
     setProbe({ ...result, connection: request });
-    setWwid('');
+    set({ wwid: '' });
     return result.luns || result.targets.length === 0 ? go('san.lun') : stayOpen;
   };
   const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
@@ -76,7 +76,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
             mono
             value={portal}
             onChange={(value) => {
-              setPortal(value);
+              set({ portal: value });
               setProbe(undefined);
             }}
           />
@@ -94,7 +94,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
             <ChecksField
               id="san-node"
               title={t('storageOption.nodes')}
-              choices={allNodes.map((value) => ({ value, label: value }))}
+              choices={allNodes}
               chosen={nodes}
               onChange={setNodes}
             />
@@ -109,7 +109,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
       checks: probe?.luns?.length ? [] : [{ state: 'error', text: t('san.noLunsHelp') }],
       others: back('storageOption.portal'),
       onSubmit: () => go('storageWizard.confirm'),
-      children: <LunList luns={probe?.luns ?? []} value={wwid} onChange={setWwid} />,
+      children: <LunList luns={probe?.luns ?? []} {...bind('wwid')} />,
     },
     'storageWizard.confirm': { ...confirmation.page, others: back('san.lun') },
   };

@@ -1,15 +1,17 @@
 import { volumeCopy } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { useNodeNames } from '../../api/hooks.ts';
+import { useOnlineNodeNames } from '../../api/hooks.ts';
+import { useCan } from '../../api/privileges.ts';
 import { requestOf } from '../../api/request.ts';
 import { type ContentType, useStorages, type Volume, volumeName } from '../../api/volumes.ts';
 import { useShownState } from '../../forms/core/shown-state.ts';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../forms/fields.tsx';
 import { fileNameHelp, isFileName } from '../../forms/file-name.ts';
 import { FormDialog } from '../../forms/form-dialog.tsx';
+import { StorageSelect } from '../../forms/storage-select.tsx';
 import { useT } from '../../i18n/index.ts';
 import { isWritableStorage } from '../../util/storage-type.ts';
-import { useFormat } from '../../util/use-format.ts';
 
 /** Dialog for copying or moving a file to another storage, node or file name. */
 export default function CopyVolumeDialog(props: {
@@ -20,11 +22,13 @@ export default function CopyVolumeDialog(props: {
   onClose: () => void;
 }) {
   const t = useT();
-  const format = useFormat();
+  const can = useCan();
   const { node, storage, content, volume } = props;
-  const nodes = useNodeNames();
+  const nodes = useOnlineNodeNames();
   const [target, setTarget] = useShownState(nodes.length > 1, node);
-  const storages = useStorages(target, content).storages.filter(isWritableStorage);
+  const storages = useStorages(target, content).storages.filter(
+    (entry) => isWritableStorage(entry) && can(`/storage/${entry.storage}`, 'Datastore.Allocate'),
+  );
   const [wanted, setWanted] = useState('');
   // Default to a storage other than the source, because users usually want the same file in a different
   // location.
@@ -32,8 +36,7 @@ export default function CopyVolumeDialog(props: {
     storages.find((candidate) => candidate.storage === wanted) ??
     storages.find((candidate) => target !== node || candidate.storage !== storage) ??
     storages[0];
-  const [name, setName] = useState(volumeName(volume.volid));
-  const [isMove, setMove] = useState(false);
+  const [{ name, isMove }, bind] = useFields({ name: volumeName(volume.volid), isMove: false });
   const copy = `${chosen?.storage}:${content}/${name}`;
   const isSame = copy === volume.volid && (target === node || chosen?.shared === 1);
   return (
@@ -58,33 +61,26 @@ export default function CopyVolumeDialog(props: {
           label={t('column.node')}
           value={target}
           onChange={setTarget}
-          choices={nodes.map((nodeName) => ({ value: nodeName, label: nodeName }))}
+          choices={nodes}
         />
       ) : null}
-      <SelectField
+      <StorageSelect
         id="copy-storage"
         label={t('clone.storage')}
         value={chosen?.storage ?? ''}
         onChange={setWanted}
-        choices={storages.map((candidate) => ({
-          value: candidate.storage,
-          label: t('wizard.storageFree', {
-            storage: candidate.storage,
-            free: format.bytes(candidate.avail ?? 0),
-          }),
-        }))}
+        storages={storages}
+        size={volume.size}
       />
       <TextField
-        id="copy-name"
+        {...bind('name', 'copy-name')}
         name="target"
         label={t('upload.name')}
         mono
         required
-        value={name}
-        onChange={setName}
         {...(isSame ? { help: t('copy.same') } : fileNameHelp(content, name, t))}
       />
-      <CheckField id="copy-move" label={t('copy.delete')} value={isMove} onChange={setMove} />
+      <CheckField {...bind('isMove', 'copy-move')} label={t('copy.delete')} />
     </FormDialog>
   );
 }

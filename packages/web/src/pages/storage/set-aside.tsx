@@ -12,6 +12,7 @@ import { Empty } from '../../components/feedback/empty.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../components/tables/data-table.tsx';
 import { Time } from '../../components/time.tsx';
+import { useFields } from '../../forms/core/use-fields.ts';
 import { SelectField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
@@ -139,8 +140,10 @@ function RecoverDialog(props: { node: string; storage: string; volume: KeptVolum
   const guests = useResources().rows.filter(
     (row) => row.node === node && types.split(' ').includes(row.type),
   );
-  // Nothing is preselected, because another guest may have the volume's VMID by now.
-  const [vmid, setVmid] = useState('');
+  const [{ vmid }, bind] = useFields({
+    // Nothing is preselected, because another guest may have the volume's VMID by now.
+    vmid: '',
+  });
   return (
     <FormDialog
       title={t('setAside.recoverTitle', { name: volumeName(volume.volid) })}
@@ -151,20 +154,16 @@ function RecoverDialog(props: { node: string; storage: string; volume: KeptVolum
     >
       <p>{reasonOf(volume)}</p>
       <SelectField
-        id="recover-guest"
+        {...bind('vmid', 'recover-guest')}
         name="vmid"
         required
         label={t('content.owner')}
         help={t('setAside.recoverHelp')}
-        value={vmid}
-        onChange={setVmid}
-        choices={[
-          { value: '', label: '–' },
-          ...guests.map((guest) => ({
-            value: String(guest.vmid),
-            label: labelOf(guest),
-          })),
-        ]}
+        empty="–"
+        choices={guests.map((guest) => ({
+          value: String(guest.vmid),
+          label: labelOf(guest),
+        }))}
       />
     </FormDialog>
   );

@@ -1,6 +1,6 @@
 import { volumeInfo, volumeList, volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { useState } from 'react';
-import { invalidate, useCall } from '../../api/query.ts';
+import { useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { type Volume, volumeName } from '../../api/volumes.ts';
 import { AreaField } from '../../forms/fields.tsx';
@@ -23,14 +23,10 @@ export default function VolumeNotesDialog(props: {
   return (
     <FormDialog
       title={t('content.notesOf', { name: volumeName(volume.volid) })}
-      submit={t('action.save')}
       ready={!stored.isPending}
       onClose={props.onClose}
       request={requestOf(volumeUpdate, { node, storage, volume: volume.volid, notes })}
-      onSubmit={async (send) => {
-        await send();
-        await Promise.all([invalidate(volumeList), invalidate(volumeInfo)]);
-      }}
+      refresh={[volumeList, volumeInfo]}
     >
       <AreaField id="volume-notes" label={t('notes.title')} value={notes} onChange={setNotes} />
     </FormDialog>

@@ -1,4 +1,5 @@
 import { useT } from '../../../i18n/index.ts';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { TextField } from '../../fields.tsx';
 import { SshKeysField } from '../../ssh-keys-field.tsx';
 import { problemText } from '../wizard-state.ts';
@@ -8,33 +9,25 @@ import { useContainer } from './container-model.ts';
 export function LoginFields() {
   const t = useT();
   const { draft, change, problems } = useContainer();
+  const bind = bindingsOf(draft, change);
   return (
     <fieldset className="ry-card">
       <legend>{t('newct.login')}</legend>
       <div className="ry-form-grid">
         <TextField
-          id="password"
+          {...bind('password')}
           type="password"
           label={t('newct.password')}
-          value={draft.password}
-          onChange={(password) => change({ password })}
           problem={problemText(problems, 'password')}
         />
         <TextField
-          id="password-again"
+          {...bind('passwordAgain', 'password-again')}
           type="password"
           label={t('newct.passwordAgain')}
-          value={draft.passwordAgain}
-          onChange={(passwordAgain) => change({ passwordAgain })}
           problem={problemText(problems, 'passwordAgain')}
         />
       </div>
-      <SshKeysField
-        id="ssh-keys"
-        value={draft.sshKeys}
-        onChange={(sshKeys) => change({ sshKeys })}
-        problem={problemText(problems, 'ssh-public-keys')}
-      />
+      <SshKeysField {...bind('sshKeys', 'ssh-keys')} problem={problemText(problems, 'ssh-public-keys')} />
       <p className="ry-subtle">{t('newct.noLogin')}</p>
     </fieldset>
   );

@@ -1,7 +1,9 @@
-import { Button, ExpandableSection } from '@patternfly/react-core';
+import { Button } from '@patternfly/react-core';
 import { useSession } from '../../../api/session.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { Advanced } from '../../core/advanced.tsx';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';
 import { StorageField, useWizardStorages } from '../storage-field.tsx';
 import { problemText } from '../wizard-state.ts';
@@ -66,31 +68,25 @@ function MountFields(props: {
   const { name, mount } = props;
   const set = (part: Partial<MountDraft>) => props.onChange({ ...mount, ...part });
   const isVolume = mount.source === 'volume';
+  const bind = bindingsOf(mount, set);
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
       <div className="ry-form-grid">
         <TextField
-          id={`${name}-path`}
+          {...bind('path', `${name}-path`)}
           label={t('container.path')}
           help={t('container.pathHelp')}
           placeholder="/srv/data"
           required
           mono
-          value={mount.path}
-          onChange={(path) => set({ path })}
           problem={problemText(problems, `${name}.path`)}
         />
         {isRoot ? (
           <SelectField
-            id={`${name}-source`}
+            {...bind('source', `${name}-source`)}
             label={t('newct.source')}
-            value={mount.source}
-            onChange={(source) => set({ source: source as MountDraft['source'] })}
-            choices={[
-              { value: 'volume', label: t('container.newVolume') },
-              { value: 'directory', label: t('container.directory') },
-            ]}
+            choices={{ volume: t('container.newVolume'), directory: t('container.directory') }}
           />
         ) : null}
       </div>
@@ -98,32 +94,20 @@ function MountFields(props: {
         <VolumeFields name={name} volume={mount} onChange={set} />
       ) : (
         <TextField
-          id={`${name}-directory`}
+          {...bind('directory', `${name}-directory`)}
           label={t('container.directory')}
           help={t('container.directoryHelp')}
           placeholder="/srv/shared"
           required
           mono
-          value={mount.directory}
-          onChange={(directory) => set({ directory })}
           problem={problemText(problems, `${name}.directory`)}
         />
       )}
       <div className="ry-form-checks">
         {isVolume ? (
-          <CheckField
-            id={`${name}-backup`}
-            label={t('hardware.inBackups')}
-            value={mount.backup}
-            onChange={(backup) => set({ backup })}
-          />
+          <CheckField {...bind('backup', `${name}-backup`)} label={t('hardware.inBackups')} />
         ) : null}
-        <CheckField
-          id={`${name}-ro`}
-          label={t('hardware.readOnly')}
-          value={mount.ro}
-          onChange={(ro) => set({ ro })}
-        />
+        <CheckField {...bind('ro', `${name}-ro`)} label={t('hardware.readOnly')} />
       </div>
       {isVolume ? <VolumeOptions name={name} volume={mount} onChange={set} /> : null}
       <div>
@@ -149,24 +133,21 @@ function VolumeFields({ name, volume, onChange }: VolumeProps) {
   const { storages } = useWizardStorages(draft.node, 'rootdir');
   const free = storages.find((candidate) => candidate.storage === volume.storage)?.avail;
   const tooLarge = free !== undefined && Number(volume.size) * GiB > free;
+  const bind = bindingsOf(volume, onChange);
   return (
     <div className="ry-form-grid">
       <StorageField
-        id={`${name}-storage`}
+        {...bind('storage', `${name}-storage`)}
         label={t('column.storage')}
         node={draft.node}
         content="rootdir"
-        value={volume.storage}
-        onChange={(storage) => onChange({ storage })}
         problem={problemText(problems, `${name}.storage`) ?? problemText(problems, name)}
       />
       <NumberField
-        id={`${name}-size`}
+        {...bind('size', `${name}-size`)}
         label={t('column.size')}
         unit="GiB"
         min={0}
-        value={volume.size}
-        onChange={(size) => onChange({ size })}
         problem={problemText(problems, `${name}.size`)}
         warning={tooLarge ? t('wizard.tooLarge', { free: format.bytes(free) }) : undefined}
       />
@@ -179,50 +160,48 @@ function VolumeOptions({ name, volume, onChange }: VolumeProps) {
   const t = useT();
   const { draft } = useContainer();
   return (
-    <ExpandableSection toggleText={t('hardware.advanced')}>
-      <div className="ry-form-rows">
-        <div className="ry-form-grid">
-          <SelectField
-            id={`${name}-acl`}
-            label={t('container.acl')}
-            value={volume.acl}
-            onChange={(acl) => onChange({ acl: acl as VolumeDraft['acl'] })}
-            choices={[
-              { value: '', label: t('container.aclDefault') },
-              { value: '1', label: t('newct.on') },
-              { value: '0', label: t('newct.off') },
-            ]}
-          />
-        </div>
-        <CheckField
-          id={`${name}-quota`}
-          label={t('container.quota')}
-          help={t('container.quotaHelp')}
-          value={volume.quota && !draft.unprivileged}
-          disabled={draft.unprivileged}
-          onChange={(quota) => onChange({ quota })}
+    <Advanced title={t('hardware.advanced')}>
+      <div className="ry-form-grid">
+        <SelectField
+          id={`${name}-acl`}
+          label={t('container.acl')}
+          value={volume.acl}
+          onChange={(acl) => onChange({ acl })}
+          choices={[
+            { value: '', label: t('container.aclDefault') },
+            { value: '1', label: t('newct.on') },
+            { value: '0', label: t('newct.off') },
+          ]}
         />
-        <fieldset className="ry-form-rows">
-          <legend className="ry-small-heading">{t('container.mountOptions')}</legend>
-          <div className="ry-form-checks">
-            {mountOptions.map((option) => (
-              <CheckField
-                key={option}
-                id={`${name}-${option}`}
-                label={option}
-                value={volume.mountoptions.includes(option)}
-                onChange={(checked) =>
-                  onChange({
-                    mountoptions: mountOptions.filter((candidate) =>
-                      candidate === option ? checked : volume.mountoptions.includes(candidate),
-                    ),
-                  })
-                }
-              />
-            ))}
-          </div>
-        </fieldset>
       </div>
-    </ExpandableSection>
+      <CheckField
+        id={`${name}-quota`}
+        label={t('container.quota')}
+        help={t('container.quotaHelp')}
+        value={volume.quota && !draft.unprivileged}
+        disabled={draft.unprivileged}
+        onChange={(quota) => onChange({ quota })}
+      />
+      <fieldset className="ry-form-rows">
+        <legend className="ry-small-heading">{t('container.mountOptions')}</legend>
+        <div className="ry-form-checks">
+          {mountOptions.map((option) => (
+            <CheckField
+              key={option}
+              id={`${name}-${option}`}
+              label={option}
+              value={volume.mountoptions.includes(option)}
+              onChange={(checked) =>
+                onChange({
+                  mountoptions: mountOptions.filter((candidate) =>
+                    candidate === option ? checked : volume.mountoptions.includes(candidate),
+                  ),
+                })
+              }
+            />
+          ))}
+        </div>
+      </fieldset>
+    </Advanced>
   );
 }

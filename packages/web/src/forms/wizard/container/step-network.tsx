@@ -2,6 +2,7 @@ import { Button, ExpandableSection } from '@patternfly/react-core';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import { BridgeField } from '../../bridge-field.tsx';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';
 import { problemText } from '../wizard-state.ts';
 import { useContainer } from './container-model.ts';
@@ -50,25 +51,22 @@ function NetDeviceFields(props: NetDeviceProps & { onRemove: () => void }) {
   const t = useT();
   const { draft, problems } = useContainer();
   const { id, nic, onChange } = props;
+  const bind = bindingsOf(nic, onChange);
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{id}</legend>
       <div className="ry-form-grid">
         <TextField
-          id={`${id}-name`}
+          {...bind('name', `${id}-name`)}
           label={t('column.name')}
           required
           mono
-          value={nic.name}
-          onChange={(name) => onChange({ name })}
           problem={problemText(problems, `${id}.name`)}
         />
         <BridgeField
-          id={`${id}-bridge`}
+          {...bind('bridge', `${id}-bridge`)}
           node={draft.node}
           bridgesOnly
-          value={nic.bridge}
-          onChange={(bridge) => onChange({ bridge })}
           problem={problemText(problems, `${id}.bridge`) ?? problemText(problems, id)}
         />
       </div>
@@ -77,12 +75,7 @@ function NetDeviceFields(props: NetDeviceProps & { onRemove: () => void }) {
         <NetDeviceOptions id={id} nic={nic} onChange={onChange} />
       </ExpandableSection>
       <div className="ry-form-checks">
-        <CheckField
-          id={`${id}-firewall`}
-          label={t('hardware.firewall')}
-          value={nic.firewall}
-          onChange={(firewall) => onChange({ firewall })}
-        />
+        <CheckField {...bind('firewall', `${id}-firewall`)} label={t('hardware.firewall')} />
         <Button variant="link" isDanger size="sm" onClick={props.onRemove}>
           {t('wizard.removeNic', { name: id })}
         </Button>
@@ -94,31 +87,24 @@ function NetDeviceFields(props: NetDeviceProps & { onRemove: () => void }) {
 /** Fields for the IPv4 and IPv6 modes and any static addresses. */
 function AddressFields({ id, nic, onChange }: NetDeviceProps) {
   const t = useT();
+  const bind = bindingsOf(nic, onChange);
   return (
     <>
       <div className="ry-form-grid">
         <SelectField
-          id={`${id}-ip-mode`}
+          {...bind('ipMode', `${id}-ip-mode`)}
           label="IPv4"
-          value={nic.ipMode}
-          onChange={(ipMode) => onChange({ ipMode: ipMode as NetDeviceDraft['ipMode'] })}
-          choices={[
-            { value: 'dhcp', label: 'DHCP' },
-            { value: 'static', label: t('container.static') },
-            { value: 'none', label: t('container.noAddress') },
-          ]}
+          choices={{ dhcp: 'DHCP', static: t('container.static'), none: t('container.noAddress') }}
         />
         <SelectField
-          id={`${id}-ip6-mode`}
+          {...bind('ip6Mode', `${id}-ip6-mode`)}
           label="IPv6"
-          value={nic.ip6Mode}
-          onChange={(ip6Mode) => onChange({ ip6Mode: ip6Mode as NetDeviceDraft['ip6Mode'] })}
-          choices={[
-            { value: 'none', label: t('container.noAddress') },
-            { value: 'auto', label: t('container.slaac') },
-            { value: 'dhcp', label: 'DHCPv6' },
-            { value: 'static', label: t('container.static') },
-          ]}
+          choices={{
+            none: t('container.noAddress'),
+            auto: t('container.slaac'),
+            dhcp: 'DHCPv6',
+            static: t('container.static'),
+          }}
         />
       </div>
       {nic.ipMode === 'static' ? <StaticFields id={id} nic={nic} onChange={onChange} fields={ipv4} /> : null}
@@ -168,45 +154,38 @@ function StaticFields({ id, nic, onChange, fields }: NetDeviceProps & { fields: 
 function NetDeviceOptions({ id, nic, onChange }: NetDeviceProps) {
   const t = useT();
   const { problems } = useContainer();
+  const bind = bindingsOf(nic, onChange);
   return (
     <div className="ry-form-grid">
       <TextField
-        id={`${id}-mac`}
+        {...bind('hwaddr', `${id}-mac`)}
         label={t('column.mac')}
         placeholder={t('hardware.macAuto')}
         mono
-        value={nic.hwaddr}
-        onChange={(hwaddr) => onChange({ hwaddr })}
         problem={problemText(problems, `${id}.hwaddr`)}
       />
       <NumberField
-        id={`${id}-tag`}
+        {...bind('tag', `${id}-tag`)}
         label={t('hardware.vlan')}
         placeholder={t('hardware.vlanNone')}
         min={1}
         max={4094}
-        value={nic.tag}
-        onChange={(tag) => onChange({ tag })}
         problem={problemText(problems, `${id}.tag`)}
       />
       <NumberField
-        id={`${id}-rate`}
+        {...bind('rate', `${id}-rate`)}
         label={t('hardware.rate')}
         unit="MB/s"
         placeholder={t('hardware.noLimit')}
         min={0}
-        value={nic.rate}
-        onChange={(rate) => onChange({ rate })}
         problem={problemText(problems, `${id}.rate`)}
       />
       <NumberField
-        id={`${id}-mtu`}
+        {...bind('mtu', `${id}-mtu`)}
         label={t('net.mtu')}
         placeholder={t('container.mtuOfBridge')}
         min={576}
         max={65535}
-        value={nic.mtu}
-        onChange={(mtu) => onChange({ mtu })}
         problem={problemText(problems, `${id}.mtu`)}
       />
     </div>

@@ -1,4 +1,5 @@
 import { useT } from '../../../i18n/index.ts';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { NumberField, TextField } from '../../fields.tsx';
 import { MemoryField } from '../memory-field.tsx';
 import { problemText } from '../wizard-state.ts';
@@ -7,37 +8,32 @@ import { useContainer } from './container-model.ts';
 export function CpuStep() {
   const t = useT();
   const { draft, change, problems } = useContainer();
+  const bind = bindingsOf(draft, change);
   return (
     <>
       <NumberField
-        id="cores"
+        {...bind('cores')}
         label={t('container.cores')}
         help={t('newct.coresHelp')}
         placeholder={t('container.allCores')}
         min={1}
-        value={draft.cores}
-        onChange={(cores) => change({ cores })}
         problem={problemText(problems, 'cores')}
       />
       <NumberField
-        id="cpulimit"
+        {...bind('cpulimit')}
         label={t('hardware.cpulimit')}
         help={t('hardware.cpulimitHelp')}
         placeholder={t('hardware.noLimit')}
         min={0}
         step={0.5}
-        value={draft.cpulimit}
-        onChange={(cpulimit) => change({ cpulimit })}
         problem={problemText(problems, 'cpulimit')}
       />
       <NumberField
-        id="cpuunits"
+        {...bind('cpuunits')}
         label={t('hardware.cpuunits')}
         help={t('hardware.cpuunitsHelp')}
         placeholder="100"
         min={0}
-        value={draft.cpuunits}
-        onChange={(cpuunits) => change({ cpuunits })}
         problem={problemText(problems, 'cpuunits')}
       />
     </>
@@ -69,24 +65,21 @@ export function MemoryStep() {
 export function DnsStep() {
   const t = useT();
   const { draft, change, problems } = useContainer();
+  const bind = bindingsOf(draft, change);
   return (
     <>
       <p>{t('newct.dnsHelp')}</p>
       <TextField
-        id="searchdomain"
+        {...bind('searchdomain')}
         label={t('container.searchDomain')}
         placeholder={t('container.ofNode')}
-        value={draft.searchdomain}
-        onChange={(searchdomain) => change({ searchdomain })}
         problem={problemText(problems, 'searchdomain')}
       />
       <TextField
-        id="nameserver"
+        {...bind('nameserver')}
         label={t('container.nameServers')}
         help={t('container.nameServersHelp')}
         placeholder={t('container.ofNode')}
-        value={draft.nameserver}
-        onChange={(nameserver) => change({ nameserver })}
         problem={problemText(problems, 'nameserver')}
       />
     </>

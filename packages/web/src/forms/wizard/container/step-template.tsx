@@ -1,8 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useEffect, useState } from 'react';
-import { hasAreaPrivilege } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
-import { useStorages, useVolumes, volumeName } from '../../../api/volumes.ts';
+import { useTargetStorages, useVolumes, volumeName } from '../../../api/volumes.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { SelectField } from '../../fields.tsx';
@@ -30,7 +29,7 @@ export function TemplateStep() {
   const format = useFormat();
   const { draft, change, problems } = useContainer();
   const { volumes, loaded, refetch } = useVolumes(draft.node, 'vztmpl');
-  const { storages } = useStorages(draft.node, 'vztmpl');
+  const { storages } = useTargetStorages(draft.node, 'vztmpl');
   const [adding, setAdding] = useState(false);
   const sorted = [...volumes].sort((a, b) => (a.volid < b.volid ? -1 : 1));
   const known = sorted.some((volume) => volume.volid === draft.template);
@@ -60,7 +59,7 @@ export function TemplateStep() {
           })),
         ]}
       />
-      {storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate') ? (
+      {storages.length > 0 ? (
         <div>
           <Button variant="secondary" onClick={() => setAdding(true)}>
             {t('templates.add')}

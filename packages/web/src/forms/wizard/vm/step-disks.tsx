@@ -3,6 +3,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { newDiskFormats, offeredFormat } from '../../disk-formats.ts';
 import { CheckField, NumberField, SelectField } from '../../fields.tsx';
 import { StorageField, useWizardStorages } from '../storage-field.tsx';
@@ -57,21 +58,15 @@ function DiskFields(props: {
   const tooLarge = storage?.avail !== undefined && Number(disk.size) * GiB > storage.avail;
   const problem = problems[name];
   const isSizeProblem = problem !== undefined && disk.storage !== '';
+  const bind = bindingsOf(disk, set);
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
       <div className="ry-form-grid">
         <SelectField
-          id={`${name}-bus`}
+          {...bind('bus', `${name}-bus`)}
           label={t('hardware.bus')}
-          value={disk.bus}
-          onChange={(bus) => set({ bus: bus as DiskDraft['bus'] })}
-          choices={[
-            { value: 'scsi', label: 'SCSI' },
-            { value: 'virtio', label: 'VirtIO Block' },
-            { value: 'sata', label: 'SATA' },
-            { value: 'ide', label: 'IDE' },
-          ]}
+          choices={{ scsi: 'SCSI', virtio: 'VirtIO Block', sata: 'SATA', ide: 'IDE' }}
         />
         <StorageField
           id={`${name}-storage`}
@@ -92,27 +87,15 @@ function DiskFields(props: {
           warning={tooLarge ? t('wizard.doesNotFit', { free: format.bytes(storage?.avail ?? 0) }) : undefined}
         />
         <SelectField
-          id={`${name}-format`}
+          {...bind('format', `${name}-format`)}
           label={t('column.format')}
-          value={disk.format}
-          onChange={(next) => set({ format: next as DiskDraft['format'] })}
           choices={newDiskFormats(t, storage?.formats)}
         />
       </div>
       <div className="ry-form-checks">
-        <CheckField
-          id={`${name}-discard`}
-          label={t('hardware.discard')}
-          value={disk.discard}
-          onChange={(discard) => set({ discard })}
-        />
+        <CheckField {...bind('discard', `${name}-discard`)} label={t('hardware.discard')} />
         {disk.bus === 'virtio' ? null : (
-          <CheckField
-            id={`${name}-ssd`}
-            label={t('hardware.ssd')}
-            value={disk.ssd}
-            onChange={(ssd) => set({ ssd })}
-          />
+          <CheckField {...bind('ssd', `${name}-ssd`)} label={t('hardware.ssd')} />
         )}
         {disk.bus === 'scsi' || disk.bus === 'virtio' ? (
           <CheckField

@@ -4,6 +4,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { BridgeField } from '../../bridge-field.tsx';
 import { schemaProblem } from '../../core/rules.ts';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../fields.tsx';
 import { nicModels } from '../../nic-models.ts';
 import { problemText } from '../wizard-state.ts';
@@ -53,53 +54,37 @@ function NicFields(props: {
   const { draft, problems } = useWizard();
   const { name, nic } = props;
   const set = (part: Partial<NicDraft>) => props.onChange({ ...nic, ...part }, 'bridge' in part);
+  const bind = bindingsOf(nic, set);
   return (
     <fieldset className="ry-card">
       <legend className="ry-id">{name}</legend>
       <div className="ry-form-grid">
         <BridgeField
-          id={`${name}-bridge`}
+          {...bind('bridge', `${name}-bridge`)}
           node={draft.node}
-          value={nic.bridge}
-          onChange={(bridge) => set({ bridge })}
           problem={problemText(problems, name)}
         />
-        <SelectField
-          id={`${name}-model`}
-          label={t('hardware.model')}
-          value={nic.model}
-          onChange={(model) => set({ model: model as NicDraft['model'] })}
-          choices={nicModels}
-        />
+        <SelectField {...bind('model', `${name}-model`)} label={t('hardware.model')} choices={nicModels} />
         <TextField
-          id={`${name}-mac`}
+          {...bind('mac', `${name}-mac`)}
           check={(mac) => schemaProblem(qemuNetFields.properties.macaddr, mac)}
           label={t('column.mac')}
           placeholder={t('hardware.macAuto')}
           mono
-          value={nic.mac}
-          onChange={(mac) => set({ mac })}
         />
         {nic.bridge ? (
           <NumberField
-            id={`${name}-tag`}
+            {...bind('tag', `${name}-tag`)}
             label={t('hardware.vlan')}
             placeholder={t('hardware.vlanNone')}
             min={1}
             max={4094}
-            value={nic.tag}
-            onChange={(tag) => set({ tag })}
           />
         ) : null}
       </div>
       <div className="ry-form-checks">
         {nic.bridge ? (
-          <CheckField
-            id={`${name}-firewall`}
-            label={t('hardware.firewall')}
-            value={nic.firewall}
-            onChange={(firewall) => set({ firewall })}
-          />
+          <CheckField {...bind('firewall', `${name}-firewall`)} label={t('hardware.firewall')} />
         ) : null}
         <Button variant="link" isDanger size="sm" onClick={props.onRemove}>
           {t('wizard.removeNic', { name })}

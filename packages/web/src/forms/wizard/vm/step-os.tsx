@@ -89,14 +89,14 @@ export function OsStep() {
         help={isWindows(draft) && draft.driverIso === '' ? t('wizard.windowsHelp') : t('wizard.ostypeHelp')}
         value={draft.ostype}
         onChange={(value) => change({ ...withOsType(draft, value as OsType), ostypeChosen: true })}
-        choices={[
-          { value: 'l26', label: 'Linux' },
-          { value: 'win11', label: 'Windows 11 / Server 2022, 2025' },
-          { value: 'win10', label: 'Windows 10 / Server 2016, 2019' },
-          { value: 'win8', label: 'Windows 8 / Server 2012' },
-          { value: 'win7', label: 'Windows 7 / Server 2008 R2' },
-          { value: 'other', label: t('wizard.otherOs') },
-        ]}
+        choices={{
+          l26: 'Linux',
+          win11: 'Windows 11 / Server 2022, 2025',
+          win10: 'Windows 10 / Server 2016, 2019',
+          win8: 'Windows 8 / Server 2012',
+          win7: 'Windows 7 / Server 2008 R2',
+          other: t('wizard.otherOs'),
+        }}
       />
       {isWindows(draft) ? (
         <IsoField

@@ -1,82 +1,55 @@
 import { useT } from '../../../i18n/index.ts';
+import { bindingsOf } from '../../core/use-fields.ts';
 import { CheckField, SelectField } from '../../fields.tsx';
 import { scsiControllers } from '../../scsi-controllers.ts';
 import { StorageField } from '../storage-field.tsx';
 import { problemText } from '../wizard-state.ts';
-import type { Draft } from './draft.ts';
 import { useWizard } from './vm-model.ts';
 
 export function SystemStep() {
   const t = useT();
   const { draft, change, problems } = useWizard();
+  const bind = bindingsOf(draft, change);
   return (
     <>
       <SelectField
-        id="machine"
+        {...bind('machine')}
         label={t('hardware.machine')}
-        value={draft.machine}
-        onChange={(machine) => change({ machine: machine as Draft['machine'] })}
-        choices={[
-          { value: 'q35', label: 'q35' },
-          { value: 'pc', label: 'i440fx' },
-        ]}
+        choices={{ q35: 'q35', pc: 'i440fx' }}
       />
       <SelectField
-        id="bios"
+        {...bind('bios')}
         label={t('hardware.bios')}
-        value={draft.bios}
-        onChange={(bios) => change({ bios: bios as Draft['bios'] })}
-        choices={[
-          { value: 'seabios', label: 'SeaBIOS' },
-          { value: 'ovmf', label: 'OVMF (UEFI)' },
-        ]}
+        choices={{ seabios: 'SeaBIOS', ovmf: 'OVMF (UEFI)' }}
       />
       {draft.bios === 'ovmf' ? (
         <>
           <StorageField
-            id="efi-storage"
+            {...bind('efiStorage', 'efi-storage')}
             label={t('wizard.efiStorage')}
             help={t('wizard.efiHelp')}
             node={draft.node}
-            value={draft.efiStorage}
-            onChange={(efiStorage) => change({ efiStorage })}
             problem={problemText(problems, 'efidisk0')}
           />
           <CheckField
-            id="efi-keys"
+            {...bind('efiKeys', 'efi-keys')}
             label={t('wizard.efiKeys')}
             help={t('wizard.efiKeysHelp')}
-            value={draft.efiKeys}
-            onChange={(efiKeys) => change({ efiKeys })}
           />
-          <CheckField
-            id="tpm"
-            label={t('tpm.add')}
-            help={t('tpm.help')}
-            value={draft.tpm}
-            onChange={(tpm) => change({ tpm })}
-          />
+          <CheckField {...bind('tpm')} label={t('tpm.add')} help={t('tpm.help')} />
         </>
       ) : null}
+      <SelectField {...bind('scsihw')} label={t('hardware.scsihw')} choices={scsiControllers} />
       <SelectField
-        id="scsihw"
-        label={t('hardware.scsihw')}
-        value={draft.scsihw}
-        onChange={(scsihw) => change({ scsihw: scsihw as Draft['scsihw'] })}
-        choices={scsiControllers}
-      />
-      <SelectField
-        id="vga"
+        {...bind('vga')}
         label={t('hardware.display')}
-        value={draft.vga}
-        onChange={(vga) => change({ vga: vga as Draft['vga'] })}
-        choices={[
-          { value: 'std', label: t('wizard.vgaStd') },
-          { value: 'virtio', label: 'VirtIO-GPU' },
-          { value: 'qxl', label: 'QXL' },
-          { value: 'serial0', label: t('wizard.vgaSerial') },
-          { value: 'none', label: t('wizard.vgaNone') },
-        ]}
+        choices={{
+          std: t('wizard.vgaStd'),
+          virtio: 'VirtIO-GPU',
+          qxl: 'QXL',
+          serial0: t('wizard.vgaSerial'),
+          none: t('wizard.vgaNone'),
+        }}
       />
       <CheckField
         id="serial"
@@ -86,13 +59,7 @@ export function SystemStep() {
         disabled={draft.vga === 'serial0'}
         onChange={(serial) => change({ serial })}
       />
-      <CheckField
-        id="agent"
-        label={t('options.agent')}
-        help={t('wizard.agentHelp')}
-        value={draft.agent}
-        onChange={(agent) => change({ agent })}
-      />
+      <CheckField {...bind('agent')} label={t('options.agent')} help={t('wizard.agentHelp')} />
     </>
   );
 }

@@ -1,5 +1,6 @@
 import { useState } from 'react';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useNodeChoice } from '../fields.tsx';
@@ -14,7 +15,7 @@ export function CreateDaemonDialog({ type, onClose }: { type: DaemonKind; onClos
   // The preferred node must not change when the new daemon appears.
   const [hosts] = useState(daemons.filter((daemon) => daemon.type === type).map(({ host }) => host));
   const [node, nodeField] = useNodeChoice(hosts);
-  const [id, setId] = useState('');
+  const [{ id }, bind] = useFields({ id: '' });
   const [address, setAddress] = useShownState(type === 'mon', '');
   const kind = daemonKinds[type];
   return (
@@ -27,13 +28,12 @@ export function CreateDaemonDialog({ type, onClose }: { type: DaemonKind; onClos
       <p>{t(kind.about)}</p>
       {nodeField}
       <TextField
-        id="daemon-id"
+        {...bind('id', 'daemon-id')}
         name={['monid', 'id', 'name']}
         label={t('column.name')}
         placeholder={node}
         mono
-        value={id}
-        onChange={(value) => setId(value.trim())}
+        trim
       />
       {type === 'mon' ? (
         <TextField
@@ -42,7 +42,8 @@ export function CreateDaemonDialog({ type, onClose }: { type: DaemonKind; onClos
           placeholder={t('form.automatic')}
           mono
           value={address}
-          onChange={(value) => setAddress(value.trim())}
+          trim
+          onChange={setAddress}
         />
       ) : null}
     </TaskDialog>

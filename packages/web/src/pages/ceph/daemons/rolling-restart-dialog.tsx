@@ -1,6 +1,6 @@
 import { cephClusterRestartBulk, cephNodeRestartBulk } from '@ryokan/api/methods/ceph/control.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { TaskDialog } from '../task-dialog.tsx';
@@ -25,7 +25,7 @@ export function RollingRestartDialog({ type, onClose }: { type: DaemonType; onCl
   const t = useT();
   const { onlyNode } = useCeph();
   const node = type === 'osd' ? onlyNode : undefined;
-  const [options, setOptions] = useState({ 'only-outdated': false, force: false, resume: false });
+  const [options, bind] = useFields({ 'only-outdated': false, force: false, resume: false });
   return (
     <TaskDialog
       title={`${t('ceph.rolling')}: ${t(daemonTitles[type])}`}
@@ -40,13 +40,7 @@ export function RollingRestartDialog({ type, onClose }: { type: DaemonType; onCl
     >
       <p>{node === undefined ? t('ceph.rolling.cluster') : t('ceph.rolling.node', { node })}</p>
       {switches.map(([key, label]) => (
-        <CheckField
-          key={key}
-          id={`rolling-${key}`}
-          label={t(label)}
-          value={options[key]}
-          onChange={(isOn) => setOptions({ ...options, [key]: isOn })}
-        />
+        <CheckField key={key} {...bind(key, `rolling-${key}`)} label={t(label)} />
       ))}
     </TaskDialog>
   );

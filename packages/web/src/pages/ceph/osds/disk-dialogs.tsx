@@ -1,13 +1,14 @@
 /** The dialogs that put a new OSD on a disk. */
-import { ExpandableSection } from '@patternfly/react-core';
 import { cephOsdCreate, cephOsdReplace } from '@ryokan/api/methods/ceph/osd.ts';
 import { disksList } from '@ryokan/api/methods/storage/disks.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
+import { Advanced } from '../../../forms/core/advanced.tsx';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, type Choice, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -91,7 +92,7 @@ function useLayout(node: string, journalChoices: readonly Choice[], defaultLabel
   const t = useT();
   const db = useVolume('db', node, journalChoices, defaultLabel);
   const wal = useVolume('wal', node, journalChoices, defaultLabel);
-  const [deviceClass, setDeviceClass] = useState('');
+  const [{ deviceClass }, bind] = useFields({ deviceClass: '' });
   return {
     hasVolumes: db.isSet || wal.isSet,
     params: { ...db.params, ...wal.params, ...(deviceClass ? { 'crush-device-class': deviceClass } : {}) },
@@ -100,12 +101,11 @@ function useLayout(node: string, journalChoices: readonly Choice[], defaultLabel
         {db.fields}
         {wal.fields}
         <TextField
-          id="osd-crush-device-class"
+          {...bind('deviceClass', 'osd-crush-device-class')}
           label={t('ceph.osd.deviceClass')}
           placeholder={t('form.automatic')}
           suggestions={['hdd', 'ssd', 'nvme']}
-          value={deviceClass}
-          onChange={(value) => setDeviceClass(value.trim())}
+          trim
         />
       </>
     ),
@@ -123,7 +123,7 @@ export function CreateOsdDialog({
   const [node, nodeField] = useNodeChoice();
   const { dev, field, journalChoices, checks, checking } = useDataDisk(node, t('column.disk'));
   const layout = useLayout(node, journalChoices, t('ceph.osd.sameDisk'));
-  const [encrypted, setEncrypted] = useState(usesEncryption);
+  const [{ encrypted }, bind] = useFields({ encrypted: usesEncryption });
   const [count, setCount] = useShownState(!layout.hasVolumes, '1');
   const request = {
     node,
@@ -147,26 +147,22 @@ export function CreateOsdDialog({
       {nodeField}
       {field}
       <CheckField
-        id="osd-encrypted"
+        {...bind('encrypted', 'osd-encrypted')}
         label={t('ceph.encrypt')}
         help={t('ceph.encryptHelp')}
-        value={encrypted}
-        onChange={setEncrypted}
       />
-      <ExpandableSection toggleText={t('ceph.advanced')}>
-        <div className="ry-form-rows">
-          {layout.fields}
-          {layout.hasVolumes ? null : (
-            <NumberField
-              id="osd-osds-per-device"
-              label={t('ceph.osd.perDisk')}
-              min={1}
-              value={count}
-              onChange={setCount}
-            />
-          )}
-        </div>
-      </ExpandableSection>
+      <Advanced title={t('ceph.advanced')}>
+        {layout.fields}
+        {layout.hasVolumes ? null : (
+          <NumberField
+            id="osd-osds-per-device"
+            label={t('ceph.osd.perDisk')}
+            min={1}
+            value={count}
+            onChange={setCount}
+          />
+        )}
+      </Advanced>
     </TaskDialog>
   );
 }
@@ -199,9 +195,7 @@ function StartReplacement({ osd, onClose }: OsdDialogProps) {
     >
       <p>{t('ceph.osd.replaceBody', { name })}</p>
       {field}
-      <ExpandableSection toggleText={t('ceph.advanced')}>
-        <div className="ry-form-rows">{layout.fields}</div>
-      </ExpandableSection>
+      <Advanced title={t('ceph.advanced')}>{layout.fields}</Advanced>
     </FormDialog>
   );
 }
@@ -213,7 +207,6 @@ function ResumeReplacement({ osd, dev, onClose }: OsdDialogProps & { dev: string
     <FormDialog
       title={t('ceph.osd.replaceTitle', { name, node })}
       submit={t('ceph.resume')}
-      ready
       failed=""
       onClose={onClose}
       request={requestOf(cephOsdReplace, { node, osdid, dev })}

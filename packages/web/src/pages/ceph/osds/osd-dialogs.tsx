@@ -1,5 +1,4 @@
 import { cephOsdDestroy, cephOsdMetadata, cephOsdOut } from '@ryokan/api/methods/ceph/osd.ts';
-import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -11,7 +10,6 @@ import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { useSafetyCheck } from '../daemons/control.tsx';
-import { NameConfirmation } from '../fields.tsx';
 import { TaskDialog } from '../task-dialog.tsx';
 import { refreshCeph, useCeph } from '../use-ceph.ts';
 import type { Osd } from './osd-rows.ts';
@@ -80,7 +78,6 @@ export function DestroyOsdDialog({ osd, onClose }: OsdDialogProps) {
   const node = useNodeOf(osd);
   const isLocal = node === osd.host;
   const [cleanup, setCleanup] = useShownState(isLocal, true, false);
-  const [typed, setTyped] = useState('');
   const { name, id: osdid } = osd;
   return (
     <TaskDialog
@@ -88,7 +85,7 @@ export function DestroyOsdDialog({ osd, onClose }: OsdDialogProps) {
       danger
       title={t('ceph.destroyTitle', { name })}
       submit={t('ceph.destroy')}
-      ready={typed === name}
+      destroys={name}
       risk={t('ceph.risk.lastCopy')}
       onClose={onClose}
       request={requestOf(cephOsdDestroy, { node, osdid, cleanup })}
@@ -97,7 +94,6 @@ export function DestroyOsdDialog({ osd, onClose }: OsdDialogProps) {
       {isLocal ? (
         <CheckField id="osd-cleanup" label={t('ceph.osd.cleanup')} value={cleanup} onChange={setCleanup} />
       ) : null}
-      <NameConfirmation name={name} value={typed} onChange={setTyped} />
     </TaskDialog>
   );
 }

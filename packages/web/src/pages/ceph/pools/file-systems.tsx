@@ -8,9 +8,9 @@ import { requestOf } from '../../../api/request.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { NameConfirmation } from '../fields.tsx';
 import { Polled } from '../polled.tsx';
 import { TaskDialog } from '../task-dialog.tsx';
 import { useCeph } from '../use-ceph.ts';
@@ -69,9 +69,7 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const { apiNode: node, summary } = useCeph();
   const [, setSearch] = useSearchParams();
-  const [name, setName] = useState('cephfs');
-  const [pgs, setPgs] = useState('32');
-  const [addsStorage, setAddsStorage] = useState(true);
+  const [{ name, pgs, addsStorage }, bind] = useFields({ name: 'cephfs', pgs: '32', addsStorage: true });
   // The task takes over the standby server, so only the state before it counts.
   const [hasStandby] = useState(
     summary.daemons.some(({ type, state }) => type === 'mds' && state === 'standby'),
@@ -87,21 +85,9 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
       onClose={onClose}
       request={requestOf(cephFsCreate, { node, name, pg_num: Number(pgs), 'add-storage': addsStorage })}
     >
-      <TextField
-        id="fs-name"
-        label={t('column.name')}
-        required
-        mono
-        value={name}
-        onChange={(value) => setName(value.trim())}
-      />
-      <NumberField id="fs-pg_num" label={t('ceph.pgs')} required min={8} value={pgs} onChange={setPgs} />
-      <CheckField
-        id="fs-add-storage"
-        label={t('ceph.addStorage')}
-        value={addsStorage}
-        onChange={setAddsStorage}
-      />
+      <TextField {...bind('name', 'fs-name')} label={t('column.name')} required mono trim />
+      <NumberField {...bind('pgs', 'fs-pg_num')} label={t('ceph.pgs')} required min={8} />
+      <CheckField {...bind('addsStorage', 'fs-add-storage')} label={t('ceph.addStorage')} />
     </TaskDialog>
   );
 }
@@ -109,29 +95,21 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
 function DestroyDialog({ name, onClose }: { name: string; onClose: () => void }) {
   const t = useT();
   const { apiNode: node } = useCeph();
-  const [typed, setTyped] = useState('');
-  const [pools, setPools] = useState(true);
-  const [storages, setStorages] = useState(true);
+  const [{ pools, storages }, bind] = useFields({ pools: true, storages: true });
   const request = { node, name, 'remove-pools': pools, 'remove-storages': storages };
   return (
     <TaskDialog
       danger
       title={t('ceph.destroyTitle', { name })}
       submit={t('ceph.destroy')}
-      ready={typed === name}
+      destroys={name}
       risk={t('ceph.risk.data')}
       onClose={onClose}
       request={requestOf(cephFsDestroy, request)}
     >
       <p>{t('ceph.fs.destroyBody')}</p>
-      <CheckField id="fs-remove-pools" label={t('ceph.fs.removePools')} value={pools} onChange={setPools} />
-      <CheckField
-        id="fs-remove-storages"
-        label={t('ceph.removeStorages')}
-        value={storages}
-        onChange={setStorages}
-      />
-      <NameConfirmation name={name} value={typed} onChange={setTyped} />
+      <CheckField {...bind('pools', 'fs-remove-pools')} label={t('ceph.fs.removePools')} />
+      <CheckField {...bind('storages', 'fs-remove-storages')} label={t('ceph.removeStorages')} />
     </TaskDialog>
   );
 }

@@ -10,10 +10,10 @@ import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import type { Check } from '../../../forms/form-dialog.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
-import { NameConfirmation } from '../fields.tsx';
 import { TaskDialog } from '../task-dialog.tsx';
 import { useCeph } from '../use-ceph.ts';
 import { draftOf, newPoolDraft, type Pool, type PoolDraft, poolParams } from './pool-draft.ts';
@@ -31,10 +31,12 @@ function copyChecks(draft: PoolDraft, t: Translate): Check[] {
 export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const { apiNode: node, summary } = useCeph();
-  const [name, setName] = useState('');
-  const [type, setType] = useState('replicated');
-  const [draft, setDraft] = useState<PoolDraft>(newPoolDraft);
-  const [addsStorage, setAddsStorage] = useState(true);
+  const [{ name, type, draft, addsStorage }, bind] = useFields({
+    name: '',
+    type: 'replicated',
+    draft: newPoolDraft as PoolDraft,
+    addsStorage: true,
+  });
   const isErasure = type === 'erasure';
   const [k, setK] = useShownState(isErasure, '2');
   const [m, setM] = useShownState(isErasure, '2');
@@ -59,24 +61,12 @@ export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
       onClose={onClose}
       request={requestOf(cephPoolCreate, request)}
     >
-      <TextField
-        id="pool-name"
-        label={t('column.name')}
-        required
-        mono
-        value={name}
-        onChange={(value) => setName(value.trim())}
-      />
+      <TextField {...bind('name', 'pool-name')} label={t('column.name')} required mono trim />
       <SelectField
-        id="pool-type"
+        {...bind('type', 'pool-type')}
         label={t('ceph.pool.type')}
         help={isErasure ? t('ceph.pool.erasureHelp') : undefined}
-        value={type}
-        onChange={setType}
-        choices={[
-          { value: 'replicated', label: t('ceph.pool.replicated') },
-          { value: 'erasure', label: t('ceph.pool.erasure') },
-        ]}
+        choices={{ replicated: t('ceph.pool.replicated'), erasure: t('ceph.pool.erasure') }}
       />
       {isErasure ? (
         <div className="ry-form-grid">
@@ -87,20 +77,12 @@ export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
             label={t('ceph.pool.domain')}
             value={domain}
             onChange={setDomain}
-            choices={[
-              { value: 'host', label: t('column.node') },
-              { value: 'osd', label: 'OSD' },
-            ]}
+            choices={{ host: t('column.node'), osd: 'OSD' }}
           />
         </div>
       ) : null}
-      <PoolFields draft={draft} onChange={setDraft} />
-      <CheckField
-        id="pool-add_storages"
-        label={t('ceph.addStorage')}
-        value={addsStorage}
-        onChange={setAddsStorage}
-      />
+      <PoolFields draft={draft} onChange={bind('draft').onChange} />
+      <CheckField {...bind('addsStorage', 'pool-add_storages')} label={t('ceph.addStorage')} />
     </TaskDialog>
   );
 }
@@ -115,7 +97,6 @@ export function EditPoolDialog({ pool, onClose }: { pool: Pool; onClose: () => v
   return (
     <TaskDialog
       title={t('ceph.pool.editTitle', { name })}
-      submit={t('action.save')}
       ready={isComplete(draft) && Object.keys(changes).length > 0}
       rules={rulesOf(cephPoolUpdate)}
       checks={copyChecks(draft, t)}
@@ -190,27 +171,20 @@ function PoolFields(props: { draft: PoolDraft; pool?: Pool; onChange: (draft: Po
 export function DestroyPoolDialog({ pool, onClose }: { pool: Pool; onClose: () => void }) {
   const t = useT();
   const { apiNode: node } = useCeph();
-  const [typed, setTyped] = useState('');
-  const [storages, setStorages] = useState(true);
+  const [{ storages }, bind] = useFields({ storages: true });
   const name = pool.pool_name;
   return (
     <TaskDialog
       danger
       title={t('ceph.destroyTitle', { name })}
       submit={t('ceph.destroy')}
-      ready={typed === name}
+      destroys={name}
       risk={t('ceph.risk.data')}
       onClose={onClose}
       request={requestOf(cephPoolDestroy, { node, name, remove_storages: storages })}
     >
       <p>{t('ceph.pool.destroyBody')}</p>
-      <CheckField
-        id="pool-remove_storages"
-        label={t('ceph.removeStorages')}
-        value={storages}
-        onChange={setStorages}
-      />
-      <NameConfirmation name={name} value={typed} onChange={setTyped} />
+      <CheckField {...bind('storages', 'pool-remove_storages')} label={t('ceph.removeStorages')} />
     </TaskDialog>
   );
 }

@@ -2,9 +2,9 @@ import { cephPurge } from '@ryokan/api/methods/ceph/setup.ts';
 import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { RootButton } from '../../../components/root-button.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { NameConfirmation } from '../fields.tsx';
 import { TaskDialog } from '../task-dialog.tsx';
 import { useCeph } from '../use-ceph.ts';
 
@@ -24,21 +24,19 @@ export function PurgeButton() {
 function PurgeDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const { apiNode: node } = useCeph();
-  const [typed, setTyped] = useState('');
-  const [logs, setLogs] = useState(false);
+  const [{ logs }, bind] = useFields({ logs: false });
   return (
     <TaskDialog
       danger
       title={t('ceph.purge.title')}
       submit={t('ceph.purge')}
-      ready={typed === 'ceph'}
+      destroys="ceph"
       risk={t('ceph.risk.data')}
       onClose={onClose}
       request={requestOf(cephPurge, { node, logs, crash: logs })}
     >
       <p>{t('ceph.purge.body')}</p>
-      <CheckField id="purge-logs" label={t('ceph.purge.logs')} value={logs} onChange={setLogs} />
-      <NameConfirmation name="ceph" value={typed} onChange={setTyped} />
+      <CheckField {...bind('logs', 'purge-logs')} label={t('ceph.purge.logs')} />
     </TaskDialog>
   );
 }

@@ -74,10 +74,8 @@ export function NetworkStep(props: {
         warning={warningOf(props.replication)}
         value={props.replication}
         onChange={props.onReplication}
-        choices={[
-          { value: '', label: t('ceph.setup.sameNetwork') },
-          ...choices.filter(({ value }) => value !== props.network),
-        ]}
+        empty={t('ceph.setup.sameNetwork')}
+        choices={choices.filter(({ value }) => value !== props.network)}
       />
     </>
   );

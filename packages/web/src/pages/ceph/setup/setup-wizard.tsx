@@ -14,6 +14,7 @@ import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { DialogSteps } from '../../../forms/dialog-steps.tsx';
 import { type Check, FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -37,11 +38,13 @@ export function SetupWizard({ state, onClose }: { state: SetupState; onClose: ()
     ['', ...networks.filter((other) => other !== network)],
     earlier?.['cluster-network'],
   );
-  const [storage, setStorage] = useState<StorageChoices>({
-    // The disks of a failed setup are not preselected, because their names may have changed since.
-    disks: [],
-    name: earlier?.name ?? defaultCephPool,
-    encrypted: Boolean(earlier?.encrypted),
+  const [{ storage }, bind] = useFields({
+    storage: {
+      // The disks of a failed setup are not preselected, because their names may have changed since.
+      disks: [],
+      name: earlier?.name ?? defaultCephPool,
+      encrypted: Boolean(earlier?.encrypted),
+    } as StorageChoices,
   });
   const disks = selectableDisks(state).filter((disk) => storage.disks.includes(disk));
   const choices: CephSetupChoices = {
@@ -93,7 +96,7 @@ export function SetupWizard({ state, onClose }: { state: SetupState; onClose: ()
           onReplication={setReplication}
         />
       ) : null}
-      {step === 'tab.disks' ? <DisksStep state={state} value={storage} onChange={setStorage} /> : null}
+      {step === 'tab.disks' ? <DisksStep state={state} {...bind('storage')} /> : null}
       {!next && plan.data ? <PlanStep plan={plan.data} /> : null}
     </FormDialog>
   );

@@ -6,13 +6,13 @@ import {
   userList,
 } from '@ryokan/api/methods/access/access.ts';
 import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
-import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { useSession } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf, schemaProblem } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isValidNewPassword, noPassword, PasswordFields } from '../../../forms/password-fields.tsx';
@@ -22,8 +22,7 @@ import { useComment } from '../../../util/use-comment.ts';
 export function AddUserDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const commentText = useComment();
-  const [name, setName] = useState('');
-  const [chosenRealm, setRealm] = useState('pve');
+  const [{ name, chosenRealm }, bind] = useFields({ name: '', chosenRealm: 'pve' });
   const realms = useCall(accessRealms, {}).data ?? [];
   // A typed realm, as in `ann@pve`, overrides the dropdown. With a dot, the name may be an email address instead.
   const suffix = /.@([^@.]+)$/.exec(name.trim())?.[1];
@@ -48,13 +47,11 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
       refresh={[userList, groupList]}
     >
       <TextField
-        id="user-name"
+        {...bind('name', 'user-name')}
         name={['userid', 'access.userExists']}
         check={() => schemaProblem(userCreate.params.properties.userid, userid) && t('form.userName')}
         label={t('login.user')}
         required
-        value={name}
-        onChange={setName}
       />
       <SelectField
         id="user-realm"
@@ -62,7 +59,7 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
         help={isPve ? undefined : realm === 'pam' ? t('access.pamHelp') : t('access.realmHelp')}
         value={realm}
         disabled={typedRealm !== undefined}
-        onChange={setRealm}
+        onChange={bind('chosenRealm').onChange}
         choices={realms.map((entry) => ({
           value: entry.realm,
           label: entry.comment ? `${entry.realm} (${commentText(entry.comment)})` : entry.realm,
@@ -84,13 +81,11 @@ export function AddUserDialog({ onClose }: { onClose: () => void }) {
 export function PasswordDialog({ userid, onClose }: { userid: string; onClose: () => void }) {
   const t = useT();
   const session = useSession();
-  const [next, setNext] = useState(noPassword);
-  const [ownPassword, setOwnPassword] = useState('');
+  const [{ next, ownPassword }, bind] = useFields({ next: noPassword, ownPassword: '' });
   const needsOwnPassword = session?.username !== 'root@pam';
   return (
     <FormDialog
       title={t('access.passwordOf', { user: userid })}
-      submit={t('action.save')}
       ready={isValidNewPassword(next) && (!needsOwnPassword || ownPassword !== '')}
       onClose={onClose}
       request={requestOf(accessPassword, {
@@ -101,16 +96,14 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
     >
       {needsOwnPassword ? (
         <TextField
-          id="own-password"
+          {...bind('ownPassword', 'own-password')}
           name="confirmation-password"
           required
           type="password"
           label={t('access.ownPassword')}
-          value={ownPassword}
-          onChange={setOwnPassword}
         />
       ) : null}
-      <PasswordFields value={next} onChange={setNext} />
+      <PasswordFields {...bind('next')} />
     </FormDialog>
   );
 }

@@ -3,13 +3,13 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupList, groupUpdate, userList, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
-import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
@@ -41,7 +41,7 @@ function endOf(day: string): number | undefined {
 export function EditUserDialog({ user, onClose }: { user: User; onClose: () => void }) {
   const t = useT();
   const form = useEditForm(userUpdate, user, { enable: true });
-  const [day, setDay] = useState(dayOf(user.expire));
+  const [{ day }, bind] = useFields({ day: dayOf(user.expire) });
   const expire = endOf(day);
   const isRoot = user.userid === 'root@pam';
   const field = (
@@ -61,7 +61,6 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
   return (
     <FormDialog
       title={t('access.editUser', { user: user.userid })}
-      submit={t('action.save')}
       rules={rulesOf(userUpdate, 'expire')}
       ready={expire !== undefined}
       onClose={onClose}
@@ -78,12 +77,10 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
       {field('email', t('access.email'))}
       {field('groups', t('access.groups'), t('access.groupsHelp'))}
       <TextField
-        id="user-expire"
+        {...bind('day', 'user-expire')}
         label={t('access.expires')}
         help={t('access.expireHelp')}
         problem={expire === undefined ? t('access.expireHelp') : undefined}
-        value={day}
-        onChange={setDay}
       />
       {field('comment', t('access.comment'))}
     </FormDialog>
@@ -92,17 +89,15 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
 
 export function EditGroupDialog({ group, onClose }: { group: Group; onClose: () => void }) {
   const t = useT();
-  const [comment, setComment] = useState(group.comment ?? '');
+  const [{ comment }, bind] = useFields({ comment: group.comment ?? '' });
   return (
     <FormDialog
       title={t('access.editGroup', { group: group.groupid })}
-      submit={t('action.save')}
-      ready
       onClose={onClose}
       request={requestOf(groupUpdate, { groupid: group.groupid, comment })}
       refresh={[groupList]}
     >
-      <TextField id="group-comment" label={t('access.comment')} value={comment} onChange={setComment} />
+      <TextField {...bind('comment', 'group-comment')} label={t('access.comment')} />
     </FormDialog>
   );
 }
@@ -117,8 +112,7 @@ const kindKeys: ReadonlyMap<string, PlainKey> = new Map([
 export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose: () => void }) {
   const t = useT();
   const query = useCall(tfaUser, { userid });
-  const [chosen, setChosen] = useState('');
-  const [password, setPassword] = useState('');
+  const [{ chosen, password }, bind] = useFields({ chosen: '', password: '' });
   const factors = query.data ?? [];
   const id = chosen || (factors[0]?.id ?? '');
   const kind = (type: string) => {
@@ -149,19 +143,17 @@ export function UserFactorsDialog({ userid, onClose }: { userid: string; onClose
               id="factor"
               label={t('access.factor')}
               value={id}
-              onChange={setChosen}
+              onChange={bind('chosen').onChange}
               choices={list.map((factor) => ({
                 value: factor.id,
                 label: [kind(factor.type), factor.description].filter(Boolean).join(' · '),
               }))}
             />
             <TextField
-              id="own-password"
+              {...bind('password', 'own-password')}
               required
               type="password"
               label={t('access.ownPassword')}
-              value={password}
-              onChange={setPassword}
             />
           </>
         )}

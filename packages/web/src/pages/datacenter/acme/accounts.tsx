@@ -14,6 +14,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -82,7 +83,6 @@ function EditDialog({ name, onClose }: { name: string; onClose: () => void }) {
   return (
     <FormDialog
       title={t('certs.editOf', { name })}
-      submit={t('action.save')}
       ready={contact.trim() !== ''}
       onClose={onClose}
       request={requestOf(acmeAccountUpdate, { name, contact: contact.trim() })}
@@ -112,7 +112,7 @@ function EditDialog({ name, onClose }: { name: string; onClose: () => void }) {
 
 function DeactivateDialog({ name, onClose }: { name: string; onClose: () => void }) {
   const t = useT();
-  const [force, setForce] = useState(false);
+  const [{ force }, bind] = useFields({ force: false });
   return (
     <ConfirmDialog
       title={t('certs.deactivateTitle', { name })}
@@ -123,7 +123,7 @@ function DeactivateDialog({ name, onClose }: { name: string; onClose: () => void
       refresh={[acmeAccountList]}
     >
       <p>{t('certs.deactivateBody')}</p>
-      <CheckField id="acme-force" label={t('certs.deactivateForce')} value={force} onChange={setForce} />
+      <CheckField {...bind('force', 'acme-force')} label={t('certs.deactivateForce')} />
     </ConfirmDialog>
   );
 }

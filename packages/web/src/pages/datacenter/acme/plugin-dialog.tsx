@@ -6,26 +6,24 @@ import {
   acmePluginList,
   acmePluginUpdate,
 } from '@ryokan/api/methods/cluster/acme.ts';
-import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { toBase64 } from '../../../util/base64.ts';
 
 export type PluginRow = ResultOf<typeof acmePluginGet>;
-
-const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 
 export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onClose: () => void }) {
   const t = useT();
   const providers = useCall(acmeChallengeSchema, {}).data?.filter(({ type }) => type === 'dns');
-  const [id, setId] = useState(row?.plugin ?? '');
+  const [{ id, data }, bind] = useFields({ id: row?.plugin ?? '', data: '' });
   const form = useEditForm(acmePluginUpdate, row, { 'validation-delay': 30 });
   const provider = form.text('api').value;
-  const [data, setData] = useState('');
   const selected = providers?.find((candidate) => candidate.id === provider);
   const fields = Object.entries(selected?.schema.fields ?? {});
   const storedKeys = row?.['data-keys'] ?? [];
@@ -46,9 +44,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
       }
       refresh={[acmePluginList]}
     >
-      {row ? null : (
-        <TextField id="plugin-id" label={t('column.name')} required mono value={id} onChange={setId} />
-      )}
+      {row ? null : <TextField {...bind('id', 'plugin-id')} label={t('column.name')} required mono />}
       <SelectField
         id="plugin-provider"
         label={t('certs.provider')}
@@ -61,7 +57,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
         ]}
       />
       <AreaField
-        id="plugin-data"
+        {...bind('data', 'plugin-data')}
         label={t('certs.credentials')}
         help={
           <>
@@ -78,8 +74,6 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
         placeholder={fields.map(([name]) => `${name}=`).join('\n')}
         mono
         rows={4}
-        value={data}
-        onChange={setData}
       />
       <NumberField
         id="plugin-delay"

@@ -12,6 +12,7 @@ import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -26,7 +27,7 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
   const { name = '', contact = '', 'eab-kid': kid = '', 'eab-hmac-key': hmacKey = '' } = form.values;
   const [chosen, setChosen] = useState<string>();
   const [loaded, setLoaded] = useState<{ directory: string; meta: ResultOf<typeof acmeMeta> }>();
-  const [accepted, setAccepted] = useState(false);
+  const [{ accepted }, bind, set] = useFields({ accepted: false });
   const choice = chosen ?? known[0]?.url ?? otherDirectory;
   const directory = choice === otherDirectory ? (form.values.directory ?? '') : choice;
   const meta = loaded?.directory === directory ? loaded.meta : undefined;
@@ -35,7 +36,7 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
   const required = [name, contact, directory, ...(needsBinding ? [kid, hmacKey] : [])];
   const loadTerms = async () => {
     setLoaded({ directory, meta: await api.call(acmeMeta, { directory }) });
-    setAccepted(false);
+    set({ accepted: false });
     return stayOpen;
   };
   const request = requestOf(acmeAccountRegister, {
@@ -86,12 +87,7 @@ export function RegisterDialog({ isFirst, onClose }: { isFirst: boolean; onClose
       ) : null}
       {terms === undefined ? null : (
         <div>
-          <CheckField
-            id="acme-terms"
-            label={t('certs.acceptTerms')}
-            value={accepted}
-            onChange={setAccepted}
-          />
+          <CheckField {...bind('accepted', 'acme-terms')} label={t('certs.acceptTerms')} />
           {/^https?:\/\//.test(terms) ? (
             <a href={terms} target="_blank" rel="noreferrer">
               {t('certs.readTerms')}

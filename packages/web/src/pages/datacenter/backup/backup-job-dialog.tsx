@@ -17,6 +17,7 @@ import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -81,9 +82,11 @@ export function BackupJobDialog(props: {
     job && job.storage === undefined
       ? [{ value: '', label: String(job.dumpdir ?? t('backupJob.nodeDefault')) }]
       : [];
-  const [guests, setGuests] = useState<GuestSelection>(() =>
-    vmid === undefined ? selectionOf(job) : { ...selectionOf(undefined), mode: 'some', ids: String(vmid) },
-  );
+  const [{ guests }, bind] = useFields({
+    guests: (vmid === undefined
+      ? selectionOf(job)
+      : { ...selectionOf(undefined), mode: 'some', ids: String(vmid) }) as GuestSelection,
+  });
   const [enteredKeep, setKeep] = useState<Readonly<Record<string, string>> | undefined>(() => {
     if (!job) return undefined;
     const saved = Object.entries(job['prune-backups'] ?? {});
@@ -167,7 +170,7 @@ export function BackupJobDialog(props: {
         ]}
       />
       <ScheduleField id="schedule" {...form.text('schedule')} suggestions={schedules} />
-      <GuestSelectionFields value={guests} onChange={setGuests} />
+      <GuestSelectionFields {...bind('guests')} />
       {job?.node ? <JobNodeField {...form.text('node')} selection={guests} /> : null}
       <SelectField
         id="mode"

@@ -3,6 +3,7 @@ import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { isGuest } from '../../../api/rows.ts';
+import { bindingsOf } from '../../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Key, useT } from '../../../i18n/index.ts';
 import { GuestPicker } from './guest-picker.tsx';
@@ -37,6 +38,7 @@ export function GuestSelectionFields(props: {
   const names = [...matching.slice(0, 5).map(guestDisplayName), ...(matching.length > 5 ? ['…'] : [])];
   const matches =
     matching.length > 0 ? `${t('backupJob.count', { count: matching.length })}: ${names.join(', ')}` : '';
+  const bind = bindingsOf(value, (part) => onChange({ ...value, ...part }));
   return (
     <>
       <SelectField
@@ -65,26 +67,20 @@ export function GuestSelectionFields(props: {
       ) : null}
       {value.mode === 'tags' ? (
         <TextField
-          id="tags"
+          {...bind('tags')}
           label={t('guest.tags')}
           required
           warning={warning}
           help={matches || t('backupJob.tagsHelp')}
-          value={value.tags}
-          onChange={(tags) => onChange({ ...value, tags })}
         />
       ) : null}
       {value.mode === 'pool' ? (
         <SelectField
-          id="pool"
+          {...bind('pool')}
           label={t('backupJob.pool')}
           help={matches}
           warning={warning}
-          value={value.pool}
-          onChange={(pool) => onChange({ ...value, pool })}
-          choices={[...new Set([...pools.map(({ poolid }) => poolid), value.pool])]
-            .filter(Boolean)
-            .map((pool) => ({ value: pool, label: pool }))}
+          choices={[...new Set([...pools.map(({ poolid }) => poolid), value.pool])].filter(Boolean)}
         />
       ) : null}
       {value.excluded === undefined ? null : (

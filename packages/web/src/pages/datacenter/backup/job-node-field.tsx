@@ -22,10 +22,8 @@ export function JobNodeField(props: {
       warning={count > 0 ? t('backupJob.onOtherNodes', { node: value, number: count }) : undefined}
       value={value}
       onChange={onChange}
-      choices={[
-        { value: '', label: t('backupJob.allNodes') },
-        ...nodes.map((name) => ({ value: name, label: name })),
-      ]}
+      empty={t('backupJob.allNodes')}
+      choices={nodes}
     />
   );
 }

@@ -5,14 +5,15 @@ import {
 } from '@ryokan/api/methods/backup/missing-disks.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
-import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { guestDisplayName } from '../../../api/rows.ts';
 import { waitForTaskSuccess } from '../../../api/run.ts';
+import { useTargetStorages } from '../../../api/volumes.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -22,19 +23,18 @@ import { useFormat } from '../../../util/use-format.ts';
 /** Plans and restores the missing disks of a node's guests. Afterward, it shows which guests are complete. */
 export default function MissingDisksDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
-  const [storage, setStorage] = useState('');
-  const [start, setStart] = useState(false);
+  const [{ storage, start }, bind] = useFields({ storage: '', start: false });
   const [task, setTask] = useState<string>();
   const [attempted, setAttempted] = useState<readonly GuestWithMissingDisks[]>([]);
   const selection = { node, ...(storage ? { 'target-storage': storage } : {}) };
   const plan = useCall(missingDisksPlan, selection, { staleTime: 0 });
   const guests = plan.data?.guests ?? [];
   const restored = attempted.filter(({ vmid }) => !guests.some((guest) => guest.vmid === vmid));
-  const storages = useResources().rows.flatMap((row) =>
-    row.type === 'storage' && row.node === node && /images|rootdir/.test(row.content ?? '')
-      ? (row.storage ?? [])
-      : [],
-  );
+  const targets = [
+    ...useTargetStorages(node, 'images').storages,
+    ...useTargetStorages(node, 'rootdir').storages,
+  ];
+  const storages = [...new Set(targets.map((entry) => entry.storage))];
   return (
     <FormDialog
       wide
@@ -78,23 +78,13 @@ export default function MissingDisksDialog({ node, onClose }: { node: string; on
         )}
       </Loaded>
       <SelectField
-        id="missing-disks-storage"
+        {...bind('storage', 'missing-disks-storage')}
         name="target-storage"
         label={t('missingDisks.storage')}
-        value={storage}
-        onChange={setStorage}
-        choices={[
-          { value: '', label: t('missingDisks.originalStorage') },
-          ...storages.map((value) => ({ value, label: value })),
-        ]}
+        empty={t('missingDisks.originalStorage')}
+        choices={storages}
       />
-      <CheckField
-        id="missing-disks-start"
-        name="start"
-        label={t('missingDisks.start')}
-        value={start}
-        onChange={setStart}
-      />
+      <CheckField {...bind('start', 'missing-disks-start')} name="start" label={t('missingDisks.start')} />
     </FormDialog>
   );
 }

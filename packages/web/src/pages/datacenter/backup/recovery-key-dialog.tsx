@@ -21,7 +21,6 @@ export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean
     <FormDialog
       title={action}
       submit={action}
-      ready
       returnsSecret
       onClose={onClose}
       request={requestOf(recoveryKeyCreate, {})}

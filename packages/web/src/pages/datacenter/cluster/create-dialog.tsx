@@ -1,8 +1,8 @@
 import { checkValue } from '@ryokan/api/check-value.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { clusterCreate } from '@ryokan/api/methods/cluster/cluster-config.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -11,7 +11,7 @@ import { ChangeChecks } from './checks.tsx';
 
 export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [name, setName] = useState('');
+  const [{ name }, bind] = useFields({ name: '' });
   const problem =
     name === '' ? undefined : checkValue(clusterCreate.params.properties.clustername, name).error;
   return (
@@ -26,15 +26,13 @@ export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
     >
       <p>{t('cluster.createAbout')}</p>
       <TextField
-        id="cluster-name"
+        {...bind('name', 'cluster-name')}
         name="clustername"
         label={t('cluster.name')}
         help={t('cluster.nameHelp')}
         problem={problem === undefined ? undefined : localized(problem)}
         required
         mono
-        value={name}
-        onChange={setName}
       />
       <ChangeChecks change="create" />
     </FormDialog>

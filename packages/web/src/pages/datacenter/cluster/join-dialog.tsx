@@ -7,6 +7,7 @@ import { requestOf } from '../../../api/request.ts';
 import { api } from '../../../api/session.ts';
 import { Facts } from '../../../components/facts.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -18,14 +19,13 @@ const fingerprintPattern = /^([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}$/;
 /** Joins this node to a cluster, using either the join information or the root@pam password of a member. */
 export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [joinMethod, setJoinMethod] = useState<string>('info');
+  const [{ joinMethod, link1 }, bind] = useFields({ joinMethod: 'info', link1: '' });
   const byInfo = joinMethod === 'info';
   const [text, setText] = useShownState(byInfo, '');
   const [address, setAddress] = useShownState(!byInfo, '');
   const [fingerprint, setFingerprint] = useShownState(!byInfo, '');
   const [password, setPassword] = useShownState(!byInfo, '');
   const [otp, setOtp] = useShownState(!byInfo, '');
-  const [link1, setLink1] = useState('');
   const [checked, setChecked] = useState<{
     readonly target: string;
     readonly result: ResultOf<typeof clusterJoinCheck>;
@@ -82,14 +82,9 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
     >
       <p>{t('cluster.joinAbout')}</p>
       <SelectField
-        id="join-way"
+        {...bind('joinMethod', 'join-way')}
         label={t('cluster.joinWith')}
-        value={joinMethod}
-        onChange={setJoinMethod}
-        choices={[
-          { value: 'info', label: t('cluster.info') },
-          { value: 'password', label: t('cluster.withPassword') },
-        ]}
+        choices={{ info: t('cluster.info'), password: t('cluster.withPassword') }}
       />
       {byInfo ? (
         <>
@@ -162,12 +157,10 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
         </>
       )}
       <TextField
-        id="join-link1"
+        {...bind('link1', 'join-link1')}
         label={t('cluster.link1')}
         help={t('cluster.link1Help')}
         mono
-        value={link1}
-        onChange={setLink1}
       />
       {result ? <JoinCheck result={result} /> : null}
     </FormDialog>

@@ -18,7 +18,6 @@ export function LeaveDialog(props: {
     <FormDialog
       title={title}
       submit={title}
-      ready
       onClose={onClose}
       request={requestOf(clusterLeave, {})}
       risk={t('form.overrideRisk.daemons')}

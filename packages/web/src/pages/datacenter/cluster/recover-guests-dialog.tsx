@@ -4,6 +4,7 @@ import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 
@@ -19,11 +20,13 @@ export function RecoverGuestsDialog(props: {
 }) {
   const { node, targets, onClose } = props;
   const t = useT();
-  const [target, setTarget] = useState(targets[0] ?? '');
-  const [isOff, setOff] = useState(false);
-  const [start, setStart] = useState(true);
+  const [{ target, isOff, start, isAddressReused }, bind] = useFields({
+    target: targets[0] ?? '',
+    isOff: false,
+    start: true,
+    isAddressReused: false,
+  });
   const [addressResponds, setAddressResponds] = useState(false);
-  const [isAddressReused, setAddressReused] = useState(false);
   // Older nodes do not know the parameter.
   const reused = isAddressReused ? { 'address-reused': true } : {};
   return (
@@ -54,25 +57,16 @@ export function RecoverGuestsDialog(props: {
         {t('cluster.recoverAbout')}
       </Alert>
       <SelectField
-        id="recover-target"
+        {...bind('target', 'recover-target')}
         label={t('cluster.recoverTarget')}
-        value={target}
-        onChange={setTarget}
-        choices={targets.map((value) => ({ value, label: value }))}
+        choices={targets}
       />
-      <CheckField id="recover-start" label={t('cluster.recoverStart')} value={start} onChange={setStart} />
-      <CheckField
-        id="recover-off"
-        label={t('cluster.recoverConfirm', { node })}
-        value={isOff}
-        onChange={setOff}
-      />
+      <CheckField {...bind('start', 'recover-start')} label={t('cluster.recoverStart')} />
+      <CheckField {...bind('isOff', 'recover-off')} label={t('cluster.recoverConfirm', { node })} />
       {addressResponds ? (
         <CheckField
-          id="recover-address-reused"
+          {...bind('isAddressReused', 'recover-address-reused')}
           label={t('cluster.recoverAddressReused', { node })}
-          value={isAddressReused}
-          onChange={setAddressReused}
         />
       ) : null}
     </ConfirmDialog>

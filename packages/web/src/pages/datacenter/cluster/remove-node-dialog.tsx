@@ -1,22 +1,19 @@
 import { clusterResources, clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { clusterNodes, clusterRemoveNode } from '@ryokan/api/methods/cluster/cluster-config.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
-import { TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ChangeChecks } from './checks.tsx';
 
 /** Dialog for removing an offline node. The user must type the node's name to confirm. */
 export function RemoveNodeDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
-  const [typed, setTyped] = useState('');
   return (
     <ConfirmDialog
       title={t('access.removeTitle', { name: node })}
       confirm={t('cluster.removeNode')}
-      disabled={typed.trim() !== node}
+      confirmation={{ label: t('cluster.typeName', { node }), accepted: [node] }}
       onClose={onClose}
       request={requestOf(clusterRemoveNode, { node })}
       risk={t('form.overrideRisk.daemons')}
@@ -26,13 +23,6 @@ export function RemoveNodeDialog({ node, onClose }: { node: string; onClose: () 
         {t('cluster.removeAbout')}
       </Alert>
       <ChangeChecks change="remove" node={node} />
-      <TextField
-        id="confirm-node"
-        label={t('cluster.typeName', { node })}
-        required
-        value={typed}
-        onChange={setTyped}
-      />
     </ConfirmDialog>
   );
 }

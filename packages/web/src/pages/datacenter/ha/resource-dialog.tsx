@@ -1,7 +1,6 @@
 import { haAdvice, haResource, haResourceCreate, haResourceUpdate } from '@ryokan/api/methods/ha/ha.ts';
 import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
@@ -11,6 +10,7 @@ import { api } from '../../../api/session.ts';
 import { useHaStateText } from '../../../components/ha-state.tsx';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -49,9 +49,10 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
       vmid === undefined ? !guest.template && !known.has(sidOf(guest)) : guest.vmid === vmid,
     );
   const [chosen, setChosen] = useChoice(guests.map(sidOf));
-  const [state, setState] = useState<(typeof states)[number]>(
-    states.find((candidate) => candidate === row?.request_state) ?? 'started',
-  );
+  const [{ state }, bind] = useFields({
+    state: (states.find((candidate) => candidate === row?.request_state) ??
+      'started') as (typeof states)[number],
+  });
   const sid = row?.sid ?? chosen;
   const subject = rows.filter(isGuest).find((guest) => sidOf(guest) === sid);
   const name = subject ? guestDisplayName(subject) : sid;
@@ -105,11 +106,9 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
         />
       )}
       <SelectField
-        id="ha-state"
+        {...bind('state', 'ha-state')}
         label={t('ha.requested')}
         help={t(stateHelp[state])}
-        value={state}
-        onChange={(next) => setState(next as typeof state)}
         choices={states.map((value) => ({ value, label: textOf(value) }))}
       />
     </FormDialog>

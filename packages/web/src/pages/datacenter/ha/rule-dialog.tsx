@@ -1,7 +1,6 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haRuleCreate, haRules, haRuleUpdate } from '@ryokan/api/methods/ha/ha.ts';
 import { haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
-import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
@@ -10,6 +9,7 @@ import { isGuest } from '../../../api/rows.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { ChecksField } from '../../../forms/checks-field.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -25,11 +25,13 @@ const kindOf = ({ type, affinity }: Rule): Kind =>
 /** Creates an HA rule, or edits `present` if it is given. */
 export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () => void }) {
   const t = useT();
-  const [rule, setRule] = useState(present?.rule ?? '');
-  const [kind, setKind] = useState<Kind>(present ? kindOf(present) : 'nodes');
-  const [resources, setResources] = useState<readonly string[]>(present?.resources.split(',') ?? []);
   const before = chosenNodes(present?.nodes ?? '');
-  const [nodes, setNodes] = useState(before.nodes);
+  const [{ rule, kind, resources, nodes }, bind] = useFields({
+    rule: present?.rule ?? '',
+    kind: (present ? kindOf(present) : 'nodes') as Kind,
+    resources: (present?.resources.split(',') ?? []) as readonly string[],
+    nodes: before.nodes,
+  });
   const [selectedPreferred, setPreferred] = useShownState(
     kind === 'nodes' && nodes.length > 1,
     before.preferred,
@@ -77,14 +79,10 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
       }
       refresh={[haRules]}
     >
-      {present ? null : (
-        <TextField id="ha-rule" label={t('column.name')} required mono value={rule} onChange={setRule} />
-      )}
+      {present ? null : <TextField {...bind('rule', 'ha-rule')} label={t('column.name')} required mono />}
       <SelectField
-        id="ha-kind"
+        {...bind('kind', 'ha-kind')}
         label={t('haRules.meaning')}
-        value={kind}
-        onChange={(next) => setKind(next as Kind)}
         choices={[
           { value: 'nodes', label: t('haRules.kindNodes') },
           { value: 'together', label: t('haRules.together') },
@@ -98,7 +96,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
           title={t('ha.resources')}
           choices={managed.map((sid) => ({ value: sid, label: names.get(sid) ?? sid }))}
           chosen={resources}
-          onChange={setResources}
+          onChange={bind('resources').onChange}
         />
       ) : (
         <Alert isInline variant="info" title={t('ha.none')} />
@@ -108,9 +106,9 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
           <ChecksField
             id="ha-node"
             title={t('haRules.nodes')}
-            choices={nodeNames.map((node) => ({ value: node, label: node }))}
+            choices={nodeNames}
             chosen={nodes}
-            onChange={setNodes}
+            onChange={bind('nodes').onChange}
           />
           {nodes.length > 1 ? (
             <SelectField
@@ -118,10 +116,8 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
               label={t('haRules.preferred')}
               value={preferred}
               onChange={setPreferred}
-              choices={[
-                { value: '', label: t('haRules.preferredNone') },
-                ...nodes.map((node) => ({ value: node, label: node })),
-              ]}
+              empty={t('haRules.preferredNone')}
+              choices={nodes}
             />
           ) : null}
           <CheckField

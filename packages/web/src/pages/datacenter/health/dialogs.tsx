@@ -9,7 +9,7 @@ import {
   healthSummarySet,
 } from '@ryokan/api/methods/cluster/health.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -17,6 +17,7 @@ import { Facts } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -79,13 +80,11 @@ export function MuteDialog(props: { findings: readonly Finding[]; text: string; 
   if (findings.length === 0) checks.push({ state: 'error', text: t('check.muteGone') });
   if (findings.some(({ severity }) => severity === 'danger'))
     checks.push({ state: 'warning', text: t('check.muteDanger') });
-  const [hours, setHours] = useState(String(7 * 24));
-  const [comment, setComment] = useState('');
+  const [{ hours, comment }, bind] = useFields({ hours: String(7 * 24), comment: '' });
   return (
     <FormDialog
       title={t('findings.muteTitle')}
       submit={t('findings.mute')}
-      ready
       rules={rulesOf(healthMute)}
       checks={checks}
       onClose={onClose}
@@ -96,14 +95,12 @@ export function MuteDialog(props: { findings: readonly Finding[]; text: string; 
     >
       <p>{text}</p>
       <SelectField
-        id="hours"
+        {...bind('hours')}
         label={t('findings.muteFor')}
         help={t('findings.muteAbout')}
-        value={hours}
-        onChange={setHours}
         choices={durations.map(([key, value]) => ({ value: String(value), label: t(key) }))}
       />
-      <TextField id="comment" label={t('findings.reason')} value={comment} onChange={setComment} />
+      <TextField {...bind('comment')} label={t('findings.reason')} />
     </FormDialog>
   );
 }
@@ -118,12 +115,11 @@ export function SummaryDialog({ onClose }: { onClose: () => void }) {
 
 function SummaryForm({ saved, onClose }: { saved: string | undefined; onClose: () => void }) {
   const t = useT();
-  const [isOn, setOn] = useState(saved !== undefined);
+  const [{ isOn }, bind] = useFields({ isOn: saved !== undefined });
   const [schedule, setSchedule] = useShownState(isOn, saved ?? 'mon 08:00');
   return (
     <FormDialog
       title={t('findings.summary')}
-      submit={t('action.save')}
       ready={!isOn || isSchedule(schedule)}
       onClose={onClose}
       request={
@@ -132,11 +128,9 @@ function SummaryForm({ saved, onClose }: { saved: string | undefined; onClose: (
       refresh={[healthSummary]}
     >
       <CheckField
-        id="summary"
+        {...bind('isOn', 'summary')}
         label={t('findings.summaryOn')}
         help={t('findings.summaryAbout')}
-        value={isOn}
-        onChange={setOn}
       />
       {isOn ? (
         <ScheduleField
@@ -160,12 +154,11 @@ export function HeartbeatDialog({ onClose }: { onClose: () => void }) {
 
 function HeartbeatForm({ server, onClose }: { server: string | undefined; onClose: () => void }) {
   const t = useT();
-  const [isOn, setOn] = useState(server !== undefined);
+  const [{ isOn }, bind] = useFields({ isOn: server !== undefined });
   const [url, setUrl] = useShownState<string>(isOn, '');
   return (
     <FormDialog
       title={t('findings.heartbeat')}
-      submit={t('action.save')}
       ready={!isOn || server !== undefined || url.trim() !== ''}
       onClose={onClose}
       request={
@@ -176,11 +169,9 @@ function HeartbeatForm({ server, onClose }: { server: string | undefined; onClos
       refresh={[healthHeartbeat, healthReport]}
     >
       <CheckField
-        id="heartbeat"
+        {...bind('isOn', 'heartbeat')}
         label={t('findings.heartbeatOn')}
         help={t('findings.heartbeatAbout')}
-        value={isOn}
-        onChange={setOn}
       />
       {isOn ? (
         <TextField

@@ -18,6 +18,7 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RootButton, useIsRoot } from '../../../components/root-button.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -145,8 +146,7 @@ function Actions({ report, onStart }: { report: Report; onStart: () => void }) {
 function PlanDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const names = useNodeNames();
-  const [nodes, setNodes] = useState('');
-  const [checks, setChecks] = useState('');
+  const [{ nodes, checks }, bind] = useFields({ nodes: '', checks: '' });
   const selection = { ...(nodes ? { nodes } : {}), ...(checks ? { checks } : {}) };
   const plan = useCall(selftestPlan, selection, { staleTime: 0 });
   return (
@@ -160,17 +160,13 @@ function PlanDialog({ onClose }: { onClose: () => void }) {
     >
       <p>{t('selftest.body')}</p>
       <SelectField
-        id="nodes"
+        {...bind('nodes')}
         label={t('column.node')}
-        value={nodes}
-        onChange={setNodes}
         choices={['', ...names].map((value) => ({ value, label: value || t('findings.allNodes') }))}
       />
       <SelectField
-        id="checks"
+        {...bind('checks')}
         label={t('findings.checks')}
-        value={checks}
-        onChange={setChecks}
         choices={scopes.map(([value, label]) => ({ value, label: t(label) }))}
       />
       <Loaded answer={plan}>

@@ -1,11 +1,11 @@
 import { Button } from '@patternfly/react-core';
-import { useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
 import { requestOf } from '../../../api/request.ts';
 import { RowButton } from '../../../components/tables/value-table.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -16,16 +16,18 @@ import { entryText, type MappingKind, type MappingRow, mappingKinds, mappingList
 export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; onClose: () => void }) {
   const t = useT();
   const nodes = useNodeNames();
-  const [kind, setKind] = useState<MappingKind>(row?.kind ?? 'pci');
-  const [id, setId] = useState(row?.id ?? '');
+  const [{ kind, id, map, chosenNode, draft }, bind, set] = useFields({
+    kind: (row?.kind ?? 'pci') as MappingKind,
+    id: row?.id ?? '',
+    map: (row?.map ?? []) as readonly string[],
+    chosenNode: '',
+    // The entry that is currently selected in the form. It is saved with the mapping even if the user has not
+    // added it to the list.
+    draft: '',
+  });
   const { methods } = mappingKinds[kind];
   const form = useEditForm(methods.update, row);
   const [mdev, setMdev] = useShownState(kind === 'pci', row?.mdev ?? false);
-  const [map, setMap] = useState<readonly string[]>(row?.map ?? []);
-  const [chosenNode, setNode] = useState('');
-  // The entry that is currently selected in the form. It is saved with the mapping even if the user has not
-  // added it to the list.
-  const [draft, setDraft] = useState('');
   const node = chosenNode || (nodes[0] ?? '');
   const allEntries = draft === '' ? map : [...map, draft];
   const flag = kind === 'pci' && mdev !== row?.mdev ? { mdev } : {};
@@ -46,21 +48,15 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
             id="mapping-kind"
             label={t('mappings.kind')}
             value={kind}
-            onChange={(next) => {
-              setKind(next as MappingKind);
-              setMap([]);
-              setDraft('');
-            }}
+            onChange={(next) => set({ kind: next as MappingKind, map: [], draft: '' })}
             choices={Object.entries(mappingKinds).map(([value, { label }]) => ({ value, label: t(label) }))}
           />
           <TextField
-            id="mapping-id"
+            {...bind('id', 'mapping-id')}
             label={t('column.name')}
             help={t('mappings.nameHelp')}
             required
             mono
-            value={id}
-            onChange={setId}
           />
         </>
       )}
@@ -73,7 +69,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
               <RowButton
                 text={t('action.remove')}
                 label={t('action.removeOf', { device: entryText(kind, text) })}
-                onClick={() => setMap(map.filter((entry) => entry !== text))}
+                onClick={() => set({ map: map.filter((entry) => entry !== text) })}
               />
             </li>
           ))}
@@ -84,11 +80,8 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
           id="mapping-node"
           label={t('column.node')}
           value={node}
-          onChange={(next) => {
-            setNode(next);
-            setDraft('');
-          }}
-          choices={nodes.map((name) => ({ value: name, label: name }))}
+          onChange={(next) => set({ chosenNode: next, draft: '' })}
+          choices={nodes}
         />
       ) : null}
       {node === '' ? null : (
@@ -98,7 +91,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
           kind={kind}
           node={node}
           taken={map}
-          onChange={setDraft}
+          onChange={bind('draft').onChange}
         />
       )}
       <div>
@@ -106,10 +99,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
           variant="link"
           isInline
           isDisabled={draft === ''}
-          onClick={() => {
-            setMap(allEntries);
-            setDraft('');
-          }}
+          onClick={() => set({ map: allEntries, draft: '' })}
         >
           {t('mappings.another')}
         </Button>

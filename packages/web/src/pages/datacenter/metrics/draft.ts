@@ -1,6 +1,7 @@
 /** The form of a metric server: which options it shows, and how its text becomes API parameters. */
 import type { MetricServerType, metricServerOptions } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
+import { fromBase64, toBase64 } from '../../../util/base64.ts';
 
 export type Option = keyof typeof metricServerOptions.properties;
 /** The text of each field. Booleans are `0` or `1`, and an empty field selects the default. */
@@ -70,16 +71,6 @@ export function fieldsOf(
       timeout,
     ],
   };
-}
-
-const toBase64 = (text: string): string => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
-
-function fromBase64(base64: string): string {
-  try {
-    return new TextDecoder().decode(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
-  } catch {
-    return base64;
-  }
 }
 
 export function draftOf({

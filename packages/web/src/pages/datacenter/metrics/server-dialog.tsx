@@ -12,6 +12,7 @@ import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -43,11 +44,13 @@ export function ServerDialog({
 }) {
   const t = useT();
   const stored = server ? draftOf(server.config) : {};
-  const [id, setId] = useState(server?.id ?? '');
-  const [type, setType] = useState((server?.config.type ?? 'influxdb') as MetricServerType);
+  const [{ id, type, showsAdvanced, removesCredentials }, bind, set] = useFields({
+    id: server?.id ?? '',
+    type: (server?.config.type ?? 'influxdb') as MetricServerType,
+    showsAdvanced: false,
+    removesCredentials: false,
+  });
   const [draft, setDraft] = useState<Draft>(server ? stored : newDrafts[type]);
-  const [showsAdvanced, setShowsAdvanced] = useState(false);
-  const [removesCredentials, setRemovesCredentials] = useState(false);
   const { basic, advanced } = fieldsOf(type, draft);
   const input = (field: OptionField, required = false) => (
     <OptionInput
@@ -82,14 +85,14 @@ export function ServerDialog({
     >
       {server ? null : (
         <div className="ry-form-grid">
-          <TextField id="id" label={t('column.name')} required value={id} onChange={setId} />
+          <TextField {...bind('id')} label={t('column.name')} required />
           <SelectField
             id="type"
             label={t('metrics.type')}
             value={type}
             choices={Object.entries(typeNames).map(([value, label]) => ({ value, label }))}
             onChange={(value) => {
-              setType(value as MetricServerType);
+              set({ type: value as MetricServerType });
               setDraft({ ...newDrafts[value as MetricServerType], server: draft.server ?? '' });
             }}
           />
@@ -102,10 +105,8 @@ export function ServerDialog({
       {basic.map((field) => input(field))}
       {server?.hasCredentials ? (
         <CheckField
-          id="remove-credentials"
+          {...bind('removesCredentials', 'remove-credentials')}
           label={t('metrics.removeCredential')}
-          value={removesCredentials}
-          onChange={setRemovesCredentials}
         />
       ) : null}
       <CheckField
@@ -115,12 +116,7 @@ export function ServerDialog({
         value={draft.disable !== '1'}
         onChange={(isOn) => setDraft({ ...draft, disable: isOn ? '' : '1' })}
       />
-      <CheckField
-        id="advanced"
-        label={t('metrics.advanced')}
-        value={showsAdvanced}
-        onChange={setShowsAdvanced}
-      />
+      <CheckField {...bind('showsAdvanced', 'advanced')} label={t('metrics.advanced')} />
       {showsAdvanced ? advanced.map((field) => input(field)) : null}
     </FormDialog>
   );

@@ -5,6 +5,7 @@ import { requestOf } from '../../../api/request.ts';
 import { ChecksField } from '../../../forms/checks-field.tsx';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { schemaProblem } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -32,9 +33,11 @@ function Form(props: { stored: Options; onClose: () => void }) {
   const { data: targets = [] } = useCall(notificationTargets, {});
   const form = useEditForm(matchers.update, stored);
   const name = form.text('name').value;
-  const [enabled, setEnabled] = useState(!stored.disable);
-  const [target, setTarget] = useState(targetsOf(stored));
-  const [rules, setRules] = useState(() => rulesOf(stored));
+  const [{ enabled, target, rules }, bind] = useFields({
+    enabled: !stored.disable,
+    target: targetsOf(stored),
+    rules: rulesOf(stored),
+  });
   const names = new Set([...targets.map((known) => known.name), ...targetsOf(stored)]);
   // The editor cannot reproduce every stored rule, such as a damaged expression.
   const keepsRules = !isNew && isSame(rules, rulesOf(stored));
@@ -68,17 +71,17 @@ function Form(props: { stored: Options; onClose: () => void }) {
       ) : null}
       <fieldset className="ry-form-rows">
         <legend className="ry-small-heading">{t('notification.rules')}</legend>
-        <RuleEditor rule={rules} onChange={setRules} />
+        <RuleEditor rule={rules} onChange={bind('rules').onChange} />
       </fieldset>
       <ChecksField
         id="target"
         title={t('notification.targets')}
-        choices={[...names].map((value) => ({ value, label: value }))}
+        choices={[...names]}
         chosen={target}
-        onChange={setTarget}
+        onChange={bind('target').onChange}
       />
       <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
-      <CheckField id="enabled" label={t('access.enabled')} value={enabled} onChange={setEnabled} />
+      <CheckField {...bind('enabled')} label={t('access.enabled')} />
     </FormDialog>
   );
 }

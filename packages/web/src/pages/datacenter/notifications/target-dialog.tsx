@@ -9,6 +9,7 @@ import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { currentLanguage, useT } from '../../../i18n/index.ts';
@@ -58,16 +59,18 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
   // The digest has to be the one that the draft started from.
   const [stored] = useState(loaded);
   const { data: rules = [] } = useCall(matchers.list, {});
-  const [kind, setKind] = useState<TargetKind>(target?.type ?? 'smtp');
+  const [{ kind, subscribed, responseUrl }, bind] = useFields({
+    kind: (target?.type ?? 'smtp') as TargetKind,
+    subscribed: target ? undefined : true,
+    responseUrl: '',
+  });
   const [draft, setDraft] = useState(() =>
     draftOf(!target && currentLanguage() === 'ja' ? { language: 'ja' } : stored),
   );
-  const [subscribed, chooseSubscribed] = useState(target ? undefined : true);
   const change = (changes: Partial<TargetDraft>) => setDraft((current) => ({ ...current, ...changes }));
   const { name, comment, token } = draft;
   const isSubscribed =
     subscribed ?? rules.some((rule) => rule.name === defaultMatcher && targetsOf(rule).includes(name));
-  const [responseUrl, setResponseUrl] = useState('');
   const canLogIn =
     usesOAuth(draft) &&
     (['auth-method', 'oauth2-client-id', 'oauth2-tenant-id', 'oauth2-client-secret'] as const).every(
@@ -122,10 +125,8 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
       {target ? null : (
         <div className="ry-form-grid">
           <SelectField
-            id="type"
+            {...bind('kind', 'type')}
             label={t('notification.type')}
-            value={kind}
-            onChange={(value) => setKind(value as TargetKind)}
             choices={Object.entries(kindNames(t)).map(([value, label]) => ({ value, label }))}
           />
           <TextField
@@ -144,11 +145,9 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
             {t('notification.oauthLogin')}
           </a>
           <TextField
-            id="response-url"
+            {...bind('responseUrl', 'response-url')}
             label={t('notification.responseUrl')}
             help={t('notification.responseUrlHelp')}
-            value={responseUrl}
-            onChange={setResponseUrl}
             mono
           />
         </>
@@ -158,10 +157,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         label={t('menu.language')}
         value={draft.language || 'en'}
         onChange={(value) => change({ language: value === 'en' ? '' : value })}
-        choices={[
-          { value: 'en', label: 'English' },
-          { value: 'ja', label: '日本語' },
-        ]}
+        choices={{ en: 'English', ja: '日本語' }}
       />
       <TextField
         id="comment"
@@ -174,7 +170,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         label={t('notification.everything')}
         help={t('notification.everythingHelp')}
         value={isSubscribed}
-        onChange={chooseSubscribed}
+        onChange={bind('subscribed').onChange}
       />
       {target ? (
         <CheckField

@@ -10,6 +10,7 @@ import {
   webhookTargets,
 } from '@ryokan/api/methods/cluster/notifications.ts';
 import type { Translate } from '../../../i18n/index.ts';
+import { fromBase64, toBase64 } from '../../../util/base64.ts';
 
 export type Target = ResultOf<typeof notificationTargets>[number];
 export type TargetKind = TargetType | WebhookPreset;
@@ -60,18 +61,6 @@ export type TargetDraft = Readonly<Record<TextKey, string>> & {
   readonly secret: readonly Pair[];
   readonly enabled: boolean;
 };
-
-const toBase64 = (text: string) =>
-  btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(''));
-
-/** Shows a damaged value as it is stored, so that the user can correct it. */
-function fromBase64(text: string): string {
-  try {
-    return new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
-  } catch {
-    return text;
-  }
-}
 
 const parsePair = (text: string): Pair => ({
   name: /(?:^|,)name=([^,]*)/.exec(text)?.[1] ?? '',

@@ -37,7 +37,6 @@ export function OptionDialog(props: { name: OptionKey; stored: StoredOptions; on
   return (
     <FormDialog
       title={t(label)}
-      submit={t('action.save')}
       ready={!fields.some((field) => isMissing(field) && !values[field.name]?.trim())}
       checks={checksOf({ name, values, before: form.values, text, stored, set }, t)}
       others={before === '' ? [] : [{ text: t('dc.reset'), run: () => save('') }]}

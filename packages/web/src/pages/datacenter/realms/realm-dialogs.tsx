@@ -12,6 +12,7 @@ import { requestOf, sendRequests } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -37,9 +38,8 @@ import { type Preview, SyncPreview } from './sync-preview.tsx';
  */
 export function AddRealmDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
-  const [draft, setDraft] = useState<RealmDraft>(() => newDraft('ldap'));
   const [preview, setPreview] = useState<Preview>();
-  const [syncNow, setSyncNow] = useState(true);
+  const [{ draft, syncNow }, bind] = useFields({ draft: newDraft('ldap'), syncNow: true });
   const test = async () => {
     setPreview(await api.call(accessRealmPreview, previewParams(draft)));
     return stayOpen;
@@ -78,10 +78,10 @@ export function AddRealmDialog({ onClose }: { onClose: () => void }) {
       {preview ? (
         <>
           <SyncPreview preview={preview} />
-          <CheckField id="realm-sync-now" label={t('realms.syncNow')} value={syncNow} onChange={setSyncNow} />
+          <CheckField {...bind('syncNow', 'realm-sync-now')} label={t('realms.syncNow')} />
         </>
       ) : (
-        <Settings draft={draft} onChange={setDraft} />
+        <Settings draft={draft} onChange={bind('draft').onChange} />
       )}
     </FormDialog>
   );
@@ -127,14 +127,12 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
   const t = useT();
   // Keep the initial values and digest as the baseline, even if the realm is refetched during editing.
   const [{ before, digest }] = useState(props);
-  const [draft, setDraft] = useState(before);
-  const [check, setCheck] = useState(true);
+  const [{ draft, check }, bind] = useFields({ draft: before, check: true });
   const canTestConnection = isDirectory(before.type);
   return (
     <FormDialog
       wide
       title={t('realms.edit', { realm: before.realm })}
-      submit={t('action.save')}
       rules={rulesOf(accessRealmUpdate)}
       ready={isComplete(draft)}
       onClose={props.onClose}
@@ -144,10 +142,8 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
       })}
       refresh={[accessRealms, accessRealm]}
     >
-      <RealmFields draft={draft} onChange={setDraft} existing />
-      {canTestConnection ? (
-        <CheckField id="realm-check" label={t('realms.check')} value={check} onChange={setCheck} />
-      ) : null}
+      <RealmFields draft={draft} onChange={bind('draft').onChange} existing />
+      {canTestConnection ? <CheckField {...bind('check', 'realm-check')} label={t('realms.check')} /> : null}
     </FormDialog>
   );
 }

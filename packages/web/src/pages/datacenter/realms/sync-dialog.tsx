@@ -21,7 +21,6 @@ export function SyncDialog({ realm, onClose }: { realm: string; onClose: () => v
       wide
       title={t('realms.syncOf', { realm })}
       submit={t('realms.sync')}
-      ready
       onClose={onClose}
       request={requestOf(accessRealmSync, params)}
       others={[

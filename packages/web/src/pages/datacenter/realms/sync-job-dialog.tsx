@@ -9,6 +9,7 @@ import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -45,7 +46,7 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
   const [job] = useState(props.job);
   const form = useEditForm(realmSyncJobUpdate, job, { schedule: 'daily', enabled: true });
   const schedule = form.text('schedule').value.trim();
-  const [overrides, setOverrides] = useState(() => overridesOf(job));
+  const [{ overrides }, bind, set] = useFields({ overrides: overridesOf(job) });
   const { data: realms = [] } = useCall(accessRealms, {});
   const directories = realms.filter(({ type }) => isDirectory(type)).map(({ realm }) => realm);
   const [realm, setRealm] = useChoice(job ? [job.realm] : directories);
@@ -76,7 +77,7 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         disabled={job !== undefined}
         help={directories.length === 0 ? t('realms.job.noDirectory') : null}
         onChange={setRealm}
-        choices={(job ? [job.realm] : directories).map((name) => ({ value: name, label: name }))}
+        choices={job ? [job.realm] : directories}
       />
       <ScheduleField id="job-schedule" suggestions={schedules} {...form.text('schedule')} />
       <CheckField id="job-enabled" label={t('realms.job.enabled')} {...form.flag('enabled')} />
@@ -86,9 +87,9 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         label={t('realms.job.own')}
         help={t('realms.job.ownHelp')}
         value={overrides !== undefined}
-        onChange={(on) => setOverrides(on ? defaultSyncChoice : undefined)}
+        onChange={(on) => set({ overrides: on ? defaultSyncChoice : undefined })}
       />
-      {overrides ? <SyncOptions value={overrides} onChange={setOverrides} /> : null}
+      {overrides ? <SyncOptions {...bind('overrides')} value={overrides} /> : null}
     </FormDialog>
   );
 }

@@ -9,14 +9,13 @@ import {
   type UncheckedItem,
 } from '@ryokan/api/methods/storage/reclaim.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { useState } from 'react';
 import { guestNameOf } from '../../../api/guest-names.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
-import { waitForTaskSuccess } from '../../../api/run.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -30,7 +29,7 @@ export const reasonOf = (entry: UncheckedItem): string => localized(textIn(entry
 
 export function RemoveDialog({ item, isUnknown, onClose }: Props & { readonly isUnknown: boolean }) {
   const t = useT();
-  const [isConfirmed, setConfirmed] = useState(false);
+  const [{ isConfirmed }, bind] = useFields({ isConfirmed: false });
   const { kind, node, name, storage = '', vmid = 0 } = item;
   const removeSnapshot = item['guest-type'] === 'lxc' ? lxcSnapshotRemove : qemuSnapshotRemove;
   return (
@@ -49,11 +48,8 @@ export function RemoveDialog({ item, isUnknown, onClose }: Props & { readonly is
               ...(isUnknown ? { 'unknown-origin': true } : {}),
             })
       }
-      run={async (send) => {
-        const upid = await send();
-        await waitForTaskSuccess(upid);
-        await invalidate(reclaimable);
-      }}
+      awaitsTask
+      refresh={[reclaimable]}
     >
       <p>
         <strong>{name}</strong> · {kind === 'snapshot' ? guestNameOf(vmid) : node}
@@ -62,11 +58,9 @@ export function RemoveDialog({ item, isUnknown, onClose }: Props & { readonly is
       {item.last ? <Alert isInline variant="warning" title={t('reclaim.lastBody')} /> : null}
       {isUnknown ? (
         <CheckField
-          id="reclaim-unknown"
+          {...bind('isConfirmed', 'reclaim-unknown')}
           name="unknown-origin"
           label={t('reclaim.unknownConfirm')}
-          value={isConfirmed}
-          onChange={setConfirmed}
         />
       ) : null}
     </ConfirmDialog>

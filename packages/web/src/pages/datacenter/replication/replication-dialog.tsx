@@ -97,7 +97,7 @@ export default function ReplicationDialog(props: {
             warning={warningFor(target)}
             value={target}
             onChange={setTarget}
-            choices={nodes.map((name) => ({ value: name, label: name }))}
+            choices={nodes}
           />
         </>
       )}

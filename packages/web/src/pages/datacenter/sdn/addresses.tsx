@@ -13,6 +13,7 @@ import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { editAndRemoveEntries } from '../../../components/tables/row-entries.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -34,7 +35,7 @@ export function Addresses({ zone, vnet, mayChange }: { zone: string; vnet: strin
         title={t('access.removeTitle', { name: ip })}
         confirm={t('action.remove')}
         onClose={close}
-        request={requestOf(sdnIpDelete, { zone, vnet, ip, ...(mac ? { mac } : {}) })}
+        request={requestOf(sdnIpDelete, { zone, vnet, ip, mac: mac || undefined })}
         refresh={refreshSdn}
       >
         <p>{t('sdn.releaseBody')}</p>
@@ -86,28 +87,19 @@ function AddressDialog(props: {
 }) {
   const t = useT();
   const { zone, vnet, saved } = props;
-  const [ip, setIp] = useState(saved?.ip ?? '');
-  const [mac, setMac] = useState(saved?.mac ?? '');
+  const [{ ip, mac }, bind] = useFields({ ip: saved?.ip ?? '', mac: saved?.mac ?? '' });
   const params = { zone, vnet, ip: ip.trim(), ...(mac.trim() ? { mac: mac.trim() } : {}) };
   return (
     <FormDialog
       title={saved ? t('sdn.edit', { name: saved.ip }) : t('sdn.reserve')}
-      submit={t('action.save')}
       rules={rulesOf(sdnIpCreate)}
       ready={params.ip !== ''}
       onClose={props.onClose}
       request={saved ? requestOf(sdnIpUpdate, params) : requestOf(sdnIpCreate, params)}
-      onSubmit={(send) => send().then(refreshSdn)}
+      refresh={refreshSdn}
     >
-      <TextField id="ip" label={t('column.ip')} required mono value={ip} onChange={setIp} />
-      <TextField
-        id="mac"
-        label={t('column.mac')}
-        disabled={saved !== undefined}
-        mono
-        value={mac}
-        onChange={setMac}
-      />
+      <TextField {...bind('ip')} label={t('column.ip')} required mono />
+      <TextField {...bind('mac')} label={t('column.mac')} disabled={saved !== undefined} mono />
     </FormDialog>
   );
 }

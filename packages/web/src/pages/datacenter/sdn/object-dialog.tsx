@@ -63,7 +63,6 @@ export function ObjectDialog(props: { kind: Kind; parent: Inputs; saved?: Inputs
   return (
     <FormDialog
       title={saved ? t('sdn.edit', { name: nameOf(kind, saved) }) : t(kind.add)}
-      submit={t('action.save')}
       ready={needed.every((name) => isKeptSecret(name) || (values[name] ?? '') !== '')}
       request={requestOf(method, { ...acceptedBy(method, parent), ...params })}
       onSubmit={async (send) => {

@@ -50,7 +50,7 @@ export function OptionField(props: Props) {
   const t = useT();
   const { id, option, label, schema, required, help, onChange } = props;
   const nodes = useNodeNames();
-  const { bridges } = useBridges(option === 'bridge' ? (nodes[0] ?? '') : '');
+  const { bridges } = useBridges(option === 'bridge' ? (nodes[0] ?? '') : '', true);
   const value = String(props.value ?? '');
   const choices = props.choices ?? (schema.enum as readonly string[] | undefined);
   if (schema.type === 'array') return <Entries {...props} />;

@@ -127,7 +127,6 @@ function ApplyDialog({ state, onClose }: { state: State; onClose: () => void }) 
   return (
     <FormDialog
       wide
-      ready
       title={t('sdn.review')}
       submit={t('sdn.apply')}
       checks={checksOf(state)}

@@ -1,7 +1,6 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { sdnApply, sdnPending } from '@ryokan/api/methods/sdn/apply.ts';
 import { sdnPrivateCreate, sdnPrivateProposal } from '@ryokan/api/methods/sdn/overview.ts';
-import { useState } from 'react';
 import { useIsSingleNode } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf, sendRequests } from '../../../api/request.ts';
@@ -9,6 +8,7 @@ import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -19,7 +19,7 @@ import { polled, refreshSdn } from './refresh.ts';
 export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
   const t = useT();
   const isSingleNode = useIsSingleNode();
-  const [snat, setSnat] = useState(true);
+  const [{ snat }, bind] = useFields({ snat: true });
   const { data: proposal, error, isPending } = useCall(sdnPrivateProposal, { snat }, polled);
   const pending = useCall(sdnPending, {}).data;
   const form = useEditForm(sdnPrivateCreate, undefined, { subnet: proposal?.subnet ?? '' });
@@ -69,7 +69,7 @@ export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
         mono
         {...form.text('vnet')}
       />
-      <CheckField id="snat" label={t('sdn.outside')} value={snat} onChange={setSnat} />
+      <CheckField {...bind('snat')} label={t('sdn.outside')} />
       <TextField id="subnet" label={t('sdn.subnet')} mono {...form.text('subnet')} />
     </FormDialog>
   );

@@ -13,13 +13,7 @@ export function Scope(props: {
   return (
     <div className="ry-form-rows">
       <div className="ry-sdn-scope">
-        <SelectField
-          id={id}
-          label={props.label}
-          value={name}
-          onChange={setChosen}
-          choices={props.names.map((value) => ({ value, label: value }))}
-        />
+        <SelectField id={id} label={props.label} value={name} onChange={setChosen} choices={props.names} />
       </div>
       <Fragment key={name}>{name ? props.children(name) : null}</Fragment>
     </div>

@@ -4,9 +4,9 @@ import {
   snapshotJobs,
   snapshotJobUpdate,
 } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
@@ -31,15 +31,17 @@ function countsIn(retention: string): Readonly<Record<string, string>> {
 /** Creates or edits a snapshot job, and says beforehand how snapshots restrict the selected guests. */
 export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefined; onClose: () => void }) {
   const t = useT();
-  const [id, setId] = useState(job?.id ?? '');
+  const [{ id, guests, keep }, bind] = useFields({
+    id: job?.id ?? '',
+    guests: selectionOf(job),
+    keep: countsIn(job?.retention ?? 'keep-last=4,keep-daily=3'),
+  });
   const form = useEditForm(snapshotJobUpdate, job, {
     schedule: '*/6:00',
     enabled: true,
     'repeat-missed': true,
   });
   const schedule = form.text('schedule').value.trim();
-  const [guests, setGuests] = useState(() => selectionOf(job));
-  const [keep, setKeep] = useState(() => countsIn(job?.retention ?? 'keep-last=4,keep-daily=3'));
   const retention = retentionOf(keep);
   const params = selectionParams(guests);
   const limits = useSnapshotLimits(params, isSelectionComplete(guests));
@@ -67,19 +69,18 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
       refresh={[snapshotJobs]}
     >
       <TextField
-        id="id"
+        {...bind('id')}
         label={t('column.name')}
         required
         mono
         disabled={job !== undefined}
         problem={id === '' || isValidId ? undefined : t('snapshotJob.idForm')}
-        value={id}
-        onChange={(value) => setId(value.trim())}
+        trim
       />
       <ScheduleField id="schedule" {...form.text('schedule')} suggestions={schedules} />
-      <GuestSelectionFields value={guests} onChange={setGuests} />
+      <GuestSelectionFields {...bind('guests')} />
       <div className="ry-form-grid ry-form-pairs">
-        <RetentionFields rules={rules} value={keep} onChange={setKeep} />
+        <RetentionFields rules={rules} {...bind('keep')} />
       </div>
       <p className="ry-subtle">{t('snapshotJob.retentionHelp')}</p>
       <CheckField id="repeat" label={t('backupJob.repeat')} {...form.flag('repeat-missed')} />

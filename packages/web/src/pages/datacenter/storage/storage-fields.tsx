@@ -2,7 +2,7 @@
  * Form fields for type-specific storage options, and the scan that discovers exports, shares and pools on a
  * server or node.
  */
-import { Button, ExpandableSection } from '@patternfly/react-core';
+import { Button } from '@patternfly/react-core';
 import {
   scanCifs,
   scanIscsi,
@@ -19,9 +19,10 @@ import {
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import { useEffect, useRef, useState } from 'react';
-import { useNodeNames } from '../../../api/hooks.ts';
+import { useOnlineNodeNames } from '../../../api/hooks.ts';
 import { api } from '../../../api/session.ts';
 import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
+import { Advanced } from '../../../forms/core/advanced.tsx';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldTexts, type FieldValues, SchemaField } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -243,9 +244,7 @@ export function StorageFields(props: {
       {optional.filter(({ option }) => !advanced.has(option)).map(field)}
       {needsLogin ? scan : null}
       {advancedOptions.length > 0 ? (
-        <ExpandableSection toggleText={t('storageOption.advanced')}>
-          <div className="ry-form-rows">{advancedOptions.map(field)}</div>
-        </ExpandableSection>
+        <Advanced title={t('storageOption.advanced')}>{advancedOptions.map(field)}</Advanced>
       ) : null}
     </>
   );
@@ -264,7 +263,7 @@ function ScanButton(props: {
   readonly onFound: (found: Found) => void;
 }) {
   const t = useT();
-  const nodes = useNodeNames();
+  const nodes = useOnlineNodeNames();
   const [chosen, setChosen] = useState<string>();
   const [state, setState] = useState<{ busy?: true; count?: number; error?: unknown }>({});
   const node = chosen ?? nodes[0] ?? '';
@@ -317,7 +316,7 @@ function ScanButton(props: {
           label={t('storageScan.node')}
           value={node}
           onChange={setChosen}
-          choices={nodes.map((name) => ({ value: name, label: name }))}
+          choices={nodes}
         >
           {button}
         </SelectField>

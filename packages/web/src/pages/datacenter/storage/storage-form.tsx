@@ -33,6 +33,7 @@ import {
 import { StorageFields } from './storage-fields.tsx';
 import './storage-form.css';
 import { requestOf } from '../../../api/request.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { StorageTypeStep } from './storage-type-step.tsx';
 import { hasContent, isUseComplete, retentionText, StorageUseFields } from './storage-use-fields.tsx';
 
@@ -80,13 +81,12 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
   const { definition } = props;
   const { type, storage, digest } = definition;
   const before = draftOf(definition);
-  const [draft, setDraft] = useState(before);
+  const [draft, , setDraft] = useFields(before);
   const shown = withoutHiddenChanges(type, before, draft);
   const request = { storage, ...changesOf(type, before, shown), ...(digest ? { digest } : {}) };
   return (
     <FormDialog
       title={t('storage.editTitle', { storage })}
-      submit={t('action.save')}
       ready={isUseComplete(type, shown)}
       rules={rulesOf(storageUpdate)}
       returnsSecret={createsKey(shown)}
@@ -112,7 +112,7 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
         options={formOptions(type, false)}
         isNew={false}
         values={draft.values}
-        onChange={(values) => setDraft({ ...draft, values })}
+        onChange={(values) => setDraft({ values })}
       />
     </FormDialog>
   );
@@ -129,9 +129,7 @@ type Step = (typeof steps)[number];
 function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
   const t = useT();
   const [step, setStep] = useState<Step>('storage.type');
-  const [type, setType] = useState('dir');
-  const [name, setName] = useState('');
-  const [draft, setDraft] = useState(wizardDraft(type));
+  const [{ type, name, draft }, bind, set] = useFields({ type: 'dir', name: '', draft: wizardDraft('dir') });
   const isTaken = useCall(storageList, {}).data?.some(({ storage }) => storage === name) ?? false;
   const shown = withoutHiddenChanges(type, newDraft(type), draft);
   const required = storageTypeInfo(type)?.required ?? [];
@@ -178,18 +176,12 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
       onSubmit={(send) => (next ? go(next) : save(name, shown, send()))}
     >
       {step === 'storage.type' ? (
-        <StorageTypeStep
-          value={type}
-          onChange={(value) => {
-            setType(value);
-            setDraft(wizardDraft(value));
-          }}
-        />
+        <StorageTypeStep value={type} onChange={(value) => set({ type: value, draft: wizardDraft(value) })} />
       ) : null}
       {step === 'storageWizard.location' ? (
         <>
           <TextField
-            id="storage-name"
+            {...bind('name', 'storage-name')}
             name="storage"
             label={t('column.name')}
             help={t('storage.nameHelp')}
@@ -197,20 +189,19 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
             check={(value) => (isStorageName(value) ? undefined : t('storageWizard.invalidName'))}
             required
             mono
-            value={name}
-            onChange={(value) => setName(value.trim())}
+            trim
           />
           <StorageFields
             type={type}
             options={formOptions(type, true)}
             isNew
             values={draft.values}
-            onChange={(values) => setDraft({ ...draft, values })}
+            onChange={(values) => set({ draft: { ...draft, values } })}
           />
         </>
       ) : null}
       {step === 'storageWizard.use' ? (
-        <StorageUseFields type={type} draft={draft} onChange={setDraft} />
+        <StorageUseFields type={type} draft={draft} onChange={bind('draft').onChange} />
       ) : null}
       {step === 'storageWizard.confirm' ? <Summary type={type} name={name} draft={shown} /> : null}
     </FormDialog>

@@ -116,7 +116,7 @@ function NodesField({ value, onChange }: { value: FieldValue; onChange: (value: 
         <ChecksField
           id="storage-node"
           title={t('storageOption.nodes')}
-          choices={[...new Set([...known, ...chosen])].map((name) => ({ value: name, label: name }))}
+          choices={[...new Set([...known, ...chosen])]}
           chosen={chosen}
           onChange={(nodes) => onChange([...nodes].sort().join(','))}
         />

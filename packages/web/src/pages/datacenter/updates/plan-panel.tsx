@@ -13,6 +13,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -34,8 +35,10 @@ export function PlanPanel() {
   const t = useT();
   const nodes = useOnlineNodeNames();
   const isBusy = useUpdateTasks();
-  const [consents, setConsents] = useState(noConsents);
-  const [reboot, setReboot] = useState<(typeof rebootModes)[number]>('auto');
+  const [{ consents, reboot }, bind, set] = useFields({
+    consents: noConsents,
+    reboot: 'auto' as (typeof rebootModes)[number],
+  });
   const [confirmed, setConfirmed] = useState<Plan>();
   const options = { ...consents, reboot };
   const plan = useCall(clusterUpdatePlan, options);
@@ -65,10 +68,10 @@ export function PlanPanel() {
             id="reboot"
             label={t('updates.reboot')}
             value={reboot}
-            onChange={(value) => setReboot(rebootModes.find((mode) => mode === value) ?? 'auto')}
+            onChange={(value) => set({ reboot: rebootModes.find((mode) => mode === value) ?? 'auto' })}
             choices={rebootModes.map((value) => ({ value, label: t(rebootLabels[value]) }))}
           />
-          <ConsentFields value={consents} onChange={setConsents} />
+          <ConsentFields {...bind('consents')} />
         </div>
         <div>
           <Button

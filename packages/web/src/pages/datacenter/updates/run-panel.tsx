@@ -18,6 +18,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { Time } from '../../../components/time.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { ConsentFields, GuestLines, HeldLine, noConsents } from './parts.tsx';
@@ -109,7 +110,7 @@ function NodeProgress({ row, state }: { row: Status['nodes'][number]; state: Sta
 function Actions({ status: { state, coordinator: node = '', upid = '' } }: { status: Status }) {
   const t = useT();
   const [open, setOpen] = useState<'resume' | 'cancel'>();
-  const [consents, setConsents] = useState(noConsents);
+  const [{ consents }, bind] = useFields({ consents: noConsents });
   const isActive = !useOfflineNodeNames().includes(node) && state === 'running';
   const close = () => {
     setOpen(undefined);
@@ -138,7 +139,7 @@ function Actions({ status: { state, coordinator: node = '', upid = '' } }: { sta
           request={requestOf(clusterUpdateResume, consents)}
         >
           <p>{t('updates.resumeBody')}</p>
-          <ConsentFields value={consents} onChange={setConsents} />
+          <ConsentFields {...bind('consents')} />
         </ConfirmDialog>
       ) : null}
       {open === 'cancel' ? (

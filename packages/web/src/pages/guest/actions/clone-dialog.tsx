@@ -3,23 +3,25 @@ import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
 import { useState } from 'react';
 import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
-import { useGuestConfig, useNextVmid, useOnlineNodeNames, useResources } from '../../../api/hooks.ts';
+import { useGuestConfig, useOnlineNodeNames } from '../../../api/hooks.ts';
+import { sendRequests } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
-import { useStorages } from '../../../api/volumes.ts';
+import { diskContentOf, useStorages } from '../../../api/volumes.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { CopyTargetFields } from '../../../forms/copy-target.tsx';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import type { DiskFormat } from '../../../forms/disk-formats.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { usePoolField } from '../../../forms/pool-field.tsx';
-import { VmidField } from '../../../forms/vmid-field.tsx';
+import { useNewVmid } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { volumesOf } from '../config/config-model.ts';
 import { cloneRequest, useFeatureBlockingReason } from './copy-calls.ts';
-import { runAction } from './guest-run.ts';
+import { actionRequest, runAction } from './guest-run.ts';
 
 /** An empty storage ID keeps each disk on its current storage. */
 const sameStorage = '';
@@ -34,13 +36,10 @@ export default function CloneDialog(props: {
   const t = useT();
   const { guest, template, snapshot } = props;
   const { node, vmid } = guest;
-  const nextid = useNextVmid();
-  const { rows } = useResources();
   const nodes = useOnlineNodeNames();
   const config = useGuestConfig(guest).data;
-  const { storages } = useStorages(node, guest.type === 'lxc' ? 'rootdir' : 'images');
-  const [typedId, setTypedId] = useState<string>();
-  const [name, setName] = useState('');
+  const { storages } = useStorages(node, diskContentOf(guest));
+  const [{ name, start }, bind] = useFields({ name: '', start: false });
   const copyBlockingReason = useFeatureBlockingReason(guest, 'copy', snapshot);
   const linkBlockingReason = useFeatureBlockingReason(guest, 'clone', snapshot);
   const linkable = template && linkBlockingReason === undefined;
@@ -49,15 +48,24 @@ export default function CloneDialog(props: {
   const [storage, setStorage] = useShownState(full, sameStorage);
   const [format, setFormat] = useShownState(full, '');
   const [target, setTarget] = useShownState(nodes.length > 1, node);
-  const [start, setStart] = useState(false);
-  const newid = typedId ?? (nextid === undefined ? '' : String(nextid));
+  const { newid, isFree, vmidField } = useNewVmid();
   const pool = usePoolField(vmid, newid);
-  const taken = rows.some((row) => String(row.vmid) === newid);
   const volumes = config ? volumesOf(config).filter(({ key }) => !key.startsWith('unused')) : [];
   const used = storage ? [storage] : volumes.map(({ volid }) => volid.split(':')[0]);
   const unshared =
     target === node ? undefined : storages.find((entry) => used.includes(entry.storage) && !entry.shared);
-  const ready = Number(newid) >= 100 && !taken && !(full && copyBlockingReason);
+  const clone = { type: guest.type, node: target, vmid: Number(newid) };
+  const request = cloneRequest(guest, {
+    newid: clone.vmid,
+    full,
+    ...pool.params,
+    name: name.trim() || undefined,
+    snapname: snapshot || undefined,
+    storage: storage || undefined,
+    format: (format || undefined) as DiskFormat | undefined,
+    target: target === node ? undefined : target,
+  });
+  const ready = isFree && !(full && copyBlockingReason);
   return (
     <FormDialog
       title={
@@ -69,36 +77,20 @@ export default function CloneDialog(props: {
       ready={ready}
       rules={rulesOf(guest.type === 'lxc' ? lxcClone : qemuClone)}
       onClose={props.onClose}
-      request={cloneRequest(guest, {
-        newid: Number(newid),
-        full,
-        ...pool.params,
-        ...(name.trim() ? { name: name.trim() } : {}),
-        ...(snapshot ? { snapname: snapshot } : {}),
-        ...(storage ? { storage } : {}),
-        ...(format ? { format: format as DiskFormat } : {}),
-        ...(target === node ? {} : { target }),
-      })}
-      onSubmit={async (send) => {
-        const upid = await send();
+      request={[request, start && actionRequest(clone, 'start')]}
+      onSubmit={async () => {
+        const upid = await sendRequests(request);
         trackTask(upid, `/${guest.type}/${newid}/summary`);
-        if (start) void startAfter(upid, { type: guest.type, node: target, vmid: Number(newid) });
+        if (start) void startAfter(upid, clone);
       }}
     >
       <div className="ry-form-grid">
-        <VmidField
-          id="newid"
-          value={newid}
-          onChange={setTypedId}
-          problem={taken ? t('problem.vmidUsed', { vmid: newid }) : undefined}
-        />
+        {vmidField}
         <TextField
-          id="clone-name"
+          {...bind('name', 'clone-name')}
           name={guest.type === 'lxc' ? 'hostname' : 'name'}
           label={t(guest.type === 'lxc' ? 'container.hostname' : 'column.name')}
           placeholder={`Copy-of-${kindOf(guest).short}-${guest.name ?? vmid}`}
-          value={name}
-          onChange={setName}
         />
         {nodes.length > 1 ? (
           <SelectField
@@ -108,7 +100,7 @@ export default function CloneDialog(props: {
             onChange={setTarget}
             warning={unshared && t('check.cloneNotShared', { storage: unshared.storage })}
             remedy={{ text: t('check.cloneHere', { node }), run: () => setTarget(node) }}
-            choices={nodes.map((nodeName) => ({ value: nodeName, label: nodeName }))}
+            choices={nodes}
           />
         ) : null}
         {pool.field}
@@ -153,13 +145,7 @@ export default function CloneDialog(props: {
           same={t('clone.sameStorage')}
         />
       ) : null}
-      <CheckField
-        id="clone-start"
-        label={t('clone.start')}
-        help={t('clone.startHelp')}
-        value={start}
-        onChange={setStart}
-      />
+      <CheckField {...bind('start', 'clone-start')} label={t('clone.start')} help={t('clone.startHelp')} />
       <p className="ry-subtle">{t('clone.identity')}</p>
     </FormDialog>
   );

@@ -66,15 +66,9 @@ export type CloneRequest = Pick<
 export function cloneRequest({ type, node, vmid }: GuestRef, request: CloneRequest): ApiRequest<string> {
   const { name, format, ...common } = request;
   if (type === 'lxc') {
-    return requestOf(lxcClone, { node, vmid, ...common, ...(name ? { hostname: name } : {}) });
+    return requestOf(lxcClone, { node, vmid, ...common, hostname: name });
   }
-  return requestOf(qemuClone, {
-    node,
-    vmid,
-    ...common,
-    ...(name ? { name } : {}),
-    ...(format ? { format } : {}),
-  });
+  return requestOf(qemuClone, { node, vmid, ...request });
 }
 
 type MoveQemu = ParamsOf<typeof qemuMoveDisk>;
@@ -101,15 +95,17 @@ export function moveRequest(target: DialogTarget, key: string, request: MoveRequ
   const { to, format, ...rest } = request;
   const common = { node, vmid, ...rest, ...(digest ? { digest } : {}) };
   if (target.type === 'lxc') {
-    const targetKeyParam = to === undefined ? {} : { 'target-volume': to as MoveLxc['volume'] };
-    return requestOf(lxcMoveVolume, { ...common, volume: key as MoveLxc['volume'], ...targetKeyParam });
+    return requestOf(lxcMoveVolume, {
+      ...common,
+      volume: key as MoveLxc['volume'],
+      'target-volume': to as MoveLxc['target-volume'],
+    });
   }
-  const targetKeyParam = to === undefined ? {} : { 'target-disk': to as MoveQemu['disk'] };
   return requestOf(qemuMoveDisk, {
     ...common,
     disk: key as MoveQemu['disk'],
-    ...targetKeyParam,
-    ...(format ? { format } : {}),
+    'target-disk': to as MoveQemu['target-disk'],
+    format,
   });
 }
 

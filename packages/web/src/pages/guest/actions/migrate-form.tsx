@@ -6,11 +6,12 @@ import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
 import { useNodesInMaintenance } from '../../../api/maintenance.ts';
 import { type ApiRequest, sendRequests } from '../../../api/request.ts';
 import { type Guest, guestDisplayName } from '../../../api/rows.ts';
-import { useStorages } from '../../../api/volumes.ts';
+import { useStorages, useTargetStorages } from '../../../api/volumes.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { useChoice } from '../../../forms/core/shown-state.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
+import { StorageSelect } from '../../../forms/storage-select.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -54,7 +55,10 @@ export function MigrateForm(props: Props) {
   const isManaged = guest.hastate !== undefined && guest.hastate !== 'ignored';
   const { storages, loaded } = useStorages(isManaged ? '' : target, content);
   const names = disks.length > 0 ? storages.map((entry) => entry.storage) : [];
-  const [storage, setStorage] = useChoice([sameStorage, ...names]);
+  const targets = useTargetStorages(isManaged ? '' : target, content).storages.filter((entry) =>
+    names.includes(entry.storage),
+  );
+  const [storage, setStorage] = useChoice([sameStorage, ...targets.map((entry) => entry.storage)]);
   const checks = [...useChecks(props, nodes), ...(props.checks ?? [])];
   const host = useResources().rows.find((row) => row.type === 'node' && row.node === target);
   const freeMemory = (host?.maxmem ?? Number.POSITIVE_INFINITY) - (host?.mem ?? 0);
@@ -63,8 +67,7 @@ export function MigrateForm(props: Props) {
     storage === sameStorage && loaded ? disks.map(({ volid }) => volid.split(':')[0] ?? '') : [];
   const absent = sources.find((name) => !names.includes(name));
   const size = disks.reduce((sum, disk) => sum + (disk.size ?? 0), 0);
-  const free = storages.find((entry) => entry.storage === storage)?.avail ?? size;
-  const [other] = names;
+  const other = targets[0]?.storage;
   // Local devices, discs and a missing storage have their own notes, which offer a remedy.
   const isExplained =
     found?.localResources.length || found?.discs.length || (absent && other) || storage !== sameStorage;
@@ -98,7 +101,7 @@ export function MigrateForm(props: Props) {
         label={t('clone.target')}
         value={target}
         onChange={setTarget}
-        choices={nodes.map((node) => ({ value: node, label: node }))}
+        choices={nodes}
         help={found && [props.help, ...reasons].map((line) => <div key={line}>{line}</div>)}
         warning={
           inMaintenance.includes(target)
@@ -113,22 +116,15 @@ export function MigrateForm(props: Props) {
         }
       />
       {disks.length > 0 ? (
-        <SelectField
+        <StorageSelect
           id="target-storage"
           name={['targetstorage', 'target-storage']}
           label={t('clone.storage')}
           value={storage}
           onChange={setStorage}
-          choices={[
-            { value: sameStorage, label: t('migrate.keepStorage') },
-            ...storages.map((entry) => ({
-              value: entry.storage,
-              label: t('wizard.storageFree', {
-                storage: entry.storage,
-                free: format.bytes(entry.avail ?? 0),
-              }),
-            })),
-          ]}
+          empty={t('migrate.keepStorage')}
+          storages={targets}
+          size={size}
           help={
             <>
               {t('migrate.localDisks')}
@@ -144,9 +140,7 @@ export function MigrateForm(props: Props) {
             // The list is empty for a user who may not see the storages.
             absent !== undefined && other !== undefined
               ? t('check.storageNotOnNode', { storage: absent, node: target })
-              : size > free
-                ? t('check.lowSpace', { free: format.bytes(free), size: format.bytes(size) })
-                : undefined
+              : undefined
           }
           remedy={
             absent !== undefined && other !== undefined

@@ -1,4 +1,3 @@
-import { useState } from 'react';
 import { useNavigate } from 'react-router';
 import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useGuestConfig } from '../../../api/hooks.ts';
@@ -7,7 +6,8 @@ import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
-import { CheckField, TextField } from '../../../forms/fields.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
+import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { isOwnedBy, volumesOf } from '../config/config-model.ts';
 
@@ -20,11 +20,8 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
   const navigate = useNavigate();
   const { node, vmid } = guest;
   const config = useGuestConfig(guest);
-  const [typed, setTyped] = useState('');
-  const [purge, setPurge] = useState(true);
-  const [unreferenced, setUnreferenced] = useState(false);
+  const [{ purge, unreferenced }, bind] = useFields({ purge: true, unreferenced: false });
   const volumes = config.data ? volumesOf(config.data).filter(({ volid }) => isOwnedBy(volid, vmid)) : [];
-  const confirmed = [String(vmid), guest.name, guest['display-name']].includes(typed.trim());
 
   const remove = async (send: () => Promise<string>) => {
     const cancelLeave = markGuestBeingRemoved(vmid);
@@ -39,7 +36,10 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
   };
   return (
     <ConfirmDialog
-      disabled={!confirmed}
+      confirmation={{
+        label: t('remove.type', { vmid }),
+        accepted: [String(vmid), guest.name, guest['display-name']],
+      }}
       title={t('remove.title', { name: guestDisplayName(guest) })}
       confirm={t('guest.remove')}
       onClose={onClose}
@@ -64,27 +64,11 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
           config.data && t('remove.noVolumes')
         )}
       </Alert>
+      <CheckField {...bind('purge')} label={t('remove.purge')} help={t('remove.purgeHelp')} />
       <CheckField
-        id="purge"
-        label={t('remove.purge')}
-        help={t('remove.purgeHelp')}
-        value={purge}
-        onChange={setPurge}
-      />
-      <CheckField
-        id="unreferenced"
+        {...bind('unreferenced')}
         label={t('remove.unreferenced')}
         help={t('remove.unreferencedHelp')}
-        value={unreferenced}
-        onChange={setUnreferenced}
-      />
-      <TextField
-        id="confirm-vmid"
-        required
-        check={() => (confirmed ? undefined : t('form.mismatch'))}
-        label={t('remove.type', { vmid })}
-        value={typed}
-        onChange={setTyped}
       />
     </ConfirmDialog>
   );

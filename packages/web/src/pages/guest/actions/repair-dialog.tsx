@@ -27,7 +27,6 @@ export default function RepairDialog({ guest, onClose }: { guest: Guest; onClose
   return (
     <FormDialog
       title={t('repair.title', { name: guestDisplayName(guest) })}
-      submit={t('action.save')}
       ready={draft !== undefined && draft.text !== before}
       wide
       onClose={onClose}

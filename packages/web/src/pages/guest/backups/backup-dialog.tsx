@@ -1,18 +1,19 @@
 import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
-import { type ReactNode, useState } from 'react';
+import type { ReactNode } from 'react';
 import { useNavigate } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { type Requests, requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
-import { useStorages } from '../../../api/volumes.ts';
-import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useTargetStorages } from '../../../api/volumes.ts';
+import { useChoice, useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
+import { StorageSelect } from '../../../forms/storage-select.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { useFormat } from '../../../util/use-format.ts';
 import { suitabilityOf } from '../../datacenter/backup/backup-storages.ts';
 import type { BackupOptions } from '../bulk/operations.ts';
 import { type BackupMode, backupModes, modeHelp, modeNames } from './modes.ts';
@@ -44,18 +45,21 @@ export function BackupForm(props: {
 }) {
   const t = useT();
   const unseenStorages = useUnseen('storages');
-  const format = useFormat();
   const { guests, isRunning, onClose } = props;
   const node = (guests.find(({ status }) => status !== 'unknown') ?? guests[0])?.node ?? '';
   const navigate = useNavigate();
-  const { storages, loaded } = useStorages(node, 'backup');
-  const [chosen, setStorage] = useState<string>();
-  const [notes, setNotes] = useState('{{guestname}}');
-  const [keep, setKeep] = useState(false);
-  // The retention of the storage can be shorter than that of the guest's job, whose backups it would remove.
-  const [prunes, setPrunes] = useState(false);
+  const { storages, loaded } = useTargetStorages(node, 'backup');
+  const [{ notes, keep, prunes }, bind] = useFields({
+    notes: '{{guestname}}',
+    keep: false,
+    // The retention of the storage can be shorter than that of the guest's job, whose backups it would remove.
+    prunes: false,
+  });
   const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));
-  const storage = chosen ?? preferred?.storage ?? '';
+  const [storage, setStorage] = useChoice(
+    storages.map((entry) => entry.storage),
+    preferred?.storage,
+  );
   const [mode, setMode] = useShownState<BackupMode>(isRunning, 'snapshot');
   const text = notes.trim();
   const options = {
@@ -76,20 +80,14 @@ export function BackupForm(props: {
       request={props.request?.(options)}
       onSubmit={(send) => props.onSubmit?.(options) ?? send()}
     >
-      <SelectField
+      <StorageSelect
         id="storage"
         remedy={hasNoStorage && hasAreaPrivilege('storage', 'Datastore.Allocate') ? openStorages : undefined}
         label={t('column.storage')}
         problem={hasNoStorage ? (unseenStorages?.text ?? t('backup.noStorage')) : undefined}
         value={storage}
         onChange={setStorage}
-        choices={storages.map((candidate) => ({
-          value: candidate.storage,
-          label: t('backup.storageFree', {
-            name: candidate.storage,
-            size: format.bytes(candidate.avail ?? 0),
-          }),
-        }))}
+        storages={storages}
       />
       {isRunning ? (
         <SelectField
@@ -101,32 +99,18 @@ export function BackupForm(props: {
               : modeHelp[mode],
           )}
           value={mode}
-          onChange={(value) => setMode(value as BackupMode)}
+          onChange={setMode}
           choices={backupModes.map((option) => ({ value: option, label: t(modeNames[option]) }))}
         />
       ) : null}
       <TextField
-        id="notes"
+        {...bind('notes')}
         name="notes-template"
         label={t('backup.notes')}
         help={t('backup.notesHelp', { variables: '{{guestname}}, {{node}}, {{vmid}}, {{cluster}}' })}
-        value={notes}
-        onChange={setNotes}
       />
-      <CheckField
-        id="protected"
-        label={t('backup.protect')}
-        help={t('backup.protectHelp')}
-        value={keep}
-        onChange={setKeep}
-      />
-      <CheckField
-        id="remove"
-        label={t('backup.prune')}
-        help={t('backup.pruneHelp')}
-        value={prunes}
-        onChange={setPrunes}
-      />
+      <CheckField {...bind('keep', 'protected')} label={t('backup.protect')} help={t('backup.protectHelp')} />
+      <CheckField {...bind('prunes', 'remove')} label={t('backup.prune')} help={t('backup.pruneHelp')} />
       {props.children}
     </FormDialog>
   );

@@ -1,8 +1,8 @@
 import { backupBootTest } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import type { Volume } from '../../../api/volumes.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { NumberField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -13,13 +13,15 @@ export default function BootTestDialog(props: { node: string; volume: Volume; on
   const t = useT();
   const format = useFormat();
   const { node, volume, onClose } = props;
-  const [marker, setMarker] = useState('');
-  const [screenMarker, setScreenMarker] = useState('');
-  const [minutes, setMinutes] = useState('10');
+  const [{ marker, screenMarker, minutes }, bind] = useFields({
+    marker: '',
+    screenMarker: '',
+    minutes: '10',
+  });
   const when = volume.ctime ? format.dateTime(volume.ctime) : volume.volid;
   const markerParams = {
-    ...(marker.trim() ? { marker: marker.trim() } : {}),
-    ...(screenMarker.trim() ? { 'screen-marker': screenMarker.trim() } : {}),
+    marker: marker.trim() || undefined,
+    'screen-marker': screenMarker.trim() || undefined,
   };
   const timeout = Math.round(Number(minutes) * 60);
   return (
@@ -34,34 +36,28 @@ export default function BootTestDialog(props: { node: string; volume: Volume; on
       {isVmBackup(volume.volid) ? (
         <>
           <TextField
-            id="marker"
+            {...bind('marker')}
             label={t('backup.testMarker')}
             placeholder="login:"
             help={t('backup.testMarkerHelp')}
             mono
-            value={marker}
-            onChange={setMarker}
           />
           <TextField
-            id="screen-marker"
+            {...bind('screenMarker', 'screen-marker')}
             label={t('backup.testScreen')}
             placeholder="login:"
             help={t('backup.testScreenHelp')}
             mono
-            value={screenMarker}
-            onChange={setScreenMarker}
           />
         </>
       ) : null}
       <NumberField
-        id="minutes"
+        {...bind('minutes')}
         name="timeout"
         required
         label={t('backup.testTimeout')}
         min={1}
         max={1440}
-        value={minutes}
-        onChange={setMinutes}
       />
     </FormDialog>
   );

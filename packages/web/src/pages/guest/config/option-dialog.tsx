@@ -2,6 +2,7 @@ import { Button, Checkbox } from '@patternfly/react-core';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { agentFields, storedAgentFields } from '@ryokan/api/schema/qemu-options.ts';
 import { useState } from 'react';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -12,14 +13,7 @@ import { bootList } from '../vm/hardware-model.ts';
 import { bootOrder, valueAfterRestart } from './config-model.ts';
 import { changeOf } from './device-change.ts';
 import { Dialog, type FormProps, type OptionProps } from './option-form.tsx';
-import {
-  hotplugFeatures,
-  localtimePreset,
-  type OptionChoice,
-  readHotplug,
-  readStartup,
-  writeStartup,
-} from './option-list.ts';
+import { hotplugFeatures, localtimePreset, readHotplug, readStartup, writeStartup } from './option-list.ts';
 
 /** Dialog for editing one option. The form depends on the kind of option. */
 export default function OptionDialog(props: OptionProps) {
@@ -31,10 +25,6 @@ export default function OptionDialog(props: OptionProps) {
       const preset = row.key === 'localtime' ? localtimePreset(ostype) : row.option.preset;
       return <FlagForm {...props} value={value} preset={preset} />;
     }
-    case 'choice':
-      return <ChoiceForm {...props} value={value} choices={row.option.choices} preset={row.option.preset} />;
-    case 'number':
-      return <NumberForm {...props} value={value} option={row.option} />;
     case 'features':
       return <FeaturesForm {...props} value={value} />;
     case 'variables':
@@ -48,124 +38,67 @@ export default function OptionDialog(props: OptionProps) {
     case 'agent':
       return <AgentForm {...props} value={value} />;
     default:
-      return <TextForm {...props} value={value} mono={row.option.mono ?? false} />;
+      return <ValueForm {...props} value={value} />;
   }
 }
 
 function FlagForm(props: FormProps & { preset: boolean }) {
   const t = useT();
   const before = props.value === undefined ? props.preset : props.value === '1';
-  const [on, setOn] = useState(before);
+  const [{ on }, bind] = useFields({ on: before });
   return (
     <Dialog {...props} change={on === before ? undefined : { [props.row.key]: on ? '1' : '0' }}>
       <CheckField
-        id="flag"
+        {...bind('on', 'flag')}
         name={props.row.key}
         label={t(props.row.label)}
-        value={on}
-        onChange={setOn}
         {...(props.row.help ? { help: t(props.row.help) } : {})}
       />
     </Dialog>
   );
 }
 
-function TextForm(props: FormProps & { mono: boolean }) {
+/** Edits an option that is a single text, number or choice. */
+function ValueForm(props: FormProps) {
   const t = useT();
-  const [text, setText] = useState(props.value ?? '');
+  const { key, option, label, help } = props.row;
+  const before = props.value ?? (option.kind === 'choice' ? (option.preset ?? '') : undefined);
+  const [{ text }, bind] = useFields({ text: before ?? '' });
+  const field = { ...bind('text', option.kind), name: key, label: t(label), help: help && t(help) };
   return (
-    <Dialog {...props} change={changeOf({ [props.row.key]: props.value }, { [props.row.key]: text })}>
-      <TextField
-        id="text"
-        name={props.row.key}
-        label={t(props.row.label)}
-        help={props.row.help ? t(props.row.help) : undefined}
-        mono={props.mono}
-        value={text}
-        onChange={setText}
-      />
-    </Dialog>
-  );
-}
-
-function ChoiceForm(props: FormProps & { choices: readonly OptionChoice[]; preset: string | undefined }) {
-  const t = useT();
-  const before = props.value ?? props.preset ?? '';
-  const [chosen, setChosen] = useState(before);
-  return (
-    <Dialog {...props} change={changeOf({ [props.row.key]: before }, { [props.row.key]: chosen })}>
-      <SelectField
-        id="choice"
-        name={props.row.key}
-        label={t(props.row.label)}
-        value={chosen}
-        onChange={setChosen}
-        choices={[
-          ...(before === '' ? [{ value: '', label: '–' }] : []),
-          ...props.choices.map(({ value, label, words }) => ({
+    <Dialog {...props} change={changeOf({ [key]: before }, { [key]: text })}>
+      {option.kind === 'choice' ? (
+        <SelectField
+          {...field}
+          empty={before === '' ? '–' : undefined}
+          choices={option.choices.map(({ value, label = value, words }) => ({
             value,
-            label: words ? t(words) : (label ?? value),
-          })),
-        ]}
-        help={props.row.help ? t(props.row.help) : undefined}
-      />
-    </Dialog>
-  );
-}
-
-function NumberForm(props: FormProps & { option: { min: number; max: number; preset: string } }) {
-  const t = useT();
-  const { row, option } = props;
-  const [text, setText] = useState(props.value ?? '');
-  return (
-    <Dialog {...props} change={changeOf({ [row.key]: props.value }, { [row.key]: text })}>
-      <NumberField
-        id="number"
-        name={props.row.key}
-        label={t(row.label)}
-        help={row.help ? t(row.help) : undefined}
-        min={option.min}
-        max={option.max}
-        placeholder={option.preset}
-        value={text}
-        onChange={setText}
-      />
+            label: words ? t(words) : label,
+          }))}
+        />
+      ) : option.kind === 'number' ? (
+        <NumberField {...field} min={option.min} max={option.max} placeholder={option.preset} />
+      ) : (
+        <TextField {...field} mono={option.kind === 'text' && option.mono} />
+      )}
     </Dialog>
   );
 }
 
 function StartupForm(props: FormProps) {
   const t = useT();
-  const [startup, setStartup] = useState(() => readStartup(props.value));
-  const set = (part: Partial<typeof startup>) => setStartup({ ...startup, ...part });
+  const [startup, bind] = useFields(readStartup(props.value));
   return (
     <Dialog {...props} change={changeOf({ startup: props.value }, { startup: writeStartup(startup) })}>
       <NumberField
-        id="order"
+        {...bind('order')}
         label={t('options.startupOrder')}
         help={t('options.startupOrderHelp')}
         min={0}
         placeholder={t('options.startupAny')}
-        value={startup.order}
-        onChange={(order) => set({ order })}
       />
-      <NumberField
-        id="up"
-        label={t('options.startupUp')}
-        unit="s"
-        min={0}
-        value={startup.up}
-        onChange={(up) => set({ up })}
-      />
-      <NumberField
-        id="down"
-        label={t('options.startupDown')}
-        unit="s"
-        min={0}
-        placeholder="180"
-        value={startup.down}
-        onChange={(down) => set({ down })}
-      />
+      <NumberField {...bind('up')} label={t('options.startupUp')} unit="s" min={0} />
+      <NumberField {...bind('down')} label={t('options.startupDown')} unit="s" min={0} placeholder="180" />
     </Dialog>
   );
 }

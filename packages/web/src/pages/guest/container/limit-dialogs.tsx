@@ -2,7 +2,8 @@
  * Dialogs for the memory, swap and CPU limits of a container. Changes take effect immediately, even while it
  * is running.
  */
-import { useState } from 'react';
+
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { NumberField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
@@ -18,7 +19,7 @@ export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps)
   const format = useFormat();
   const key = group === 'swap' ? 'swap' : 'memory';
   const before = row?.next[key] ?? defaultMemoryMib;
-  const [value, setValue] = useState(before);
+  const [{ value }, bind] = useFields({ value: before });
   const label = t(key === 'swap' ? 'container.swap' : 'column.memory');
   return (
     <ConfigDialog
@@ -28,13 +29,11 @@ export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps)
       onClose={onClose}
     >
       <NumberField
-        id={key}
+        {...bind('value', key)}
         label={label}
         unit="MiB"
         min={key === 'swap' ? 0 : 16}
         step={128}
-        value={value}
-        onChange={setValue}
         help={
           key === 'swap' && value === '0'
             ? t('container.noSwap')
@@ -48,12 +47,11 @@ export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps)
 export function CpuDialog({ row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const before = row?.next ?? {};
-  const [values, setValues] = useState({
+  const [values, bind] = useFields({
     cores: before.cores ?? '',
     cpulimit: before.cpulimit ?? '',
     cpuunits: before.cpuunits ?? '',
   });
-  const set = (part: Partial<typeof values>) => setValues({ ...values, ...part });
   return (
     <ConfigDialog
       title={t('hardware.processors')}
@@ -62,32 +60,26 @@ export function CpuDialog({ row, target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <NumberField
-        id="cores"
+        {...bind('cores')}
         label={t('container.cores')}
         help={t('container.coresHelp')}
         min={1}
         placeholder={t('container.allCores')}
-        value={values.cores}
-        onChange={(cores) => set({ cores })}
       />
       <NumberField
-        id="cpulimit"
+        {...bind('cpulimit')}
         label={t('hardware.cpulimit')}
         help={t('hardware.cpulimitHelp')}
         min={0}
         step={0.5}
         placeholder={t('hardware.noLimit')}
-        value={values.cpulimit}
-        onChange={(cpulimit) => set({ cpulimit })}
       />
       <NumberField
-        id="cpuunits"
+        {...bind('cpuunits')}
         label={t('hardware.cpuunits')}
         help={t('hardware.cpuunitsHelp')}
         min={0}
         placeholder="100"
-        value={values.cpuunits}
-        onChange={(cpuunits) => set({ cpuunits })}
       />
     </ConfigDialog>
   );

@@ -1,11 +1,13 @@
 /** Dialogs for the mount points and the root file system options of a container. */
 
-import { ExpandableSection } from '@patternfly/react-core';
 import { withoutLaterMembers } from '@ryokan/api/later-members.ts';
 import { lxcConfigFields, mountPointFields, rootfsFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useState } from 'react';
 import { useSession } from '../../../api/session.ts';
+import { Advanced } from '../../../forms/core/advanced.tsx';
+import { RadioOptions } from '../../../forms/core/radio-options.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
 import { StorageField } from '../../../forms/wizard/storage-field.tsx';
@@ -13,7 +15,6 @@ import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { freeKey } from '../config/config-model.ts';
 import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
-import { RadioOptions } from '../vm/dialogs/host-choice.tsx';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type HardwareRow, volumeOf } from '../vm/hardware-model.ts';
 import { isAbsolute, toggleOption } from './container-model.ts';
@@ -28,12 +29,14 @@ type MountSource = 'volume' | 'directory';
 export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const unused = row && volumeOf(row)?.volid;
-  const [source, setSource] = useState<MountSource>('volume');
-  const [storage, setStorage] = useState('');
-  const [size, setSize] = useState('8');
-  const [directory, setDirectory] = useState('');
-  const [path, setPath] = useState('');
-  const [options, setOptions] = useState<FieldValues>({ backup: true });
+  const [{ source, storage, size, directory, path, options }, bindField] = useFields({
+    source: 'volume' as MountSource,
+    storage: '',
+    size: '8',
+    directory: '',
+    path: '',
+    options: { backup: true } as FieldValues,
+  });
   const isRoot = useSession()?.username === 'root@pam';
   const key = freeKey('mp', new Set(entries.keys()), lxcConfigFields);
   const bind = !unused && source === 'directory';
@@ -49,12 +52,11 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
       change={ready ? { [key]: formatPropertyString(mountPointFields, values) } : undefined}
       onClose={onClose}
     >
-      <PathField value={path} onChange={setPath} />
+      <PathField {...bindField('path')} />
       {unused ? null : (
         <RadioOptions<MountSource>
           name="mount-way"
-          value={source}
-          onChange={setSource}
+          {...bindField('source')}
           ways={[
             {
               key: 'volume',
@@ -62,22 +64,18 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
               body: (
                 <div className="ry-form-grid">
                   <StorageField
-                    id="storage"
+                    {...bindField('storage')}
                     label={t('column.storage')}
                     node={target.node}
                     content="rootdir"
-                    value={storage}
-                    onChange={setStorage}
                   />
                   <NumberField
-                    id="size"
+                    {...bindField('size')}
                     required
                     check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
                     label={t('column.size')}
                     unit="GiB"
                     min={0}
-                    value={size}
-                    onChange={setSize}
                   />
                 </div>
               ),
@@ -89,13 +87,11 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
               help: t(isRoot ? 'container.directoryHelp' : 'container.directoryRoot'),
               body: (
                 <TextField
-                  id="directory"
+                  {...bindField('directory')}
                   required
                   label={t('container.directory')}
                   placeholder="/srv/shared"
                   mono
-                  value={directory}
-                  onChange={setDirectory}
                   problem={absoluteProblem(directory, t('container.absolute'))}
                 />
               ),
@@ -103,7 +99,7 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
           ]}
         />
       )}
-      <MountOptions values={options} onChange={setOptions} bind={bind} fresh={!unused} />
+      <MountOptions values={options} onChange={bindField('options').onChange} bind={bind} fresh={!unused} />
     </ConfigDialog>
   );
 }
@@ -189,51 +185,49 @@ function MountOptions(props: {
   return (
     <>
       <SchemaFields {...common} names={bind || root ? ['ro'] : ['ro', 'backup']} />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
-        <div className="ry-form-rows">
-          {bind ? null : (
-            <SelectField
-              id="acl"
-              label={t('container.acl')}
-              value={values.acl === undefined ? '' : values.acl ? '1' : '0'}
-              onChange={(acl) => onChange({ ...values, acl: acl === '' ? undefined : acl === '1' })}
-              choices={[
-                { value: '', label: t('container.aclDefault') },
-                { value: '1', label: t('word.yes') },
-                { value: '0', label: t('word.no') },
-              ]}
-            />
-          )}
-          <SchemaFields
-            {...common}
-            names={[
-              ...(bind ? [] : ['quota']),
-              'replicate',
-              'shared',
-              ...(props.fresh && !bind ? ['keepattrs'] : []),
-              'idmap',
+      <Advanced title={t('hardware.advanced')}>
+        {bind ? null : (
+          <SelectField
+            id="acl"
+            label={t('container.acl')}
+            value={values.acl === undefined ? '' : values.acl ? '1' : '0'}
+            onChange={(acl) => onChange({ ...values, acl: acl === '' ? undefined : acl === '1' })}
+            choices={[
+              { value: '', label: t('container.aclDefault') },
+              { value: '1', label: t('word.yes') },
+              { value: '0', label: t('word.no') },
             ]}
           />
-          {bind ? null : (
-            <fieldset className="ry-form-rows">
-              <legend className="ry-small-heading">{t('container.mountOptions')}</legend>
-              <div className="ry-form-checks">
-                {mountOptions.map((option) => (
-                  <CheckField
-                    key={option}
-                    id={`option-${option}`}
-                    label={option}
-                    value={chosen.split(';').includes(option)}
-                    onChange={() =>
-                      onChange({ ...values, mountoptions: toggleOption(chosen, option) || undefined })
-                    }
-                  />
-                ))}
-              </div>
-            </fieldset>
-          )}
-        </div>
-      </ExpandableSection>
+        )}
+        <SchemaFields
+          {...common}
+          names={[
+            ...(bind ? [] : ['quota']),
+            'replicate',
+            'shared',
+            ...(props.fresh && !bind ? ['keepattrs'] : []),
+            'idmap',
+          ]}
+        />
+        {bind ? null : (
+          <fieldset className="ry-form-rows">
+            <legend className="ry-small-heading">{t('container.mountOptions')}</legend>
+            <div className="ry-form-checks">
+              {mountOptions.map((option) => (
+                <CheckField
+                  key={option}
+                  id={`option-${option}`}
+                  label={option}
+                  value={chosen.split(';').includes(option)}
+                  onChange={() =>
+                    onChange({ ...values, mountoptions: toggleOption(chosen, option) || undefined })
+                  }
+                />
+              ))}
+            </div>
+          </fieldset>
+        )}
+      </Advanced>
     </>
   );
 }

@@ -1,9 +1,9 @@
-import { ExpandableSection } from '@patternfly/react-core';
 import { withoutLaterMembers } from '@ryokan/api/later-members.ts';
 import { type LxcNet, lxcConfigFields, lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { useEffect, useState } from 'react';
 import { BridgeField, useBridges } from '../../../forms/bridge-field.tsx';
+import { Advanced } from '../../../forms/core/advanced.tsx';
 import { schemaProblem } from '../../../forms/core/rules.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../forms/schema-field.tsx';
@@ -101,21 +101,19 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
         onChange={(ip6, gw6) => set({ ip6, gw6 })}
       />
       <SchemaFields {...fields} names={['tag', 'firewall', 'link_down']} />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
-        <div className="ry-form-rows">
-          <TextField
-            id="mac"
-            name="hwaddr"
-            check={(mac) => schemaProblem(lxcNetFields.properties.hwaddr, mac)}
-            label={t('column.mac')}
-            mono
-            placeholder={t('hardware.macAuto')}
-            value={net.hwaddr ?? ''}
-            onChange={(mac) => set({ hwaddr: mac.trim() || undefined })}
-          />
-          <SchemaFields {...fields} names={['rate', 'mtu', 'trunks', 'host-managed']} />
-        </div>
-      </ExpandableSection>
+      <Advanced title={t('hardware.advanced')}>
+        <TextField
+          id="mac"
+          name="hwaddr"
+          check={(mac) => schemaProblem(lxcNetFields.properties.hwaddr, mac)}
+          label={t('column.mac')}
+          mono
+          placeholder={t('hardware.macAuto')}
+          value={net.hwaddr ?? ''}
+          onChange={(mac) => set({ hwaddr: mac.trim() || undefined })}
+        />
+        <SchemaFields {...fields} names={['rate', 'mtu', 'trunks', 'host-managed']} />
+      </Advanced>
     </ConfigDialog>
   );
 }

@@ -1,4 +1,4 @@
-import { useState } from 'react';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { changeOf } from '../config/device-change.ts';
@@ -9,19 +9,17 @@ import { findInvalidVariableLine, variableLines, variablesOf } from '../config/o
 export default function VariablesForm(props: FormProps) {
   const t = useT();
   const { row, value } = props;
-  const [lines, setLines] = useState(variableLines(value));
+  const [{ lines }, bind] = useFields({ lines: variableLines(value) });
   const invalidLine = findInvalidVariableLine(lines);
   const change = changeOf({ [row.key]: value }, { [row.key]: variablesOf(lines) });
   return (
     <Dialog {...props} change={invalidLine === undefined ? change : undefined}>
       <AreaField
-        id="variables"
+        {...bind('lines', 'variables')}
         label={t(row.label)}
         help={row.help ? t(row.help) : undefined}
         mono
         rows={8}
-        value={lines}
-        onChange={setLines}
         problem={invalidLine === undefined ? undefined : t('container.envProblem', { line: invalidLine })}
       />
     </Dialog>

@@ -116,7 +116,6 @@ function AliasDialog({
   return (
     <FormDialog
       title={alias ? alias.name : t('firewall.addAlias')}
-      submit={t('action.save')}
       rules={rulesOf(target.calls.aliases.create)}
       ready={name !== '' && cidr !== ''}
       onClose={onClose}

@@ -5,6 +5,7 @@ import { requestOf } from '../../../api/request.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { NumberField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
@@ -146,7 +147,7 @@ function OptionDialog(props: {
   // The digest must belong to the value that the form started with, even if the options are refetched.
   const [options] = useState(props.options);
   const stored = optionValue(options, row);
-  const [value, setValue] = useState(stored === undefined ? '' : String(stored));
+  const [{ value }, bind] = useFields({ value: stored === undefined ? '' : String(stored) });
   // The datacenter's `enable` option is a number rather than a boolean.
   const on = target.level === 'datacenter' ? Number(value) : value === '1';
   const apiValue = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
@@ -154,31 +155,21 @@ function OptionDialog(props: {
   return (
     <FormDialog
       title={t(row.label)}
-      submit={t('action.save')}
-      ready
       onClose={onClose}
       request={requestOf(target.calls.options.set, { ...target.path, digest: options.digest, ...change })}
       onSubmit={(send) => commitFirewallChange(target, send())}
     >
       {row.kind === 'number' ? (
-        <NumberField
-          id="value"
-          label={t('hardware.value')}
-          min={1}
-          value={value}
-          onChange={setValue}
-          help={defaultText(t, row)}
-        />
+        <NumberField {...bind('value')} label={t('hardware.value')} min={1} help={defaultText(t, row)} />
       ) : (
         <SelectField
-          id="value"
+          {...bind('value')}
           label={t('hardware.value')}
-          value={value}
-          onChange={setValue}
-          choices={[
-            { value: '', label: defaultText(t, row) },
-            ...values[row.kind].map((choice) => ({ value: choice, label: valueText(t, row.kind, choice) })),
-          ]}
+          empty={defaultText(t, row)}
+          choices={values[row.kind].map((choice) => ({
+            value: choice,
+            label: valueText(t, row.kind, choice),
+          }))}
         />
       )}
     </FormDialog>

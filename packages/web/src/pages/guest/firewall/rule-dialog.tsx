@@ -78,7 +78,6 @@ export default function RuleDialog(props: Props) {
   return (
     <FormDialog
       title={title}
-      submit={t('action.save')}
       rules={rulesOf(create)}
       ready={action !== ''}
       onClose={onClose}
@@ -164,13 +163,11 @@ function PacketMatchFields(props: {
     <>
       <SelectField
         label={t('firewall.macro')}
-        choices={[
-          { value: '', label: t('firewall.macroNone') },
-          ...macros.map(({ macro, descr }) => ({
-            value: macro,
-            label: `${macro}: ${translated[macro] ?? descr}`,
-          })),
-        ]}
+        empty={t('firewall.macroNone')}
+        choices={macros.map(({ macro, descr }) => ({
+          value: macro,
+          label: `${macro}: ${translated[macro] ?? descr}`,
+        }))}
         {...text('macro')}
       />
       {hidden.includes('proto') ? null : (

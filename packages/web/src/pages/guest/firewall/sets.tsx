@@ -154,7 +154,6 @@ function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () =>
   return (
     <FormDialog
       title={t('firewall.addSet')}
-      submit={t('action.save')}
       rules={rulesOf(target.calls.ipset.create)}
       ready={name !== ''}
       onClose={onClose}
@@ -182,7 +181,6 @@ function MemberDialog({
   return (
     <FormDialog
       title={t('firewall.setTitle', { name: set })}
-      submit={t('action.save')}
       rules={rulesOf(target.calls.ipset.add)}
       ready={cidr !== ''}
       onClose={onClose}

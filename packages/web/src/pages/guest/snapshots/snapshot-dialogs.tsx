@@ -5,7 +5,6 @@
 
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
-import { useState } from 'react';
 import { kindOf } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
@@ -13,9 +12,10 @@ import type { Guest } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
-import { type Translate, useT } from '../../../i18n/index.ts';
+import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { copyCalls, snapshotReads } from '../actions/copy-calls.ts';
 import { type Config, volumesOf } from '../config/config-model.ts';
@@ -52,9 +52,11 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
-  const [name, setName] = useState(() => proposedName(new Date()));
-  const [description, setDescription] = useState('');
-  const [expire, setExpire] = useState('');
+  const [{ name, description, expire }, bind] = useFields({
+    name: proposedName(new Date()),
+    description: '',
+    expire: '',
+  });
   const limits = useSnapshotLimits({ vmid: String(vmid) });
   const power = powerState(state);
   const isRunning = power === 'running' || power === 'paused';
@@ -74,27 +76,21 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
         node,
         vmid,
         snapname: name,
-        ...(text ? { description: text } : {}),
-        ...(expire ? { expire } : {}),
+        description: text || undefined,
+        expire: expire || undefined,
         ...(withRam ? { vmstate: ram } : {}),
       })}
     >
       <TextField
-        id="snapname"
+        {...bind('name', 'snapname')}
         label={t('column.name')}
         required
         mono
-        value={name}
-        onChange={(value) => setName(value.trim())}
-        problem={problemText(problem, t)}
+        trim
+        problem={problem && t(nameProblems[problem])}
       />
-      <AreaField
-        id="description"
-        label={t('snapshot.description')}
-        value={description}
-        onChange={setDescription}
-      />
-      <ExpiryField value={expire} onChange={setExpire} />
+      <AreaField {...bind('description')} label={t('snapshot.description')} />
+      <ExpiryField {...bind('expire')} />
       {isRunning && !withRam ? <p className="ry-subtle">{t('snapshot.heldHelp')}</p> : null}
       {withRam ? (
         <CheckField
@@ -113,28 +109,19 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
   );
 }
 
-function problemText(problem: ReturnType<typeof nameProblem>, t: Translate): string | undefined {
-  switch (problem) {
-    case 'missing':
-      return t('problem.missing');
-    case 'form':
-      return t('snapshot.nameForm');
-    case 'taken':
-      return t('snapshot.nameTaken');
-    default:
-      return undefined;
-  }
-}
+const nameProblems = {
+  missing: 'problem.missing',
+  form: 'snapshot.nameForm',
+  taken: 'snapshot.nameTaken',
+} as const;
 
 function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
-  const [description, setDescription] = useState(snapshot.description ?? '');
-  const [expire, setExpire] = useState('');
+  const [{ description, expire }, bind] = useFields({ description: snapshot.description ?? '', expire: '' });
   return (
     <FormDialog
       title={t('snapshot.editTitle', { name: snapshot.name })}
-      submit={t('action.save')}
       ready={expire !== '' || description !== (snapshot.description ?? '')}
       onClose={onClose}
       request={requestOf(copyCalls(guest).describe, {
@@ -142,17 +129,12 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
         vmid,
         snapname: snapshot.name,
         description,
-        ...(expire ? { expire } : {}),
+        expire: expire || undefined,
       })}
       refresh={snapshotReads}
     >
-      <AreaField
-        id="description"
-        label={t('snapshot.description')}
-        value={description}
-        onChange={setDescription}
-      />
-      <ExpiryField snapshot={snapshot} value={expire} onChange={setExpire} />
+      <AreaField {...bind('description')} label={t('snapshot.description')} />
+      <ExpiryField snapshot={snapshot} {...bind('expire')} />
     </FormDialog>
   );
 }
@@ -163,7 +145,7 @@ function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps
   const format = useFormat();
   const { node, vmid } = guest;
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
-  const [start, setStart] = useState(isRunning);
+  const [{ start }, bind] = useFields({ start: isRunning });
   const snapshotConfig = useCall(kindOf(guest).config, { node, vmid, snapshot: snapshot.name });
   const volumes = snapshotConfig.data ? volumesOf(snapshotConfig.data as Config) : [];
   const needsNewest = useSnapshotLimits({ vmid: String(vmid) }).some(({ kind }) => kind === 'rollback');
@@ -203,7 +185,7 @@ function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps
       ) : (
         <>
           {isRunning ? <p>{t('snapshot.rollbackStops')}</p> : null}
-          <CheckField id="start" label={t('snapshot.rollbackStart')} value={start} onChange={setStart} />
+          <CheckField {...bind('start')} label={t('snapshot.rollbackStart')} />
         </>
       )}
     </ConfirmDialog>
@@ -213,7 +195,7 @@ function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps
 function DeleteDialog({ guest, snapshot, list, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
-  const [force, setForce] = useState(false);
+  const [{ force }, bind] = useFields({ force: false });
   const children = list.filter((other) => other.parent === snapshot.name && other.name !== 'current');
   return (
     <ConfirmDialog
@@ -224,20 +206,14 @@ function DeleteDialog({ guest, snapshot, list, onClose }: SnapshotProps) {
         node,
         vmid,
         snapname: snapshot.name,
-        ...(force ? { force } : {}),
+        force: force || undefined,
       })}
     >
       <p>{snapshot.vmstate ? t('snapshot.deleteBodyRam') : t('snapshot.deleteBody')}</p>
       {children.length > 0 ? (
         <p>{t('snapshot.deleteKeeps', { names: children.map((child) => child.name).join(', ') })}</p>
       ) : null}
-      <CheckField
-        id="force"
-        label={t('snapshot.deleteForce')}
-        help={t('snapshot.deleteForceHelp')}
-        value={force}
-        onChange={setForce}
-      />
+      <CheckField {...bind('force')} label={t('snapshot.deleteForce')} help={t('snapshot.deleteForceHelp')} />
     </ConfirmDialog>
   );
 }

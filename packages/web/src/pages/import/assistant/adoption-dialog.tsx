@@ -16,6 +16,7 @@ import { Facts } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useRootChecks } from '../../../components/root-button.tsx';
 import { StepDialog, type StepProps } from '../../../forms/core/step-dialog.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -51,19 +52,20 @@ const paramsOf = ({ guests, location, storage, vmid, skipsMissing }: Draft) => (
 export function AdoptionDialog({ node, onClose }: { node: string; onClose: () => void }) {
   const t = useT();
   const [step, setStep] = useState<Step>('adoption.database');
-  const [path, setPath] = useState('');
-  const [draft, setDraft] = useState(emptyDraft);
+  const [{ path, draft, typed, acceptsRisk }, bind, set] = useFields({
+    path: '',
+    draft: emptyDraft,
+    typed: '',
+    acceptsRisk: false,
+  });
   const [found, setFound] = useState<GuestAdoptionPlan>();
   const [planned, setPlanned] = useState<{ plan: GuestAdoptionPlan; draft: Draft }>();
-  const [typed, setTyped] = useState('');
-  const [acceptsRisk, setAcceptsRisk] = useState(false);
   const database = { node, path: path.trim() };
   const { hosts = [], guests = [], notes = [], risks = [] } = planned?.plan ?? {};
   const typedHosts = typed.split(/[\s,]+/).filter(Boolean);
   const go = async (to: Step) => {
     setStep(to);
-    setTyped('');
-    setAcceptsRisk(false);
+    set({ typed: '', acceptsRisk: false });
     return stayOpen;
   };
   const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
@@ -75,16 +77,18 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
       onSubmit: async () => {
         const plan = await api.call(guestAdoptionPlan, database);
         setFound(plan);
-        setDraft({
-          ...emptyDraft,
-          guests: plan.guests.flatMap(({ from, state }) => (state === 'present' ? [] : String(from))),
+        set({
+          draft: {
+            ...emptyDraft,
+            guests: plan.guests.flatMap(({ from, state }) => (state === 'present' ? [] : String(from))),
+          },
         });
         return go('assistant.mapping');
       },
       children: (
         <>
           <p>{t('adoption.help')}</p>
-          <DatabaseField node={node} value={path} onChange={setPath} />
+          <DatabaseField node={node} {...bind('path')} />
         </>
       ),
     },
@@ -97,7 +101,7 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
         setPlanned({ plan: await api.call(guestAdoptionPlan, { ...database, ...paramsOf(draft) }), draft });
         return go('assistant.plan');
       },
-      children: found && <AdoptionFields found={found} draft={draft} onChange={setDraft} />,
+      children: found && <AdoptionFields found={found} draft={draft} onChange={bind('draft').onChange} />,
     },
     'assistant.plan': {
       submit: t('adoption.submit'),
@@ -118,12 +122,10 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
         <>
           <Alert isInline variant="warning" title={t('adoption.warning')} />
           <TextField
-            id="hosts-are-off"
+            {...bind('typed', 'hosts-are-off')}
             label={t('adoption.typeHosts', { hosts: hosts.join(', ') })}
             required
             mono
-            value={typed}
-            onChange={setTyped}
           />
           {risks.map((risk) => (
             <Alert
@@ -134,12 +136,7 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
             />
           ))}
           {risks.length > 0 ? (
-            <CheckField
-              id="accept-risk"
-              label={t('adoption.acceptRisk')}
-              value={acceptsRisk}
-              onChange={setAcceptsRisk}
-            />
+            <CheckField {...bind('acceptsRisk', 'accept-risk')} label={t('adoption.acceptRisk')} />
           ) : null}
           {planned ? <AdoptionPlan plan={planned.plan} /> : null}
         </>
@@ -162,6 +159,7 @@ export function DatabaseField({
   const t = useT();
   return (
     <TextField
+      {...field}
       id="database-path"
       label={t('adoption.path')}
       help={t('adoption.pathHelp', { node })}
@@ -169,7 +167,6 @@ export function DatabaseField({
       check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
       required
       mono
-      {...field}
     />
   );
 }

@@ -1,6 +1,5 @@
 /** Connects a source. The password is sent only after the user has confirmed the fingerprints of the server. */
 
-import { ExpandableSection } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   importIdentify,
@@ -16,9 +15,11 @@ import { api } from '../../../api/session.ts';
 import { CodeBlock } from '../../../components/code-block.tsx';
 import { Facts } from '../../../components/facts.tsx';
 import { useRootChecks } from '../../../components/root-button.tsx';
+import { Advanced } from '../../../forms/core/advanced.tsx';
 import { type EditForm, useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { DialogSteps } from '../../../forms/dialog-steps.tsx';
 import { AreaField, CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
@@ -42,7 +43,7 @@ export function ConnectDialog(props: {
 }) {
   const t = useT();
   const { node, saved } = props;
-  const [type, setType] = useState(saved?.type ?? 'pve');
+  const [{ type }, bind] = useFields({ type: saved?.type ?? 'pve' });
   const form = useEditForm(importSourceSet, undefined, {
     source: saved?.source ?? '',
     server: saved?.server ?? '',
@@ -125,12 +126,10 @@ export function ConnectDialog(props: {
         <>
           <div className="ry-form-grid">
             <SelectField
-              id="source-type"
+              {...bind('type', 'source-type')}
               label={t('storage.type')}
               disabled={saved !== undefined}
-              value={type}
               choices={sourceTypes.map((value) => ({ value, label: sourceTypeName(value, t) }))}
-              onChange={(value) => setType(value as Source['type'])}
             />
             <TextField
               id="source-name"
@@ -203,23 +202,21 @@ function LoginFields(props: {
         />
       </div>
       {type === 'pve' ? (
-        <ExpandableSection toggleText={t('assistant.ssh')}>
-          <div className="ry-form-rows">
-            <NumberField
-              id="source-ssh-port"
-              label={t('assistant.sshPort')}
-              placeholder="22"
-              {...form.text('ssh-port')}
-            />
-            <AreaField
-              id="source-ssh-key"
-              label={t('assistant.sshKey')}
-              help={t('assistant.sshKeyHelp')}
-              mono
-              {...form.text('ssh-key')}
-            />
-          </div>
-        </ExpandableSection>
+        <Advanced title={t('assistant.ssh')}>
+          <NumberField
+            id="source-ssh-port"
+            label={t('assistant.sshPort')}
+            placeholder="22"
+            {...form.text('ssh-port')}
+          />
+          <AreaField
+            id="source-ssh-key"
+            label={t('assistant.sshKey')}
+            help={t('assistant.sshKeyHelp')}
+            mono
+            {...form.text('ssh-key')}
+          />
+        </Advanced>
       ) : null}
     </>
   );

@@ -19,7 +19,6 @@ import { StepDialog, type StepProps } from '../../../forms/core/step-dialog.tsx'
 import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
 import { stayOpen } from '../../../forms/form-dialog.tsx';
 import { useWizardStorages } from '../../../forms/wizard/storage-field.tsx';
-import { createsVolumes } from '../../../forms/wizard/storage-order.ts';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type Choices, mappingOf } from './mapping.ts';
@@ -31,7 +30,7 @@ type Step = (typeof steps)[number];
 
 function useOffers(node: string) {
   const names = ({ storages }: ReturnType<typeof useWizardStorages>) =>
-    storages.filter(createsVolumes).map(({ storage }) => storage);
+    storages.map(({ storage }) => storage);
   return {
     qemu: names(useWizardStorages(node, 'images')),
     lxc: names(useWizardStorages(node, 'rootdir')),

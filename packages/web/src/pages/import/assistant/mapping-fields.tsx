@@ -49,7 +49,7 @@ export function MappingFields(props: {
             help={loaded && bridges.length === 0 ? t('hardware.noBridge') : undefined}
             required
             value={to}
-            choices={bridges.map((value) => ({ value, label: value }))}
+            choices={bridges}
             onChange={set('bridge', from)}
           />
           <NumberField
@@ -81,10 +81,8 @@ export function MappingFields(props: {
         id="map-pool"
         label={t('storageOption.pool')}
         value={choices.pool}
-        choices={[
-          { value: '', label: t('assistant.noPool') },
-          ...pools.map(({ poolid }) => ({ value: poolid, label: poolid })),
-        ]}
+        empty={t('assistant.noPool')}
+        choices={pools.map(({ poolid }) => ({ value: poolid, label: poolid }))}
         onChange={(pool) => onChange({ ...choices, pool })}
       />
     </>

@@ -3,7 +3,7 @@
 import { Button } from '@patternfly/react-core';
 import { importSourceList } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { useSearchParams } from 'react-router';
-import { useNodeNames } from '../../../api/hooks.ts';
+import { useOnlineNodeNames } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -25,7 +25,7 @@ export default function AssistantPage() {
       Object.entries({ ...Object.fromEntries(search), ...values }).filter(([, value]) => value !== ''),
       { replace: true },
     );
-  const nodes = useNodeNames();
+  const nodes = useOnlineNodeNames();
   const node = search.get('node') ?? nodes[0] ?? '';
   const answer = useCall(importSourceList, { node }, { enabled: node !== '' });
   const sources = answer.data ?? [];
@@ -50,7 +50,7 @@ export default function AssistantPage() {
             id="assistant-node"
             label={t('assistant.node')}
             value={node}
-            choices={nodes.map((value) => ({ value, label: value }))}
+            choices={nodes}
             onChange={(value) => set({ node: value })}
           />
         ) : null}

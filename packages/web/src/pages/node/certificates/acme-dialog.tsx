@@ -7,6 +7,7 @@ import { Fragment, useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -28,7 +29,7 @@ export function AcmeSettingsDialog(props: {
     ...acmeSettingsOf(props.config),
     digest: props.config.digest,
   }));
-  const [account, setAccount] = useState(initial.account);
+  const [{ account }, bind] = useFields({ account: initial.account });
   const [rows, setRows] = useState(initial.domains.length > 0 ? initial.domains : [emptyDomain]);
   const pluginList = useCall(acmePluginList, {});
   const plugins = pluginList.data?.map(({ plugin }) => plugin) ?? [];
@@ -49,7 +50,6 @@ export function AcmeSettingsDialog(props: {
   return (
     <FormDialog
       title={t('certs.editAcme')}
-      submit={t('action.save')}
       ready={!hasTooMany}
       onClose={props.onClose}
       request={requestOf(nodeConfigSet, {
@@ -60,11 +60,9 @@ export function AcmeSettingsDialog(props: {
       refresh={[nodeConfigGet]}
     >
       <SelectField
-        id="acme-account"
+        {...bind('account', 'acme-account')}
         label={t('certs.account')}
-        value={account}
-        onChange={setAccount}
-        choices={[...new Set([initial.account, ...accounts])].map((name) => ({ value: name, label: name }))}
+        choices={[...new Set([initial.account, ...accounts])]}
       />
       {rows.map((row, at) => (
         // biome-ignore lint/suspicious/noArrayIndexKey: rows are only appended

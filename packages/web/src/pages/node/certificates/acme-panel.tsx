@@ -119,7 +119,6 @@ function TaskDialog({ node, kind, onClose }: { node: string; kind: TaskKind; onC
     <FormDialog
       title={t(title)}
       submit={t(title)}
-      ready
       danger={kind === 'revoke'}
       failed=""
       onClose={onClose}

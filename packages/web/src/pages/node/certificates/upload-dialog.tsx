@@ -1,7 +1,8 @@
 import { Button } from '@patternfly/react-core';
 import { certificateUpload, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
-import { useRef, useState } from 'react';
+import { useRef } from 'react';
 import { requestOf } from '../../../api/request.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -9,8 +10,7 @@ import { useT } from '../../../i18n/index.ts';
 export function UploadCertificateDialog(props: { node: string; replaces: boolean; onClose: () => void }) {
   const t = useT();
   const { node, replaces } = props;
-  const [certificates, setCertificates] = useState('');
-  const [key, setKey] = useState('');
+  const [{ certificates, key }, bind] = useFields({ certificates: '', key: '' });
   return (
     <FormDialog
       wide
@@ -27,18 +27,14 @@ export function UploadCertificateDialog(props: { node: string; replaces: boolean
       refresh={[nodeCertificates]}
     >
       <PemField
-        id="certificate-chain"
+        {...bind('certificates', 'certificate-chain')}
         label={t('certs.chain')}
         help={t('certs.chainHelp')}
-        value={certificates}
-        onChange={setCertificates}
       />
       <PemField
-        id="certificate-key"
+        {...bind('key', 'certificate-key')}
         label={t('certs.key')}
         help={t(replaces ? 'certs.keyHelpKeep' : 'certs.keyHelp')}
-        value={key}
-        onChange={setKey}
       />
       <p>{t('certs.reloadHint')}</p>
     </FormDialog>

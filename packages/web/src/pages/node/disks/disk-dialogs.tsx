@@ -15,9 +15,10 @@ import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { isStorageName, storageNameHelp } from '../../../forms/storage-name.ts';
-import { useT } from '../../../i18n/index.ts';
+import { type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import {
   levelsFor,
@@ -31,7 +32,10 @@ import type { Disk } from './disks.tsx';
 
 const nameOf = ({ devpath, model, serial }: Disk): string =>
   [devpath, model, serial].filter(Boolean).join(', ');
-const confirmationTextOf = ({ devpath, serial }: Disk): string => serial ?? devpath;
+const confirmationOf = ({ devpath, serial: name = devpath }: Disk, t: Translate) => ({
+  label: t('disks.confirm', { name }),
+  accepted: [name],
+});
 
 interface Props {
   readonly node: string;
@@ -42,28 +46,18 @@ interface Props {
 /** Confirms wiping a disk or initializing it with a new partition table. */
 export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what: 'wipe' | 'gpt' }) {
   const t = useT();
-  const [typed, setTyped] = useState('');
   const wipes = what === 'wipe';
   return (
     <ConfirmDialog
       title={t(wipes ? 'disks.wipeTitle' : 'disks.initTitle', { disk: disk.devpath })}
       confirm={t(wipes ? 'disks.wipe' : 'disks.initialize')}
-      disabled={typed.trim() !== confirmationTextOf(disk)}
+      confirmation={confirmationOf(disk, t)}
       onClose={onClose}
       request={requestOf(wipes ? disksWipe : disksInitGpt, { node, disk: disk.devpath })}
     >
       <Alert isInline variant="warning" title={t('disks.lost')}>
         {nameOf(disk)}
       </Alert>
-      <TextField
-        id="disk-confirm"
-        required
-        check={(text) => (text === confirmationTextOf(disk) ? undefined : t('form.mismatch'))}
-        label={t('disks.confirm', { name: confirmationTextOf(disk) })}
-        mono
-        value={typed}
-        onChange={setTyped}
-      />
     </ConfirmDialog>
   );
 }
@@ -71,11 +65,12 @@ export function ClearDisk({ node, disk, what, onClose }: Props & { readonly what
 export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly disks: readonly Disk[] }) {
   const t = useT();
   const format = useFormat();
-  const [kind, setKind] = useState<StorageKind>('lvmthin');
-  const [name, setName] = useState('');
+  const [{ kind, name, level }, bind] = useFields({
+    kind: 'lvmthin' as StorageKind,
+    name: '',
+    level: 'single' as RaidLevel,
+  });
   const [extraDisks, setExtraDisks] = useState<readonly string[]>([]);
-  const [level, setLevel] = useState<RaidLevel>('single');
-  const [typed, setTyped] = useState('');
   const free = disks.filter(
     (candidate) => candidate.used === undefined && candidate.devpath !== disk.devpath,
   );
@@ -114,26 +109,23 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
     <ConfirmDialog
       title={t('disks.createTitle', { disk: disk.devpath })}
       confirm={t('disks.create')}
-      disabled={typed.trim() !== confirmationTextOf(disk) || !isStorageName(name)}
+      disabled={!isStorageName(name)}
+      confirmation={confirmationOf(disk, t)}
       onClose={onClose}
       request={createRequest()}
     >
       <SelectField
-        id="disk-kind"
+        {...bind('kind', 'disk-kind')}
         label={t('disks.kind')}
         help={t('disks.kindHelp')}
-        value={kind}
-        onChange={(value) => setKind(storageKinds.find((candidate) => candidate === value) ?? 'lvmthin')}
         choices={storageKinds.map((option) => ({ value: option, label: labels[option] }))}
       />
       <TextField
-        id="disk-storage"
+        {...bind('name', 'disk-storage')}
         name="name"
         label={t('column.name')}
         required
         mono
-        value={name}
-        onChange={setName}
         {...storageNameHelp(name, t)}
       />
       {kind === 'zfs' && free.length > 0 ? (
@@ -155,7 +147,7 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
           id="disk-raid"
           label={t('disks.raid')}
           value={raidlevel}
-          onChange={(value) => setLevel(levels.find((candidate) => candidate === value) ?? 'single')}
+          onChange={bind('level').onChange}
           choices={levels.map((option) => ({
             value: option,
             label: levelText(option, toleratedDiskFailures(option, chosen.length)),
@@ -168,15 +160,6 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
           <div key={member.devpath}>{nameOf(member)}</div>
         ))}
       </Alert>
-      <TextField
-        id="disk-confirm"
-        required
-        check={(text) => (text === confirmationTextOf(disk) ? undefined : t('form.mismatch'))}
-        label={t('disks.confirm', { name: confirmationTextOf(disk) })}
-        mono
-        value={typed}
-        onChange={setTyped}
-      />
     </ConfirmDialog>
   );
 }

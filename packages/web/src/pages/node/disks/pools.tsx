@@ -9,7 +9,8 @@ import { ErrorNotice } from '../../../components/feedback/error-notice.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
-import { CheckField, TextField } from '../../../forms/fields.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
+import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { NodeTabProps } from '../node-page.tsx';
@@ -126,38 +127,22 @@ export function Pools({ node }: NodeTabProps) {
 
 function RemovePool({ node, pool, onClose }: { node: string; pool: DiskPool; onClose: () => void }) {
   const t = useT();
-  const [typed, setTyped] = useState('');
-  const [storages, setStorages] = useState(true);
-  const [disks, setDisks] = useState(true);
+  const [{ storages, disks }, bind] = useFields({ storages: true, disks: true });
   const { name } = pool;
   return (
     <ConfirmDialog
       title={t('access.removeTitle', { name })}
       confirm={t('action.remove')}
-      disabled={typed.trim() !== name}
+      confirmation={{ label: t('disks.confirm', { name }), accepted: [name] }}
       onClose={onClose}
       request={poolRemoval(node, pool, { 'cleanup-config': storages, 'cleanup-disks': disks })}
     >
       <p>{t(pool.kind === 'directory' && !disks ? 'disks.removeKeeps' : 'disks.removeLoses')}</p>
+      <CheckField {...bind('storages', 'pool-storages')} label={t('disks.removeStorages')} />
       <CheckField
-        id="pool-storages"
-        label={t('disks.removeStorages')}
-        value={storages}
-        onChange={setStorages}
-      />
-      <CheckField
-        id="pool-disks"
+        {...bind('disks', 'pool-disks')}
         label={t('disks.removeWipes')}
         help={t('disks.removeWipesHelp')}
-        value={disks}
-        onChange={setDisks}
-      />
-      <TextField
-        id="pool-confirm"
-        label={t('disks.confirm', { name })}
-        mono
-        value={typed}
-        onChange={setTyped}
       />
     </ConfirmDialog>
   );

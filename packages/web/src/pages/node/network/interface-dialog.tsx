@@ -1,9 +1,9 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -62,7 +62,11 @@ export function InterfaceDialog(props: {
   const t = useT();
   const typeText = useInterfaceType();
   const { node, type, entry, interfaces } = props;
-  const [iface, setIface] = useState(() => entry?.iface ?? freeName(type, interfaces));
+  const [{ iface, dhcp, auto6 }, bind] = useFields({
+    iface: entry?.iface ?? freeName(type, interfaces),
+    dhcp: entry?.method === 'dhcp',
+    auto6: entry?.method6 === 'auto',
+  });
   const form = useEditForm(nodeNetworkSet, entry && { ...entry, comments: entry.comments?.trim() }, {
     autostart: !entry,
   });
@@ -73,8 +77,6 @@ export function InterfaceDialog(props: {
   // A name such as `eno1.20` implies the VLAN ID, and the server refuses any other.
   const idInName = type === 'vlan' ? /\.(\d+)$/.exec(iface)?.[1] : undefined;
   const values = idInName && !entry ? { ...entered, 'vlan-id': idInName } : entered;
-  const [dhcp, setDhcp] = useState(entry?.method === 'dhcp');
-  const [auto6, setAuto6] = useState(entry?.method6 === 'auto');
   const others = interfaces.map((other) => other.iface).filter((name) => name !== iface);
   const text = (key: TextKey) => ({
     id: key,
@@ -104,7 +106,6 @@ export function InterfaceDialog(props: {
       title={
         entry ? t('hostNetwork.editTitle', { iface }) : t('hostNetwork.addTitle', { type: typeText(type) })
       }
-      submit={t('action.save')}
       rules={rulesOf(nodeNetworkCreate)}
       ready={iface !== ''}
       onClose={props.onClose}
@@ -113,16 +114,7 @@ export function InterfaceDialog(props: {
       }
       refresh={refreshNetwork}
     >
-      {entry ? null : (
-        <TextField
-          id="iface"
-          label={t('column.name')}
-          required
-          mono
-          value={iface}
-          onChange={(value) => setIface(value.trim())}
-        />
-      )}
+      {entry ? null : <TextField {...bind('iface')} label={t('column.name')} required mono trim />}
       {type === 'bridge' ? (
         <>
           <TextField
@@ -148,13 +140,11 @@ export function InterfaceDialog(props: {
           <SelectField
             {...text('bond_mode')}
             label={t('hostNetwork.mode')}
-            choices={[
-              { value: '', label: t('hostNetwork.defaultMode') },
-              ...bondModes.map((mode) => ({
-                value: mode,
-                label: mode === '802.3ad' ? 'LACP (802.3ad)' : mode,
-              })),
-            ]}
+            empty={t('hostNetwork.defaultMode')}
+            choices={bondModes.map((mode) => ({
+              value: mode,
+              label: mode === '802.3ad' ? 'LACP (802.3ad)' : mode,
+            }))}
           />
           <SelectField
             {...text('bond_xmit_hash_policy')}
@@ -183,7 +173,7 @@ export function InterfaceDialog(props: {
           />
         </>
       ) : null}
-      <CheckField id="dhcp" label={t('hostNetwork.dhcp')} value={dhcp} onChange={setDhcp} />
+      <CheckField {...bind('dhcp')} label={t('hostNetwork.dhcp')} />
       <TextField
         {...text('cidr')}
         label={t('hostNetwork.ipv4')}
@@ -192,7 +182,7 @@ export function InterfaceDialog(props: {
         disabled={dhcp}
       />
       <TextField {...text('gateway')} label={t('hostNetwork.gateway4')} mono disabled={dhcp} />
-      <CheckField id="auto6" label={t('hostNetwork.auto6')} value={auto6} onChange={setAuto6} />
+      <CheckField {...bind('auto6')} label={t('hostNetwork.auto6')} />
       <TextField
         {...text('cidr6')}
         label={t('hostNetwork.ipv6')}

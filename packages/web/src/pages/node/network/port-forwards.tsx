@@ -119,7 +119,6 @@ function AddDialog({
   return (
     <FormDialog
       title={t('portForward.add')}
-      submit={t('action.save')}
       ready={vmid !== '' && guestPort !== ''}
       onClose={onClose}
       request={requestOf(portForwardAdd, {

@@ -1,8 +1,8 @@
 import { nodeNetworkCreate, nodeNetworkSet } from '@ryokan/api/methods/network/node-network.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -24,10 +24,12 @@ export function NetworkSetupDialog(props: {
   const bridge = interfaces.find(({ iface }) => iface === 'vmbr0');
   const addressed = [bridge, ...ports].find((candidate) => candidate?.cidr);
   const uplink = ports.find((candidate) => candidate.cidr) ?? ports.find(hasIpv4) ?? ports[0];
-  const [pattern, setPattern] = useState<Layout['pattern']>('single');
-  const [port, setPort] = useState(() => splitInterfaceNames(bridge?.bridge_ports)[0] ?? uplink?.iface ?? '');
-  const [cidr, setCidr] = useState(addressed?.cidr ?? '');
-  const [gateway, setGateway] = useState(addressed?.gateway ?? '');
+  const [{ pattern, port, cidr, gateway }, bind] = useFields({
+    pattern: 'single' as Layout['pattern'],
+    port: splitInterfaceNames(bridge?.bridge_ports)[0] ?? uplink?.iface ?? '',
+    cidr: addressed?.cidr ?? '',
+    gateway: addressed?.gateway ?? '',
+  });
   const [management, setManagement] = useShownState(pattern === 'vlans', '10');
   const [storage, setStorage] = useShownState(pattern === 'vlans', '30');
   const [storageCidr, setStorageCidr] = useShownState(pattern === 'vlans', '');
@@ -61,24 +63,17 @@ export function NetworkSetupDialog(props: {
     >
       <p>{t(isUnmanaged ? 'hostNetwork.startForeign' : 'hostNetwork.startHelp')}</p>
       <SelectField
-        id="pattern"
+        {...bind('pattern')}
         label={t('hostNetwork.pattern')}
-        value={pattern}
-        onChange={(value) => setPattern(value === 'vlans' ? 'vlans' : 'single')}
-        choices={[
-          { value: 'single', label: t('hostNetwork.patternSingle') },
-          { value: 'vlans', label: t('hostNetwork.patternVlans') },
-        ]}
+        choices={{ single: t('hostNetwork.patternSingle'), vlans: t('hostNetwork.patternVlans') }}
       />
       <SelectField
-        id="port"
+        {...bind('port')}
         label={t('hostNetwork.port')}
-        value={port}
-        onChange={setPort}
         choices={ports.map(({ iface }) => ({ value: iface, label: iface }))}
       />
-      <TextField id="cidr" label={t('hostNetwork.ipv4')} required mono value={cidr} onChange={setCidr} />
-      <TextField id="gateway" label={t('hostNetwork.gateway4')} mono value={gateway} onChange={setGateway} />
+      <TextField {...bind('cidr')} label={t('hostNetwork.ipv4')} required mono />
+      <TextField {...bind('gateway')} label={t('hostNetwork.gateway4')} mono />
       {pattern === 'vlans' ? (
         <>
           <NumberField

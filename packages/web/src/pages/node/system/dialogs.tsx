@@ -11,6 +11,7 @@ import { invalidate } from '../../../api/query.ts';
 import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -36,7 +37,6 @@ function SettingsDialog(props: {
   return (
     <FormDialog
       title={t('system.edit', { title: props.title })}
-      submit={t('action.save')}
       ready={props.ready ?? true}
       rules={rulesOf(props.request.method)}
       wide={props.wide ?? false}
@@ -51,7 +51,7 @@ function SettingsDialog(props: {
 
 export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof nodeTime>) {
   const t = useT();
-  const [timezone, setTimezone] = useState(present.timezone);
+  const [{ timezone }, bind] = useFields({ timezone: present.timezone });
   return (
     <SettingsDialog
       title={t('system.timeZone')}
@@ -61,11 +61,9 @@ export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof no
       onClose={onClose}
     >
       <TextField
-        id="system-timezone"
+        {...bind('timezone', 'system-timezone')}
         label={t('system.timeZone')}
         help={t('system.timeZoneHelp')}
-        value={timezone}
-        onChange={setTimezone}
         suggestions={timeZoneNames()}
         required
       />
@@ -75,8 +73,10 @@ export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof no
 
 export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof nodeTimeSync>) {
   const t = useT();
-  const [enable, setEnable] = useState(present.active === 1);
-  const [servers, setServers] = useState(present.servers.join(' '));
+  const [{ enable, servers }, bind] = useFields({
+    enable: present.active === 1,
+    servers: present.servers.join(' '),
+  });
   return (
     <SettingsDialog
       title={t('system.timeSync')}
@@ -84,14 +84,12 @@ export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof no
       shownBy={nodeTimeSync}
       onClose={onClose}
     >
-      <CheckField id="system-sync" label={t('system.syncEnable')} value={enable} onChange={setEnable} />
+      <CheckField {...bind('enable', 'system-sync')} label={t('system.syncEnable')} />
       <TextField
-        id="system-servers"
+        {...bind('servers', 'system-servers')}
         name="ntp-servers"
         label={t('system.timeServers')}
         help={t('system.timeServersHelp')}
-        value={servers}
-        onChange={setServers}
         mono
       />
     </SettingsDialog>
@@ -144,7 +142,7 @@ export function DnsDialog({ node, present, onClose }: DialogProps<typeof nodeDns
 export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeHosts>) {
   const t = useT();
   // Keep the digest of the text that the user started from, even if the query is refreshed.
-  const [hosts, setHosts] = useState(present);
+  const [hosts, bind] = useFields(present);
   return (
     <SettingsDialog
       wide
@@ -153,15 +151,7 @@ export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeH
       shownBy={nodeHosts}
       onClose={onClose}
     >
-      <AreaField
-        id="system-hosts"
-        name="data"
-        label="/etc/hosts"
-        value={hosts.data}
-        onChange={(data) => setHosts({ ...hosts, data })}
-        rows={12}
-        mono
-      />
+      <AreaField {...bind('data', 'system-hosts')} name="data" label="/etc/hosts" rows={12} mono />
     </SettingsDialog>
   );
 }
@@ -222,7 +212,6 @@ export function KsmDialog({ node, present, onClose }: DialogProps<typeof nodeCon
   return (
     <SettingsDialog
       title={t('system.ksm')}
-      ready
       request={requestOf(nodeConfigSet, { ...form.changes, node })}
       shownBy={nodeConfigGet}
       onClose={onClose}

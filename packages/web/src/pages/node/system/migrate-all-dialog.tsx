@@ -12,6 +12,7 @@ import type { Guest, Resource } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
 import { useUnseen } from '../../../api/visibility.ts';
 import { useChoice } from '../../../forms/core/shown-state.ts';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -69,7 +70,7 @@ export function MigrateAllDialog(props: {
     targets.map((row) => row.node ?? ''),
     roomiest,
   );
-  const [withStopped, setWithStopped] = useState(true);
+  const [{ withStopped }, bind] = useFields({ withStopped: true });
   const guests = props.guests.filter((guest) => withStopped || isActive(guest));
   const found = usePreflights(node, props.guests);
 
@@ -138,12 +139,7 @@ export function MigrateAllDialog(props: {
         }))}
       />
       {props.guests.every(isActive) ? null : (
-        <CheckField
-          id="with-stopped"
-          label={t('system.migrateStopped')}
-          value={withStopped}
-          onChange={setWithStopped}
-        />
+        <CheckField {...bind('withStopped', 'with-stopped')} label={t('system.migrateStopped')} />
       )}
     </FormDialog>
   );

@@ -193,7 +193,6 @@ function ActionDialog(props: {
     <FormDialog
       title={t(texts[action].title, { node })}
       submit={t(texts[action].label)}
-      ready
       danger={endsNode}
       checks={checks}
       checking={forecast.isLoading}

@@ -77,8 +77,6 @@ export function UpsDialog(props: {
   return (
     <FormDialog
       title={t('system.edit', { title: t('system.ups') })}
-      submit={t('action.save')}
-      ready
       onClose={props.onClose}
       request={requestOf(nodeConfigSet, { ...changes, node: props.node })}
       onSubmit={(send) => send().finally(() => invalidate(nodeConfigGet, nodeUps))}

@@ -23,6 +23,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
 import { Time } from '../../../components/time.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
@@ -176,7 +177,7 @@ function UpdateTable({ node, status }: { node: string; status: Status }) {
 
 function InstallDialog({ node, status, onClose }: { node: string; status: Status; onClose: () => void }) {
   const t = useT();
-  const [removes, setRemoves] = useState(false);
+  const [{ removes }, bind] = useFields({ removes: false });
   const { digest, removals, updates, security } = status;
   return (
     <ConfirmDialog
@@ -192,10 +193,8 @@ function InstallDialog({ node, status, onClose }: { node: string; status: Status
       <p>{t('updates.installBody')}</p>
       {removals.length > 0 ? (
         <CheckField
-          id="allow-removals"
+          {...bind('removes', 'allow-removals')}
           label={t('updates.removes', { packages: removals.join(', ') })}
-          value={removes}
-          onChange={setRemoves}
         />
       ) : null}
     </ConfirmDialog>

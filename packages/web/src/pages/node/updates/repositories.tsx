@@ -18,6 +18,7 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { type Column, DataTable } from '../../../components/tables/data-table.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../forms/fields.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import type { NodeTabProps } from '../node-page.tsx';
@@ -146,7 +147,7 @@ function Notices({ listing }: { listing: Listing }) {
 function AddDialog({ node, listing, onClose }: { node: string; listing: Listing; onClose: () => void }) {
   const t = useT();
   const choices = addableOf(listing).map(({ handle, name }) => ({ value: handle, label: name }));
-  const [handle, setHandle] = useState(choices[0]?.value ?? '');
+  const [{ handle }, bind] = useFields({ handle: choices[0]?.value ?? '' });
   return (
     <ConfirmDialog
       title={t('updates.addRepository')}
@@ -157,11 +158,9 @@ function AddDialog({ node, listing, onClose }: { node: string; listing: Listing;
       refresh={[nodeAptRepositories]}
     >
       <SelectField
-        id="handle"
+        {...bind('handle')}
         label={t('updates.repository')}
         help={t('updates.addHelp')}
-        value={handle}
-        onChange={setHandle}
         choices={choices}
       />
     </ConfirmDialog>

@@ -1,7 +1,7 @@
 import { agentSetUserPassword } from '@ryokan/api/methods/qemu/qemu-agent.ts';
-import { useState } from 'react';
 import { requestOf } from '../../../../api/request.ts';
 import { toast } from '../../../../components/feedback/toasts.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { TextField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -13,8 +13,7 @@ const minPasswordLength = agentSetUserPassword.params.properties.password.minLen
 export default function PasswordDialog(props: { node: string; vmid: number; onClose: () => void }) {
   const t = useT();
   const { node, vmid } = props;
-  const [username, setUsername] = useState('');
-  const [password, setPassword] = useState('');
+  const [{ username, password }, bind] = useFields({ username: '', password: '' });
   const tooShort = password !== '' && password.length < minPasswordLength;
   return (
     <FormDialog
@@ -28,20 +27,12 @@ export default function PasswordDialog(props: { node: string; vmid: number; onCl
         toast({ variant: 'success', title: t('agent.passwordSet', { user: username.trim() }) });
       }}
     >
+      <TextField {...bind('username', 'guest-user')} label={t('agent.user')} help={t('agent.userHelp')} />
       <TextField
-        id="guest-user"
-        label={t('agent.user')}
-        help={t('agent.userHelp')}
-        value={username}
-        onChange={setUsername}
-      />
-      <TextField
-        id="guest-password"
+        {...bind('password', 'guest-password')}
         type="password"
         label={t('agent.newPassword')}
         problem={tooShort ? t('agent.passwordShort', { count: minPasswordLength }) : undefined}
-        value={password}
-        onChange={setPassword}
       />
     </FormDialog>
   );

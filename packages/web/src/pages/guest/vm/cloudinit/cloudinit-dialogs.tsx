@@ -2,10 +2,11 @@
 
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { SshKeysField } from '../../../../forms/ssh-keys-field.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
-import type { ConfigChange, DialogTarget } from '../../config/apply-change.ts';
+import type { DialogTarget } from '../../config/apply-change.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import {
@@ -29,31 +30,19 @@ export interface CloudInitFormProps {
   readonly onClose: () => void;
 }
 
-export default function CloudInitDialog(props: CloudInitFormProps) {
-  switch (props.row.kind) {
-    case 'password':
-      return <PasswordForm {...props} />;
-    case 'keys':
-      return <KeysForm {...props} />;
-    case 'flag':
-      return <UpgradeForm {...props} />;
-    case 'addresses':
-      return <AddressForm {...props} />;
-    case 'form':
-      return <TypeForm {...props} />;
-    case 'files':
-      return <FilesForm {...props} />;
-    default:
-      return <TextForm {...props} />;
-  }
-}
+const forms = {
+  text: TextForm,
+  password: PasswordForm,
+  keys: KeysForm,
+  flag: UpgradeForm,
+  addresses: AddressForm,
+  form: TypeForm,
+  files: FilesForm,
+};
 
-function Dialog(props: CloudInitFormProps & { change: ConfigChange | undefined; children: React.ReactNode }) {
-  return (
-    <ConfigDialog title={props.title} target={props.target} change={props.change} onClose={props.onClose}>
-      {props.children}
-    </ConfigDialog>
-  );
+export default function CloudInitDialog(props: CloudInitFormProps) {
+  const Form = forms[props.row.kind];
+  return <Form {...props} />;
 }
 
 /** Returns the change that sets the row's key to `text`. An empty string deletes the key. */
@@ -62,30 +51,27 @@ const changeForRow = (props: CloudInitFormProps, text: string) =>
 
 function TextForm(props: CloudInitFormProps) {
   const t = useT();
-  const [text, setText] = useState(props.value ?? '');
+  const [{ text }, bind] = useFields({ text: props.value ?? '' });
   return (
-    <Dialog {...props} change={changeForRow(props, text)}>
+    <ConfigDialog {...props} change={changeForRow(props, text)}>
       <TextField
-        id="text"
+        {...bind('text')}
         name={props.row.key}
         label={props.title}
         help={props.row.help ? t(props.row.help) : undefined}
-        value={text}
-        onChange={setText}
       />
-    </Dialog>
+    </ConfigDialog>
   );
 }
 
 /** The current password is never displayed, because the server stores only its hash. */
 function PasswordForm(props: CloudInitFormProps) {
   const t = useT();
-  const [text, setText] = useState('');
-  const [remove, setRemove] = useState(false);
+  const [{ text, remove }, bind] = useFields({ text: '', remove: false });
   const { key } = props.row;
   const change = remove ? { delete: key } : text === '' ? undefined : { [key]: text };
   return (
-    <Dialog {...props} change={change}>
+    <ConfigDialog {...props} change={change}>
       <TextField
         id="text"
         name={key}
@@ -94,40 +80,36 @@ function PasswordForm(props: CloudInitFormProps) {
         help={props.value ? t('cloudinit.passwordKeep') : t('cloudinit.passwordHelp')}
         disabled={remove}
         value={remove ? '' : text}
-        onChange={setText}
+        onChange={bind('text').onChange}
       />
-      {props.value ? (
-        <CheckField id="remove" label={t('cloudinit.passwordRemove')} value={remove} onChange={setRemove} />
-      ) : null}
-    </Dialog>
+      {props.value ? <CheckField {...bind('remove')} label={t('cloudinit.passwordRemove')} /> : null}
+    </ConfigDialog>
   );
 }
 
 function KeysForm(props: CloudInitFormProps) {
-  const [text, setText] = useState(readKeys(props.value));
+  const [{ text }, bind] = useFields({ text: readKeys(props.value) });
   const keys = readSshKeys(text).lines?.join('\n');
   const isChanged = keys !== undefined && keys !== readKeys(props.value);
   return (
-    <Dialog {...props} change={isChanged ? changeForRow(props, writeKeys(keys)) : undefined}>
-      <SshKeysField id="keys" name={props.row.key} value={text} onChange={setText} />
-    </Dialog>
+    <ConfigDialog {...props} change={isChanged ? changeForRow(props, writeKeys(keys)) : undefined}>
+      <SshKeysField {...bind('text', 'keys')} name={props.row.key} />
+    </ConfigDialog>
   );
 }
 
 function UpgradeForm(props: CloudInitFormProps) {
   const t = useT();
-  const [on, setOn] = useState(props.value !== '0');
+  const [{ on }, bind] = useFields({ on: props.value !== '0' });
   const next = on ? '1' : '0';
   return (
-    <Dialog {...props} change={next === (props.value ?? '1') ? undefined : { [props.row.key]: next }}>
+    <ConfigDialog {...props} change={next === (props.value ?? '1') ? undefined : { [props.row.key]: next }}>
       <CheckField
-        id="upgrade"
+        {...bind('on', 'upgrade')}
         label={t('cloudinit.upgrade')}
         help={t('cloudinit.upgradeHelp')}
-        value={on}
-        onChange={setOn}
       />
-    </Dialog>
+    </ConfigDialog>
   );
 }
 
@@ -164,7 +146,7 @@ function AddressForm(props: CloudInitFormProps) {
   const [addresses, setAddresses] = useState(() => readAddresses(props.value));
   const set = (part: Partial<Addresses>) => setAddresses({ ...addresses, ...part });
   return (
-    <Dialog
+    <ConfigDialog
       {...props}
       change={addressesReady(addresses) ? changeForRow(props, writeAddresses(addresses)) : undefined}
     >
@@ -201,27 +183,25 @@ function AddressForm(props: CloudInitFormProps) {
           ) : null}
         </fieldset>
       ))}
-    </Dialog>
+    </ConfigDialog>
   );
 }
 
 function TypeForm(props: CloudInitFormProps) {
   const t = useT();
-  const [type, setType] = useState(props.value ?? '');
+  const [{ type }, bind] = useFields({ type: props.value ?? '' });
   return (
-    <Dialog {...props} change={changeForRow(props, type)}>
+    <ConfigDialog {...props} change={changeForRow(props, type)}>
       <SelectField
-        id="citype"
+        {...bind('type', 'citype')}
         label={t('cloudinit.type')}
-        value={type}
-        onChange={setType}
-        choices={[
-          { value: '', label: t('cloudinit.typeDefault') },
-          { value: 'nocloud', label: 'NoCloud' },
-          { value: 'configdrive2', label: 'ConfigDrive v2' },
-          { value: 'opennebula', label: 'OpenNebula' },
-        ]}
+        choices={{
+          '': t('cloudinit.typeDefault'),
+          nocloud: 'NoCloud',
+          configdrive2: 'ConfigDrive v2',
+          opennebula: 'OpenNebula',
+        }}
       />
-    </Dialog>
+    </ConfigDialog>
   );
 }

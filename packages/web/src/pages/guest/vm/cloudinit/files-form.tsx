@@ -1,9 +1,8 @@
 /** Form for selecting, editing or creating the snippets that replace the generated cloud-init files. */
 import { Button } from '@patternfly/react-core';
 import { lazy, Suspense, useState } from 'react';
-import { hasAreaPrivilege } from '../../../../api/session.ts';
 import { useUnseen } from '../../../../api/visibility.ts';
-import { useStorages, useVolumes, volumeName } from '../../../../api/volumes.ts';
+import { useStorages, useTargetStorages, useVolumes, volumeName } from '../../../../api/volumes.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
@@ -29,7 +28,8 @@ export function FilesForm(props: CloudInitFormProps) {
   const { volumes, loaded, refetch } = useVolumes(target.node, 'snippets');
   const { storages, loaded: storagesLoaded } = useStorages(target.node, 'snippets');
   const known = volumes.map((volume) => volume.volid);
-  const mayWrite = storages.length > 0 && hasAreaPrivilege('storage', 'Datastore.AllocateTemplate');
+  const writable = useTargetStorages(target.node, 'snippets').storages;
+  const mayWrite = writable.length > 0;
   const set = (kind: FileKind, file: string) => setFiles({ ...files, [kind]: file });
   // Only one dialog can be open at a time, so the snippet editor replaces this form until the editor closes.
   if (editing)
@@ -39,7 +39,7 @@ export function FilesForm(props: CloudInitFormProps) {
           target={target}
           kind={editing}
           volid={files[editing] || undefined}
-          storages={storages.map((entry) => entry.storage)}
+          storages={writable.map((entry) => entry.storage)}
           taken={known}
           onClose={() => setEditing(undefined)}
           onSaved={(volid) => {
@@ -69,13 +69,11 @@ export function FilesForm(props: CloudInitFormProps) {
             label={t(fileLabels[kind])}
             value={value}
             onChange={(file) => set(kind, file)}
-            choices={[
-              { value: '', label: t('cloudinit.generated') },
-              ...(value === '' || known.includes(value) ? known : [value, ...known]).map((volid) => ({
-                value: volid,
-                label: `${volumeName(volid)} (${volid.split(':')[0]})`,
-              })),
-            ]}
+            empty={t('cloudinit.generated')}
+            choices={(value === '' || known.includes(value) ? known : [value, ...known]).map((volid) => ({
+              value: volid,
+              label: `${volumeName(volid)} (${volid.split(':')[0]})`,
+            }))}
           >
             <Button
               variant="secondary"

@@ -12,6 +12,7 @@ import { run } from '../../../../api/run.ts';
 import { api } from '../../../../api/session.ts';
 import { volumeName } from '../../../../api/volumes.ts';
 import { ErrorNotice } from '../../../../components/feedback/error-notice.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { AreaField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -44,9 +45,11 @@ export default function SnippetDialog(props: Props) {
   const t = useT();
   const { target, kind, volid, storages } = props;
   const { node, vmid } = target;
-  const [storage, setStorage] = useState(volid?.split(':')[0] ?? storages[0] ?? '');
-  const [name, setName] = useState(volid ? volumeName(volid) : `vm-${vmid}-${kind}.yaml`);
-  const [text, setText] = useState(volid ? undefined : initialContent[kind]);
+  const [{ storage, name, text }, bind, set] = useFields({
+    storage: volid?.split(':')[0] ?? storages[0] ?? '',
+    name: volid ? volumeName(volid) : `vm-${vmid}-${kind}.yaml`,
+    text: volid ? undefined : initialContent[kind],
+  });
   const before = useCall(
     snippetRead,
     { node, storage, name },
@@ -56,7 +59,7 @@ export default function SnippetDialog(props: Props) {
   const [opened, setOpened] = useState<typeof before.data>();
   if (volid !== undefined && !opened && before.isFetchedAfterMount && before.isSuccess) {
     setOpened(before.data);
-    setText(before.data.content);
+    set({ text: before.data.content });
   }
   const read = opened?.content;
   const isTaken = volid === undefined && props.taken.includes(`${storage}:snippets/${name}`);
@@ -66,13 +69,12 @@ export default function SnippetDialog(props: Props) {
     kind === 'vendor'
       ? undefined
       : run(t('config.failed'), async () =>
-          setText(await api.call(cloudInitDump, { node, vmid, type: kind })),
+          set({ text: await api.call(cloudInitDump, { node, vmid, type: kind }) }),
         );
   const digest = opened?.digest ?? '';
   return (
     <FormDialog
       title={volid ? t('cloudinit.snippetTitle', { name }) : t('cloudinit.newSnippet')}
-      submit={t('action.save')}
       ready={text !== undefined && isValidName && !isTaken && !tooLong && text !== read}
       wide
       onClose={props.onClose}
@@ -86,21 +88,18 @@ export default function SnippetDialog(props: Props) {
       {volid ? null : (
         <div className="ry-form-grid">
           <TextField
-            id="snippet-name"
+            {...bind('name', 'snippet-name')}
             label={t('cloudinit.snippetName')}
             mono
             problem={
               isTaken ? t('cloudinit.snippetTaken') : isValidName ? undefined : t('cloudinit.snippetForm')
             }
-            value={name}
-            onChange={(next) => setName(next.trim())}
+            trim
           />
           <SelectField
-            id="snippet-storage"
+            {...bind('storage', 'snippet-storage')}
             label={t('column.storage')}
-            value={storage}
-            onChange={setStorage}
-            choices={storages.map((storageId) => ({ value: storageId, label: storageId }))}
+            choices={storages}
           />
         </div>
       )}
@@ -116,7 +115,7 @@ export default function SnippetDialog(props: Props) {
         rows={16}
         disabled={text === undefined}
         value={text ?? ''}
-        onChange={setText}
+        onChange={bind('text').onChange}
       />
       {kind === 'vendor' || volid ? null : (
         <div>

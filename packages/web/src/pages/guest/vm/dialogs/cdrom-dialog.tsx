@@ -1,6 +1,8 @@
-import { useState } from 'react';
+import { useCan } from '../../../../api/privileges.ts';
 import { useUnseen } from '../../../../api/visibility.ts';
 import { useVolumes, volumeName } from '../../../../api/volumes.ts';
+import { RadioOptions } from '../../../../forms/core/radio-options.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { useFormat } from '../../../../util/use-format.ts';
@@ -9,18 +11,20 @@ import { freeKey, readDrive } from '../../config/config-model.ts';
 import { driveString } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import { BusField, cdromBuses } from './bus-field.tsx';
-import { RadioOptions } from './host-choice.tsx';
 
 type Medium = 'image' | 'none' | 'cdrom';
 
 export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const unseenFiles = useUnseen('files');
+  const mayUseHostDrive = useCan()('/', 'Sys.Console');
   const format = useFormat();
   const before = row ? (readDrive(row.id, row.next[row.id] ?? row.now[row.id] ?? '')?.file ?? 'none') : '';
-  const [medium, setMedium] = useState<Medium>(before === 'none' || before === 'cdrom' ? before : 'image');
-  const [iso, setIso] = useState(before === 'none' || before === 'cdrom' ? '' : before);
-  const [bus, setBus] = useState<(typeof cdromBuses)[number]>('ide');
+  const [{ medium, iso, bus }, bind] = useFields({
+    medium: (before === 'none' || before === 'cdrom' ? before : 'image') as Medium,
+    iso: before === 'none' || before === 'cdrom' ? '' : before,
+    bus: 'ide' as (typeof cdromBuses)[number],
+  });
   const { volumes, loaded } = useVolumes(target.node, 'iso');
   const key = row?.id ?? freeKey(bus, new Set(entries.keys()));
   const file = medium === 'image' ? iso : medium;
@@ -35,22 +39,19 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
       }
       onClose={onClose}
     >
-      {row ? null : <BusField bus={bus} buses={cdromBuses} freeKey={key} onChange={setBus} />}
+      {row ? null : <BusField bus={bus} buses={cdromBuses} freeKey={key} onChange={bind('bus').onChange} />}
       <RadioOptions
         name="medium"
-        value={medium}
-        onChange={setMedium}
+        {...bind('medium')}
         ways={[
           {
             key: 'image',
             label: t('wizard.iso'),
             body: (
               <SelectField
-                id="iso"
+                {...bind('iso')}
                 required
                 label={t('wizard.iso')}
-                value={iso}
-                onChange={setIso}
                 help={loaded && sorted.length === 0 ? (unseenFiles?.text ?? t('wizard.noIso')) : undefined}
                 choices={[
                   { value: '', label: loaded ? t('wizard.chooseIso') : t('page.loading'), disabled: true },
@@ -63,7 +64,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
             ),
           },
           { key: 'none', label: t('hardware.emptyDrive') },
-          { key: 'cdrom', label: t('hardware.hostDrive') },
+          { key: 'cdrom', label: t('hardware.hostDrive'), disabled: !mayUseHostDrive },
         ]}
       />
       {target.running && row ? <p className="ry-subtle">{t('cdrom.swapHelp')}</p> : null}

@@ -1,4 +1,4 @@
-import { useState } from 'react';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
@@ -9,8 +9,7 @@ import { BusField, cdromBuses } from './bus-field.tsx';
 /** Dialog for adding a cloud-init drive. The node generates and updates its image. */
 export default function CloudInitDriveDialog({ target, entries, onClose }: DeviceDialogProps) {
   const t = useT();
-  const [bus, setBus] = useState<(typeof cdromBuses)[number]>('ide');
-  const [storage, setStorage] = useState('');
+  const [{ bus, storage }, bind] = useFields({ bus: 'ide' as (typeof cdromBuses)[number], storage: '' });
   const key = freeKey(bus, new Set(entries.keys()));
   return (
     <ConfigDialog
@@ -22,14 +21,8 @@ export default function CloudInitDriveDialog({ target, entries, onClose }: Devic
       onClose={onClose}
     >
       <div className="ry-form-grid">
-        <BusField bus={bus} buses={cdromBuses} freeKey={key} onChange={setBus} />
-        <StorageField
-          id="storage"
-          label={t('column.storage')}
-          node={target.node}
-          value={storage}
-          onChange={setStorage}
-        />
+        <BusField bus={bus} buses={cdromBuses} freeKey={key} onChange={bind('bus').onChange} />
+        <StorageField {...bind('storage')} label={t('column.storage')} node={target.node} />
       </div>
     </ConfigDialog>
   );

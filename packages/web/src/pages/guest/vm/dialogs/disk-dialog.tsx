@@ -2,6 +2,7 @@ import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
 import { useState } from 'react';
 import { useStorages } from '../../../../api/volumes.ts';
 import { useChoice } from '../../../../forms/core/shown-state.ts';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { newDiskFormats } from '../../../../forms/disk-formats.ts';
 import { fittingDiskSize } from '../../../../forms/disk-size.ts';
 import { NumberField, SelectField } from '../../../../forms/fields.tsx';
@@ -22,8 +23,7 @@ import { DiskOptions } from './disk-options.tsx';
 export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogProps) {
   const t = useT();
   const volume = row ? row.next[row.id]?.split(',')[0] : undefined;
-  const [bus, setBus] = useState<DiskBus>('scsi');
-  const [storage, setStorage] = useState('');
+  const [{ bus, storage }, bind] = useFields({ bus: 'scsi' as DiskBus, storage: '' });
   const [enteredSize, setSize] = useState<string>();
   const units = useFormat();
   const iothread = useIoThreadDefault(target.node);
@@ -48,16 +48,10 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
       onClose={onClose}
     >
       <div className="ry-form-grid">
-        <BusField bus={bus} freeKey={key} onChange={setBus} />
+        <BusField bus={bus} freeKey={key} onChange={bind('bus').onChange} />
         {volume ? null : (
           <>
-            <StorageField
-              id="storage"
-              label={t('column.storage')}
-              node={target.node}
-              value={storage}
-              onChange={setStorage}
-            />
+            <StorageField {...bind('storage')} label={t('column.storage')} node={target.node} />
             <NumberField
               id="size"
               check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}

@@ -1,4 +1,4 @@
-import { ExpandableSection } from '@patternfly/react-core';
+import { Advanced } from '../../../../forms/core/advanced.tsx';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { driveFields } from '../../config/device-change.ts';
@@ -26,17 +26,13 @@ export function DiskOptions(props: {
   return (
     <>
       <SchemaFields {...common} names={basicOptions} />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
-        <div className="ry-form-rows">
-          <SchemaFields {...common} names={advancedOptions} />
-        </div>
-      </ExpandableSection>
-      <ExpandableSection toggleText={t('hardware.limits')}>
-        <div className="ry-form-rows">
-          <p className="ry-subtle">{t('disk.limitsHelp')}</p>
-          <SchemaFields {...common} names={[...limits, ...bursts]} />
-        </div>
-      </ExpandableSection>
+      <Advanced title={t('hardware.advanced')}>
+        <SchemaFields {...common} names={advancedOptions} />
+      </Advanced>
+      <Advanced title={t('hardware.limits')}>
+        <p className="ry-subtle">{t('disk.limitsHelp')}</p>
+        <SchemaFields {...common} names={[...limits, ...bursts]} />
+      </Advanced>
     </>
   );
 }

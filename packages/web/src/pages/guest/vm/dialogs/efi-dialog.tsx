@@ -1,4 +1,4 @@
-import { useState } from 'react';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../../forms/fields.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -7,8 +7,7 @@ import type { DeviceDialogProps } from '../device-dialogs.tsx';
 
 export function EfiDialog({ target, onClose }: DeviceDialogProps) {
   const t = useT();
-  const [storage, setStorage] = useState('');
-  const [keys, setKeys] = useState(false);
+  const [{ storage, keys }, bind] = useFields({ storage: '', keys: false });
   const change = storage
     ? { efidisk0: `${storage}:1,efitype=4m,pre-enrolled-keys=${keys ? 1 : 0}` }
     : undefined;
@@ -22,20 +21,12 @@ export function EfiDialog({ target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <StorageField
-        id="storage"
+        {...bind('storage')}
         label={t('wizard.efiStorage')}
         help={t('wizard.efiHelp')}
         node={target.node}
-        value={storage}
-        onChange={setStorage}
       />
-      <CheckField
-        id="efi-keys"
-        label={t('wizard.efiKeys')}
-        help={t('wizard.efiKeysHelp')}
-        value={keys}
-        onChange={setKeys}
-      />
+      <CheckField {...bind('keys', 'efi-keys')} label={t('wizard.efiKeys')} help={t('wizard.efiKeysHelp')} />
     </ConfigDialog>
   );
 }

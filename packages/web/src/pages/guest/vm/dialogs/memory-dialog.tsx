@@ -1,8 +1,8 @@
 import { ExpandableSection } from '@patternfly/react-core';
 import { qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { useState } from 'react';
 import { useShownState } from '../../../../forms/core/shown-state.ts';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField, NumberField } from '../../../../forms/fields.tsx';
 import { type FieldValue, type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -19,17 +19,19 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const format = useFormat();
   const before = row?.next ?? {};
-  const [memory, setMemory] = useState(before.memory ?? '512');
-  const [ballooning, setBallooning] = useState(before.balloon !== '0');
+  const [{ memory, ballooning, advanced }, bind] = useFields({
+    memory: before.memory ?? '512',
+    ballooning: before.balloon !== '0',
+    advanced: {
+      shares: before.shares === undefined ? undefined : Number(before.shares),
+      hugepages: before.hugepages,
+      keephugepages: before.keephugepages === '1' || undefined,
+    } as FieldValues,
+  });
   const [balloon, setBalloon] = useShownState(
     ballooning,
     before.balloon === '0' ? '' : (before.balloon ?? ''),
   );
-  const [advanced, setAdvanced] = useState<FieldValues>({
-    shares: before.shares === undefined ? undefined : Number(before.shares),
-    hugepages: before.hugepages,
-    keephugepages: before.keephugepages === '1' || undefined,
-  });
   const text = (value: FieldValue) => (value === undefined ? '' : value === true ? '1' : String(value));
   return (
     <ConfigDialog
@@ -45,21 +47,17 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <NumberField
-        id="memory"
+        {...bind('memory')}
         label={t('column.memory')}
         unit="MiB"
         min={16}
         step={256}
-        value={memory}
-        onChange={setMemory}
         help={format.bytes(Number(memory) * 1024 ** 2 || 0)}
       />
       <CheckField
-        id="ballooning"
+        {...bind('ballooning')}
         label={t('hardware.ballooning')}
         help={t('hardware.ballooningHelp')}
-        value={ballooning}
-        onChange={setBallooning}
       />
       {ballooning ? (
         <NumberField
@@ -78,7 +76,7 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
           words={memoryFieldTexts}
           names={ballooning ? ['shares', 'hugepages', 'keephugepages'] : ['hugepages', 'keephugepages']}
           values={advanced}
-          onChange={setAdvanced}
+          onChange={bind('advanced').onChange}
         />
       </ExpandableSection>
     </ConfigDialog>

@@ -1,10 +1,10 @@
 import { ExpandableSection } from '@patternfly/react-core';
 import { useQueries } from '@tanstack/react-query';
-import { useState } from 'react';
 import { type GuestRef, kindOf } from '../../../../api/guest-kinds.ts';
 import { queryOf, useCall } from '../../../../api/query.ts';
-import { useStorages } from '../../../../api/volumes.ts';
+import { diskContentOf, useStorages } from '../../../../api/volumes.ts';
 import { CopyTargetFields } from '../../../../forms/copy-target.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import type { DiskFormat } from '../../../../forms/disk-formats.ts';
 import { CheckField, NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
@@ -36,16 +36,18 @@ function useIsInSnapshot(guest: GuestRef, volid: string): boolean {
  */
 export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
-  const [storage, setStorage] = useState('');
-  const [format, setFormat] = useState('');
-  const [wantsRemove, setRemove] = useState(false);
-  const [limit, setLimit] = useState('');
+  const [{ storage, format, wantsRemove, limit }, bind, set] = useFields({
+    storage: '',
+    format: '',
+    wantsRemove: false,
+    limit: '',
+  });
   const volume = volumeOf(row)?.volid ?? '';
   const currentStorage = volume.split(':')[0] ?? '';
   const isInSnapshot = useIsInSnapshot(target, volume);
   const remove = wantsRemove && !isInSnapshot;
   const keepHelp = t(isInSnapshot ? 'disk.removeSourceInSnapshot' : 'disk.keepSourceHelp');
-  const { storages } = useStorages(target.node, target.type === 'lxc' ? 'rootdir' : 'images');
+  const { storages } = useStorages(target.node, diskContentOf(target));
   // A container has no format field, but a move within a btrfs storage converts its image to a subvolume.
   const becomesSubvolume =
     target.type === 'lxc' &&
@@ -73,28 +75,22 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         size={parseSize(volumeOf(row)?.size ?? '')}
         current={currentStorage}
         same={t('disk.sameStorage', { storage: currentStorage })}
-        onChange={(next) => {
-          setStorage(next.storage);
-          setFormat(next.format);
-        }}
+        onChange={set}
       />
       <CheckField
-        id="remove-source"
+        {...bind('wantsRemove', 'remove-source')}
         label={t('disk.removeSource')}
         help={remove ? t('disk.removeSourceHelp') : keepHelp}
         disabled={isInSnapshot}
         value={remove}
-        onChange={setRemove}
       />
       <ExpandableSection toggleText={t('hardware.advanced')}>
         <NumberField
-          id="bwlimit"
+          {...bind('limit', 'bwlimit')}
           label={t('disk.moveLimit')}
           unit="MiB/s"
           min={0}
           placeholder={t('hardware.noLimit')}
-          value={limit}
-          onChange={setLimit}
         />
       </ExpandableSection>
       <p className="ry-subtle">{t(target.type === 'lxc' ? 'container.moveCancel' : 'disk.moveCancel')}</p>

@@ -1,5 +1,5 @@
 import { ExpandableSection } from '@patternfly/react-core';
-import { type NetModel, type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
+import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { useEffect, useState } from 'react';
 import { BridgeField, useBridges } from '../../../../forms/bridge-field.tsx';
 import { schemaProblem } from '../../../../forms/core/rules.ts';
@@ -59,7 +59,7 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
           id="model"
           label={t('hardware.model')}
           value={net.model}
-          onChange={(model) => set({ model: model as NetModel })}
+          onChange={(model) => set({ model })}
           choices={models}
         />
         <TextField

@@ -5,6 +5,8 @@ import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { hostpciFields } from '@ryokan/api/schema/qemu-options.ts';
 import { useState } from 'react';
 import { useCall } from '../../../../api/query.ts';
+import { useIsRoot } from '../../../../components/root-button.tsx';
+import { RadioOptions } from '../../../../forms/core/radio-options.tsx';
 import { CheckField } from '../../../../forms/fields.tsx';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -13,7 +15,7 @@ import { freeKey, valueAfterRestart } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import { pciFieldTexts } from './field-texts.ts';
-import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
+import { HostChoice, MappingChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
 
@@ -34,12 +36,15 @@ export function PciDialog(props: DeviceDialogProps) {
   const t = useT();
   const { row, target, entries } = props;
   const { node } = target;
+  const isRoot = useIsRoot();
   const key = row?.id ?? freeKey('hostpci', new Set(entries.keys()));
   const text = row ? (row.next[row.id] ?? '') : '';
   const before = row && readFields(hostpciFields, text);
   const isQ35 = valueAfterRestart(entries.get('machine'))?.includes('q35') ?? false;
   const [values, setValues] = useState<FieldValues>(before ?? (isQ35 ? { pcie: true } : {}));
-  const [source, setSource] = useState<DeviceSource>(values.mapping === undefined ? 'device' : 'mapping');
+  const [source, setSource] = useState<DeviceSource>(
+    values.mapping === undefined && (isRoot || row) ? 'device' : 'mapping',
+  );
   const devices = useCall(hardwarePci, { node });
   const mappings = useCall(pciMappings.list, { 'check-node': node });
   if (row && !before) return <TextDialog {...props} row={row} />;
@@ -75,6 +80,7 @@ export function PciDialog(props: DeviceDialogProps) {
         ways={[
           {
             key: 'device',
+            disabled: !isRoot,
             label: t('pci.device'),
             help: t('pci.deviceHelp'),
             body: (

@@ -1,7 +1,7 @@
-import { ExpandableSection } from '@patternfly/react-core';
 import { formatPropertyString, parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { cpuFields } from '@ryokan/api/schema/qemu-options.ts';
-import { useState } from 'react';
+import { Advanced } from '../../../../forms/core/advanced.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CpuModelField } from '../../../../forms/cpu-model-field.tsx';
 import { CheckField, NumberField, TextField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -22,7 +22,7 @@ function withModel(text: string | undefined, model: string): string {
 export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const before = row?.next ?? {};
-  const [values, setValues] = useState({
+  const [values, bind, set] = useFields({
     sockets: before.sockets ?? '1',
     cores: before.cores ?? '1',
     cpu: before.cpu ?? '',
@@ -32,7 +32,6 @@ export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
     affinity: before.affinity ?? '',
     numa: before.numa ?? '',
   });
-  const set = (part: Partial<typeof values>) => setValues({ ...values, ...part });
   const total = Number(values.sockets) * Number(values.cores);
   return (
     <ConfigDialog
@@ -42,20 +41,8 @@ export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <div className="ry-form-grid">
-        <NumberField
-          id="sockets"
-          label={t('hardware.sockets')}
-          min={1}
-          value={values.sockets}
-          onChange={(sockets) => set({ sockets })}
-        />
-        <NumberField
-          id="cores"
-          label={t('hardware.cores')}
-          min={1}
-          value={values.cores}
-          onChange={(cores) => set({ cores })}
-        />
+        <NumberField {...bind('sockets')} label={t('hardware.sockets')} min={1} />
+        <NumberField {...bind('cores')} label={t('hardware.cores')} min={1} />
       </div>
       <p role="status">{t('wizard.cpuTotal', { count: Number.isFinite(total) ? total : 0 })}</p>
       <CpuModelField
@@ -63,51 +50,41 @@ export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
         value={cpuModel(values.cpu)}
         onChange={(model) => set({ cpu: withModel(values.cpu, model) })}
       />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
-        <div className="ry-form-rows">
-          <NumberField
-            id="vcpus"
-            label={t('hardware.vcpus')}
-            min={1}
-            placeholder={String(total || 1)}
-            value={values.vcpus}
-            onChange={(vcpus) => set({ vcpus })}
-          />
-          <NumberField
-            id="cpulimit"
-            label={t('hardware.cpulimit')}
-            help={t('hardware.cpulimitHelp')}
-            min={0}
-            step={0.5}
-            value={values.cpulimit}
-            onChange={(cpulimit) => set({ cpulimit })}
-          />
-          <NumberField
-            id="cpuunits"
-            label={t('hardware.cpuunits')}
-            help={t('hardware.cpuunitsHelp')}
-            min={1}
-            placeholder="100"
-            value={values.cpuunits}
-            onChange={(cpuunits) => set({ cpuunits })}
-          />
-          <TextField
-            id="affinity"
-            label={t('hardware.affinity')}
-            help={t('hardware.affinityHelp')}
-            mono
-            placeholder="0,4-7"
-            value={values.affinity}
-            onChange={(affinity) => set({ affinity })}
-          />
-          <CheckField
-            id="numa"
-            label={t('hardware.numa')}
-            value={values.numa === '1'}
-            onChange={(numa) => set({ numa: numa ? '1' : before.numa === undefined ? '' : '0' })}
-          />
-        </div>
-      </ExpandableSection>
+      <Advanced title={t('hardware.advanced')}>
+        <NumberField
+          {...bind('vcpus')}
+          label={t('hardware.vcpus')}
+          min={1}
+          placeholder={String(total || 1)}
+        />
+        <NumberField
+          {...bind('cpulimit')}
+          label={t('hardware.cpulimit')}
+          help={t('hardware.cpulimitHelp')}
+          min={0}
+          step={0.5}
+        />
+        <NumberField
+          {...bind('cpuunits')}
+          label={t('hardware.cpuunits')}
+          help={t('hardware.cpuunitsHelp')}
+          min={1}
+          placeholder="100"
+        />
+        <TextField
+          {...bind('affinity')}
+          label={t('hardware.affinity')}
+          help={t('hardware.affinityHelp')}
+          mono
+          placeholder="0,4-7"
+        />
+        <CheckField
+          id="numa"
+          label={t('hardware.numa')}
+          value={values.numa === '1'}
+          onChange={(numa) => set({ numa: numa ? '1' : before.numa === undefined ? '' : '0' })}
+        />
+      </Advanced>
     </ConfigDialog>
   );
 }

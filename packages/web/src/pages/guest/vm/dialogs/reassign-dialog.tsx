@@ -1,10 +1,11 @@
 import { lxcConfigFields } from '@ryokan/api/schema/lxc-config.ts';
-import { useState } from 'react';
 import { kindOf } from '../../../../api/guest-kinds.ts';
 import { useResources } from '../../../../api/hooks.ts';
+import { canOnGuest, useCan } from '../../../../api/privileges.ts';
 import { useCall } from '../../../../api/query.ts';
 import { isGuest, labelOf } from '../../../../api/rows.ts';
 import { useUnseen } from '../../../../api/visibility.ts';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -20,18 +21,20 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
   const unseenGuests = useUnseen('guests');
   const { type, node, vmid } = target;
   const { rows } = useResources();
+  const can = useCan();
   const guests = rows.filter(
     (resource) =>
       isGuest(resource) &&
       resource.type === type &&
       resource.node === node &&
       resource.vmid !== vmid &&
-      !resource.template,
+      !resource.template &&
+      canOnGuest(can, resource, 'VM.Config.Disk'),
   );
-  const [chosen, setChosen] = useState('');
-  const [bus, setBus] = useState<DiskBus>(
-    diskBuses.find((candidate) => row.id.startsWith(candidate)) ?? 'scsi',
-  );
+  const [{ chosen, bus }, bind] = useFields({
+    chosen: '',
+    bus: (diskBuses.find((candidate) => row.id.startsWith(candidate)) ?? 'scsi') as DiskBus,
+  });
   const other = useCall(kindOf(target).config, { node, vmid: Number(chosen) }, { enabled: chosen !== '' });
   const taken = new Set(Object.keys(other.data ?? {}));
   const family = row.id.replace(/\d+$/, '');
@@ -52,19 +55,19 @@ export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {
       <p className="ry-id">{volumeOf(row)?.volid}</p>
       <div className="ry-form-grid">
         <SelectField
-          id="target-guest"
+          {...bind('chosen', 'target-guest')}
           name="target-vmid"
           required
           label={t('disk.reassignTo')}
           problem={guests.length === 0 ? (unseenGuests?.text ?? t('disk.reassignNobody')) : undefined}
-          value={chosen}
-          onChange={setChosen}
           choices={[
             { value: '', label: t('disk.chooseGuest'), disabled: true },
             ...guests.map((guest) => ({ value: String(guest.vmid), label: labelOf(guest) })),
           ]}
         />
-        {other.data && type === 'qemu' ? <BusField bus={bus} freeKey={key} onChange={setBus} /> : null}
+        {other.data && type === 'qemu' ? (
+          <BusField bus={bus} freeKey={key} onChange={bind('bus').onChange} />
+        ) : null}
       </div>
       <p className="ry-subtle">{t('disk.reassignHelp')}</p>
     </FormDialog>

@@ -1,5 +1,5 @@
-import { useState } from 'react';
 import { ConfirmDialog } from '../../../../components/confirm-dialog.tsx';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { applyChange, type ConfigChange, changeRequest } from '../../config/apply-change.ts';
@@ -14,7 +14,7 @@ import { hasVolume, volumeOf } from '../hardware-model.ts';
 export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
   const t = useT();
   const unused = row.group === 'unused';
-  const [destroy, setDestroy] = useState(unused);
+  const [{ destroy }, bind] = useFields({ destroy: unused });
   // The `unlink` call takes no digest, and by now the key may name another volume than the dialog shows.
   const force: ConfigChange = destroy && hasVolume(row) && target.type === 'qemu' ? { force: '1' } : {};
   const change = { delete: row.id, ...force };
@@ -37,7 +37,7 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
       {hasVolume(row) ? <p className="ry-id">{volumeOf(row)?.volid}</p> : null}
       <p>{t(explanation)}</p>
       {hasVolume(row) && !unused && target.type === 'qemu' ? (
-        <CheckField id="destroy" label={t('hardware.alsoVolume')} value={destroy} onChange={setDestroy} />
+        <CheckField {...bind('destroy')} label={t('hardware.alsoVolume')} />
       ) : null}
     </ConfirmDialog>
   );

@@ -1,7 +1,7 @@
-import { useState } from 'react';
 import { kindOf } from '../../../../api/guest-kinds.ts';
 import { requestOf } from '../../../../api/request.ts';
-import { useStorages } from '../../../../api/volumes.ts';
+import { diskContentOf, useStorages } from '../../../../api/volumes.ts';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { NumberField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -13,10 +13,10 @@ import { volumeOf } from '../hardware-model.ts';
 /** Dialog for growing a disk, even while the guest is running. */
 export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
   const t = useT();
-  const [grow, setGrow] = useState('');
+  const [{ grow }, bind] = useFields({ grow: '' });
   const format = useFormat();
   const size = parseSize(volumeOf(row)?.size ?? '');
-  const { storages } = useStorages(target.node, target.type === 'lxc' ? 'rootdir' : 'images');
+  const { storages } = useStorages(target.node, diskContentOf(target));
   const storage = storages.find((entry) => volumeOf(row)?.volid.startsWith(`${entry.storage}:`));
   const free = storage?.avail ?? Number.POSITIVE_INFINITY;
   const { node, vmid, digest } = target;
@@ -31,11 +31,11 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
         vmid,
         disk: row.id,
         size: `+${grow.trim()}G`,
-        ...(digest ? { digest } : {}),
+        digest: digest || undefined,
       })}
     >
       <NumberField
-        id="grow"
+        {...bind('grow')}
         name="size"
         check={(text) => (Number(text) > 0 ? undefined : t('form.positive'))}
         warning={
@@ -46,8 +46,6 @@ export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {
         unit="GiB"
         required
         min={0}
-        value={grow}
-        onChange={setGrow}
       />
       <p className="ry-subtle">{t(target.type === 'lxc' ? 'container.growGuest' : 'disk.growGuest')}</p>
     </FormDialog>

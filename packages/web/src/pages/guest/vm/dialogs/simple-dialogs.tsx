@@ -2,8 +2,8 @@
 import { capabilitiesMachines } from '@ryokan/api/methods/node/node-capabilities.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { machineFields } from '@ryokan/api/schema/qemu-options.ts';
-import { useState } from 'react';
 import { useCall } from '../../../../api/query.ts';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../../../forms/fields.tsx';
 import { scsiControllers } from '../../../../forms/scsi-controllers.ts';
 import { useT } from '../../../../i18n/index.ts';
@@ -15,7 +15,7 @@ import type { DeviceDialogProps } from '../device-dialogs.tsx';
 export function BiosDialog({ row, target, entries, onClose }: DeviceDialogProps) {
   const t = useT();
   const before = row?.next.bios ?? 'seabios';
-  const [bios, setBios] = useState(before);
+  const [{ bios }, bind] = useFields({ bios: before });
   return (
     <ConfigDialog
       title={t('hardware.bios')}
@@ -24,15 +24,10 @@ export function BiosDialog({ row, target, entries, onClose }: DeviceDialogProps)
       onClose={onClose}
     >
       <SelectField
-        id="bios"
+        {...bind('bios')}
         label={t('hardware.bios')}
-        value={bios}
-        onChange={setBios}
         help={bios === 'ovmf' && !entries.has('efidisk0') ? t('hardware.needsEfidisk') : undefined}
-        choices={[
-          { value: 'seabios', label: 'SeaBIOS' },
-          { value: 'ovmf', label: 'OVMF (UEFI)' },
-        ]}
+        choices={{ seabios: 'SeaBIOS', ovmf: 'OVMF (UEFI)' }}
       />
     </ConfigDialog>
   );
@@ -42,7 +37,7 @@ export function MachineDialog({ row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const text = row?.next.machine;
   const before = readPropertyString(machineFields, text ?? '').value ?? {};
-  const [type, setType] = useState(before.type ?? 'pc');
+  const [{ type }, bind] = useFields({ type: before.type ?? 'pc' });
   const { data } = useCall(capabilitiesMachines, { node: target.node }, { staleTime: 600_000 });
   const versions = (data ?? []).map((entry) => entry.id);
   const listed = ['pc', 'q35', ...versions].includes(type);
@@ -55,11 +50,9 @@ export function MachineDialog({ row, target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <SelectField
-        id="machine"
+        {...bind('type', 'machine')}
         label={t('hardware.machine')}
         help={t('hardware.machineHelp')}
-        value={type}
-        onChange={setType}
         choices={[
           { value: 'pc', label: t('hardware.newest', { machine: 'i440fx' }) },
           { value: 'q35', label: t('hardware.newest', { machine: 'q35' }) },
@@ -73,7 +66,7 @@ export function MachineDialog({ row, target, onClose }: DeviceDialogProps) {
 export function ScsiDialog({ row, target, onClose }: DeviceDialogProps) {
   const t = useT();
   const before = row?.next.scsihw ?? 'lsi';
-  const [scsihw, setScsihw] = useState(before);
+  const [{ scsihw }, bind] = useFields({ scsihw: before });
   return (
     <ConfigDialog
       title={t('hardware.scsihw')}
@@ -81,13 +74,7 @@ export function ScsiDialog({ row, target, onClose }: DeviceDialogProps) {
       change={changeOf({ scsihw: before }, { scsihw })}
       onClose={onClose}
     >
-      <SelectField
-        id="scsihw"
-        label={t('hardware.scsihw')}
-        value={scsihw}
-        onChange={setScsihw}
-        choices={scsiControllers}
-      />
+      <SelectField {...bind('scsihw')} label={t('hardware.scsihw')} choices={scsiControllers} />
     </ConfigDialog>
   );
 }
@@ -104,7 +91,7 @@ export function PortDialog(props: DeviceDialogProps & { family: keyof typeof por
   const { title, help, preset } = ports[family];
   const key = row?.id ?? freeKey(family, new Set(entries.keys()));
   const before = row ? (row.next[row.id] ?? '') : '';
-  const [value, setValue] = useState(before || preset);
+  const [{ value }, bind] = useFields({ value: before || preset });
   return (
     <ConfigDialog
       title={t(title)}
@@ -114,14 +101,12 @@ export function PortDialog(props: DeviceDialogProps & { family: keyof typeof por
       onClose={onClose}
     >
       <TextField
-        id="port"
+        {...bind('value', 'port')}
         name={key ?? family}
         label={key ?? t(title)}
         help={t(help)}
         problem={key ? undefined : t('hardware.busFull')}
         mono
-        value={value}
-        onChange={setValue}
       />
     </ConfigDialog>
   );

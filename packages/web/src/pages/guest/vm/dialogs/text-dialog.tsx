@@ -1,4 +1,4 @@
-import { useState } from 'react';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { TextField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
@@ -14,11 +14,11 @@ export function TextDialog(props: DeviceDialogProps & { row: HardwareRow; config
   const t = useT();
   const { row, configKey: key = row.id } = props;
   const before = row.next[key] ?? '';
-  const [value, setValue] = useState(before);
+  const [{ value }, bind] = useFields({ value: before });
   const change = value.trim() === '' ? undefined : changeOf({ [key]: before }, { [key]: value });
   return (
     <ConfigDialog title={key} target={props.target} change={change} onClose={props.onClose}>
-      <TextField id="text" label={key} help={t('hardware.textHelp')} mono value={value} onChange={setValue} />
+      <TextField {...bind('value', 'text')} label={key} help={t('hardware.textHelp')} mono />
     </ConfigDialog>
   );
 }

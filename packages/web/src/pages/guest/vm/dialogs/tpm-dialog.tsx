@@ -1,6 +1,6 @@
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { tpmstateFields } from '@ryokan/api/schema/qemu-drive.ts';
-import { useState } from 'react';
+import { useFields } from '../../../../forms/core/use-fields.ts';
 import { SelectField } from '../../../../forms/fields.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -11,8 +11,7 @@ type Version = 'v2.0' | 'v1.2';
 
 export function TpmDialog({ target, onClose }: DeviceDialogProps) {
   const t = useT();
-  const [storage, setStorage] = useState('');
-  const [version, setVersion] = useState<Version>('v2.0');
+  const [{ storage, version }, bind] = useFields({ storage: '', version: 'v2.0' as Version });
   return (
     <ConfigDialog
       asTask
@@ -26,23 +25,11 @@ export function TpmDialog({ target, onClose }: DeviceDialogProps) {
       }
       onClose={onClose}
     >
-      <StorageField
-        id="storage"
-        label={t('tpm.storage')}
-        help={t('tpm.help')}
-        node={target.node}
-        value={storage}
-        onChange={setStorage}
-      />
+      <StorageField {...bind('storage')} label={t('tpm.storage')} help={t('tpm.help')} node={target.node} />
       <SelectField
-        id="tpm-version"
+        {...bind('version', 'tpm-version')}
         label={t('tpm.version')}
-        value={version}
-        onChange={(value) => setVersion(value as Version)}
-        choices={[
-          { value: 'v2.0', label: 'TPM 2.0' },
-          { value: 'v1.2', label: 'TPM 1.2' },
-        ]}
+        choices={{ 'v2.0': 'TPM 2.0', 'v1.2': 'TPM 1.2' }}
       />
     </ConfigDialog>
   );

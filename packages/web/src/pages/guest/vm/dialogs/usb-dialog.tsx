@@ -4,6 +4,8 @@ import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
 import { useState } from 'react';
 import { useCall } from '../../../../api/query.ts';
+import { useIsRoot } from '../../../../components/root-button.tsx';
+import { RadioOptions } from '../../../../forms/core/radio-options.tsx';
 import { type FieldValues, SchemaFields } from '../../../../forms/schema-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
@@ -11,7 +13,7 @@ import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
 import type { DeviceDialogProps } from '../device-dialogs.tsx';
 import { usbFieldTexts } from './field-texts.ts';
-import { HostChoice, MappingChoice, RadioOptions } from './host-choice.tsx';
+import { HostChoice, MappingChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';
 import { TextDialog } from './text-dialog.tsx';
 
@@ -32,12 +34,13 @@ function deviceSourceOf(values: FieldValues): DeviceSource {
 
 export function UsbDialog(props: DeviceDialogProps) {
   const t = useT();
+  const isRoot = useIsRoot();
   const { row, target, entries } = props;
   const key = row?.id ?? freeKey('usb', new Set(entries.keys()));
   const text = row ? (row.next[row.id] ?? '') : '';
   const before = readFields(usbFields, text);
   const [values, setValues] = useState<FieldValues>(before ?? {});
-  const [source, setSource] = useState<DeviceSource>(() => deviceSourceOf(values));
+  const [source, setSource] = useState<DeviceSource>(isRoot || row ? deviceSourceOf(values) : 'mapping');
   const { node } = target;
   const devices = useCall(hardwareUsb, { node });
   const mappings = useCall(usbMappings.list, { 'check-node': node });
@@ -69,6 +72,7 @@ export function UsbDialog(props: DeviceDialogProps) {
         ways={[
           {
             key: 'device',
+            disabled: !isRoot,
             label: t('usb.device'),
             help: t('usb.deviceHelp'),
             body: (
@@ -88,6 +92,7 @@ export function UsbDialog(props: DeviceDialogProps) {
           },
           {
             key: 'port',
+            disabled: !isRoot,
             label: t('usb.port'),
             help: t('usb.portHelp'),
             body: (

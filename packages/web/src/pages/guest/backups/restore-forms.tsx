@@ -1,0 +1,199 @@
+/** One form for each mode of the restore dialog. They are hooks, so that the dialog stays open when the mode changes. */
+
+import type { ParamsOf } from '@ryokan/api/method.ts';
+import { backupRestoreConfig, backupRestoreDisk } from '@ryokan/api/methods/backup/backup-restore.ts';
+import { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
+import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import type { GuestRef } from '../../../api/guest-kinds.ts';
+import { useResources } from '../../../api/hooks.ts';
+import { requestOf } from '../../../api/request.ts';
+import { diskContentOf, useTargetStorages } from '../../../api/volumes.ts';
+import { Alert } from '../../../components/feedback/alert.tsx';
+import { useChoice, useShownState } from '../../../forms/core/shown-state.ts';
+import type { StepProps } from '../../../forms/core/step-dialog.tsx';
+import { useFields } from '../../../forms/core/use-fields.ts';
+import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
+import { usePoolField } from '../../../forms/pool-field.tsx';
+import { useNewVmid } from '../../../forms/vmid-field.tsx';
+import { useT } from '../../../i18n/index.ts';
+import { useStorageWarning } from './restore-access.ts';
+import { nodesThatCanRead, originalStorages } from './restore-target.ts';
+import { useVolumeSizes } from './volume-sizes.tsx';
+
+export interface Backup {
+  /** The guest that the backup belongs to. Its `node` can read the backup. */
+  readonly guest: GuestRef;
+  readonly volume: string;
+  /** The config of the guest in the backup. */
+  readonly config: string;
+}
+
+/** `page` is the page that the toast links to after the restore. */
+type RestoreForm = StepProps & { readonly page: string };
+
+function useStorage({ guest, config }: Backup, node: string) {
+  const t = useT();
+  const { storages, loaded } = useTargetStorages(node, diskContentOf(guest));
+  const names = storages.map(({ storage }) => storage);
+  const warning = useStorageWarning(node, originalStorages(config), names);
+  const [storage, setStorage] = useChoice(['', ...names]);
+  const field = (
+    <SelectField
+      id="storage"
+      name={['storage', 'target-storage']}
+      label={t('clone.storage')}
+      warning={storage === '' && loaded ? warning : undefined}
+      value={storage}
+      onChange={setStorage}
+      empty={t('backup.sameStorage')}
+      choices={names}
+    />
+  );
+  return [storage || undefined, field] as const;
+}
+
+/** The part that is the same for a new guest and an overwritten one. */
+function useWholeGuest(
+  backup: Backup,
+  params: ParamsOf<typeof qemuCreate> & Partial<ParamsOf<typeof lxcCreate>>,
+) {
+  const t = useT();
+  const { guest, volume } = backup;
+  const [storage, storageField] = useStorage(backup, params.node);
+  const sizes = useVolumeSizes(guest.node, volume, guest.type === 'lxc');
+  const supportsLive = guest.type === 'qemu' && isDeduplicated(volume);
+  const [live, setLive] = useShownState(supportsLive, false);
+  const [start, setStart] = useShownState(!live, false);
+  const options = { ...params, start, storage };
+  return {
+    page: `${params.vmid}/summary`,
+    request:
+      guest.type === 'lxc'
+        ? requestOf(lxcCreate, {
+            ...options,
+            ...sizes.paramsFor(storage ?? ''),
+            ostemplate: volume,
+            restore: true,
+          })
+        : requestOf(qemuCreate, { ...options, archive: volume, 'live-restore': live || undefined }),
+    children: (
+      <>
+        {storageField}
+        {sizes.fields}
+        {supportsLive ? (
+          <CheckField
+            id="live"
+            label={t('backup.live')}
+            help={t('backup.liveHelp')}
+            value={live}
+            onChange={setLive}
+          />
+        ) : null}
+        {live ? null : (
+          <CheckField id="start" label={t('backup.startAfter')} value={start} onChange={setStart} />
+        )}
+      </>
+    ),
+  };
+}
+
+export function useNewGuestForm(backup: Backup): RestoreForm {
+  const t = useT();
+  const { node: source, vmid } = backup.guest;
+  const { rows } = useResources();
+  const nodes = rows.filter(({ type }) => type === 'node');
+  const targets = nodesThatCanRead(rows, source, backup.volume);
+  const [node, setNode] = useChoice(targets, source);
+  const exists = rows.some((row) => row.vmid === vmid);
+  const { newid, isFree, vmidField } = useNewVmid(exists ? undefined : vmid);
+  const pool = usePoolField(vmid, newid);
+  const form = useWholeGuest(backup, {
+    node,
+    vmid: Number(newid),
+    ...pool.params,
+    unique: exists || undefined,
+  });
+  const children = (
+    <>
+      {nodes.length > 1 ? (
+        <SelectField
+          id="node"
+          label={t('clone.target')}
+          help={targets.length === 1 ? t('backup.onlyNode', { node }) : undefined}
+          value={node}
+          onChange={setNode}
+          choices={targets}
+        />
+      ) : null}
+      {vmidField}
+      {pool.field}
+      {form.children}
+    </>
+  );
+  return { ...form, ready: isFree, children };
+}
+
+export function useOverwriteForm(backup: Backup, when: string): RestoreForm {
+  const t = useT();
+  const { node, vmid } = backup.guest;
+  const [{ removesFirst }, bind] = useFields({ removesFirst: false });
+  const [keepDays, setKeepDays] = useShownState(!removesFirst, '3');
+  const oldDisks = removesFirst ? { 'remove-first': true } : { 'keep-replaced': Number(keepDays) || 0 };
+  const form = useWholeGuest(backup, { node, vmid, force: true, ...oldDisks });
+  const children = (
+    <>
+      <Alert isInline variant="warning" title={t('backup.restoreLoses', { when })} />
+      <CheckField
+        {...bind('removesFirst', 'remove-first')}
+        label={t('backup.removeFirst')}
+        help={t('backup.removeFirstHelp')}
+      />
+      {removesFirst ? null : (
+        <NumberField
+          id="keep-replaced"
+          required
+          label={t('backup.keepReplaced')}
+          help={t('backup.keepReplacedHelp')}
+          min={0}
+          max={365}
+          value={keepDays}
+          onChange={setKeepDays}
+        />
+      )}
+      {form.children}
+    </>
+  );
+  return { ...form, ready: keepDays.trim() !== '', children };
+}
+
+export function useDiskForm(backup: Backup): RestoreForm {
+  const t = useT();
+  const { node, vmid } = backup.guest;
+  const disks = [...backup.config.matchAll(/^#qmdump#map:([^:]+):/gm)].map(([, key = '']) => key);
+  const [disk, setDisk] = useChoice(disks);
+  const [storage, storageField] = useStorage(backup, node);
+  return {
+    page: `${vmid}/hardware`,
+    ready: disk !== '',
+    request: requestOf(backupRestoreDisk, {
+      node,
+      vmid,
+      volume: backup.volume,
+      disk,
+      'target-storage': storage,
+    }),
+    children: (
+      <>
+        <SelectField id="disk" label={t('backup.disk')} value={disk} onChange={setDisk} choices={disks} />
+        {storageField}
+      </>
+    ),
+  };
+}
+
+export const configForm = ({ guest: { node, vmid }, volume }: Backup): RestoreForm => ({
+  page: `${vmid}/summary`,
+  request: requestOf(backupRestoreConfig, { node, vmid, volume }),
+  children: null,
+});
