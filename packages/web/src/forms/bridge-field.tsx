@@ -47,7 +47,7 @@ export function BridgeField(props: {
     <>
       <SelectField
         id={props.id}
-        label={t('hardware.bridge')}
+        label={t('word.bridge')}
         value={props.value}
         onChange={props.onChange}
         help={

@@ -21,7 +21,7 @@ export function NatBridgeDialog(props: {
   return (
     <FormDialog
       title={t('natBridge.title')}
-      submit={t('natBridge.create')}
+      submit={t('word.create')}
       rules={rulesOf(nodeNatBridge)}
       ready={iface !== ''}
       failed=""
@@ -35,7 +35,7 @@ export function NatBridgeDialog(props: {
       }}
     >
       <p>{t('natBridge.explain')}</p>
-      <TextField {...bind('iface', 'nat-iface')} label={t('natBridge.name')} required mono trim />
+      <TextField {...bind('iface', 'nat-iface')} label={t('column.name')} required mono trim />
       <TextField
         {...bind('cidr', 'nat-cidr')}
         label={t('natBridge.cidr')}

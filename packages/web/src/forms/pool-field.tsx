@@ -46,7 +46,7 @@ export function usePoolField(sourceVmid: number | undefined, newVmid: string) {
   return {
     params: pool === '' ? {} : { pool },
     field: pools.some(Boolean) ? (
-      <SelectField id="pool" label={t('wizard.pool')} value={pool} onChange={setPool} choices={choices} />
+      <SelectField id="pool" label={t('word.pool')} value={pool} onChange={setPool} choices={choices} />
     ) : null,
   };
 }

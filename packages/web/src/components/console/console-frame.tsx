@@ -35,7 +35,7 @@ export function ConsoleFrame(props: {
   const { status, message } = props;
   return (
     <div className="ry-console" ref={frame}>
-      <div className="ry-console-bar" role="toolbar" aria-label={t('console.toolbar')}>
+      <div className="ry-console-bar" role="toolbar" aria-label={t('word.console')}>
         {props.toolbar}
         <Button variant="secondary" size="sm" onClick={() => void toggleFull()}>
           {full ? t('console.leaveFull') : t('console.full')}

@@ -98,7 +98,7 @@ function AddressForm(props: Address & { digest: string | undefined }) {
       </div>
       <div>
         <Button type="submit" variant="secondary" isLoading={busy} isDisabled={busy || !ready}>
-          {t('templates.saveUrl')}
+          {t('action.save')}
         </Button>
       </div>
     </Form>

@@ -75,7 +75,7 @@ export function CatalogueTable(props: {
           },
           {
             key: 'version',
-            title: t('templates.version'),
+            title: t('word.version'),
             width: '8rem',
             wide: true,
             sort: (row) => row.version,
@@ -83,7 +83,7 @@ export function CatalogueTable(props: {
           },
           {
             key: 'headline',
-            title: t('templates.about'),
+            title: t('word.details'),
             wide: true,
             sort: headlineOf,
             render: (row) => <span title={headlineOf(row)}>{headlineOf(row)}</span>,
@@ -101,7 +101,7 @@ export function CatalogueTable(props: {
                   aria-label={t('templates.downloadOf', { template: row.template })}
                   onClick={() => props.onDownload(row)}
                 >
-                  {t('download.start')}
+                  {t('word.download')}
                 </Button>
               ),
           },
@@ -126,7 +126,7 @@ function Details({ template }: { template: OfferedTemplate }) {
               {template.template}
             </span>,
           ],
-          [t('templates.version'), template.version],
+          [t('word.version'), template.version],
           [t('templates.section'), template.section],
           [t('templates.architecture'), template.architecture],
           [t('templates.maintainer'), template.maintainer],

@@ -14,12 +14,12 @@ import { useWizardStorages } from './storage-field.tsx';
 import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
 
 const steps: readonly WizardStepDefinition<ContainerStep>[] = [
-  { key: 'general', title: 'wizard.general', content: <GeneralStep /> },
+  { key: 'general', title: 'word.general', content: <GeneralStep /> },
   { key: 'template', title: 'newct.template', content: <TemplateStep /> },
-  { key: 'disks', title: 'wizard.disks', content: <DisksStep /> },
-  { key: 'cpu', title: 'wizard.cpu', content: <CpuStep /> },
-  { key: 'memory', title: 'wizard.memory', content: <MemoryStep /> },
-  { key: 'network', title: 'wizard.network', content: <NetworkStep /> },
+  { key: 'disks', title: 'word.disks', content: <DisksStep /> },
+  { key: 'cpu', title: 'column.cpu', content: <CpuStep /> },
+  { key: 'memory', title: 'column.memory', content: <MemoryStep /> },
+  { key: 'network', title: 'word.network', content: <NetworkStep /> },
   { key: 'dns', title: 'newct.dns', content: <DnsStep /> },
 ];
 

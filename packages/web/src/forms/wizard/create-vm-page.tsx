@@ -16,13 +16,13 @@ import { useWizard, vmModel } from './vm/vm-model.ts';
 import { WizardPage, type WizardStepDefinition } from './wizard-page.tsx';
 
 const steps: readonly WizardStepDefinition<StepKey>[] = [
-  { key: 'general', title: 'wizard.general', content: <GeneralStep /> },
+  { key: 'general', title: 'word.general', content: <GeneralStep /> },
   { key: 'os', title: 'wizard.os', content: <OsStep /> },
   { key: 'system', title: 'wizard.system', content: <SystemStep /> },
-  { key: 'disks', title: 'wizard.disks', content: <DisksStep /> },
-  { key: 'cpu', title: 'wizard.cpu', content: <CpuStep /> },
-  { key: 'memory', title: 'wizard.memory', content: <MemoryStep /> },
-  { key: 'network', title: 'wizard.network', content: <NetworkStep /> },
+  { key: 'disks', title: 'word.disks', content: <DisksStep /> },
+  { key: 'cpu', title: 'column.cpu', content: <CpuStep /> },
+  { key: 'memory', title: 'column.memory', content: <MemoryStep /> },
+  { key: 'network', title: 'word.network', content: <NetworkStep /> },
 ];
 
 export default function CreateVmPage() {

@@ -60,7 +60,7 @@ export function GeneralFields({ wizard, children }: { wizard: GuestWizard; child
       {pools.some(({ value }) => value) ? (
         <SelectField
           {...bind('pool')}
-          label={t('wizard.pool')}
+          label={t('word.pool')}
           problem={problemText(problems, 'pool')}
           choices={pools}
         />

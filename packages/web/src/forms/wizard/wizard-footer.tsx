@@ -98,16 +98,16 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
           onClick={() => onGo(steps[(index < 0 ? steps.length : index) - 1] ?? step)}
           isDisabled={index === 0 || busy}
         >
-          {t('wizard.back')}
+          {t('word.back')}
         </Button>
         {step === 'confirm' ? (
           <Button onClick={() => void create()} isLoading={busy} isDisabled={busy}>
-            {t('wizard.create')}
+            {t('word.create')}
           </Button>
         ) : (
           <>
             <Button onClick={next} isDisabled={busy}>
-              {t('wizard.next')}
+              {t('word.next')}
             </Button>
             {/* The create-with-defaults button is hidden on the first step. The user must still choose the OS or template on the second step, which is the only choice without a default. */}
             {index > 0 ? (

@@ -85,7 +85,7 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
     { label: 'portForward.title', words: 'nat ポート転送 ポートフォワーディング' },
   ],
   'node/system': [
-    { label: 'system.dnsServers' },
+    { label: 'word.dnsServers' },
     { label: 'system.searchDomain', words: 'dns' },
     { label: 'system.hosts' },
     { label: 'system.timeZone', words: 'timezone' },
@@ -102,7 +102,7 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
     { label: 'hardware.processors', words: 'cpu cores コア' },
     { label: 'hardware.disk' },
     { label: 'hardware.cdrom', words: 'iso' },
-    { label: 'hardware.network', words: 'nic vlan' },
+    { label: 'word.networkDevice', words: 'nic vlan' },
     { label: 'hardware.bios', words: 'uefi' },
     { label: 'hardware.display' },
     { label: 'hardware.usb' },

@@ -99,7 +99,7 @@ export function guestEntries(
 
 export function groupEntries(t: Translate, rows: readonly Resource[], onGo: (path: string) => void): Entry[] {
   return groupings.flatMap((by) => {
-    const hint = t(by === 'pool' ? 'group.pool' : 'guest.tags');
+    const hint = t(by === 'pool' ? 'word.pool' : 'guest.tags');
     return guestGroups(rows, by)
       .filter(([name]) => name !== '')
       .map(

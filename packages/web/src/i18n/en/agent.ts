@@ -16,9 +16,7 @@ export const agent = {
     'The guest agent is required for IP addresses, clean shutdowns and consistent snapshots. Install and start it in the guest:',
   'agent.installWindows':
     'The guest agent is required for IP addresses, clean shutdowns and consistent snapshots. Install it in the guest from the virtio-win ISO (guest-agent folder).',
-  'agent.kernel': 'Kernel',
   'agent.needsRunning': 'Available as soon as the guest has started the agent.',
-  'agent.newPassword': 'New password',
   'agent.noNetDevices': 'The guest has no network interfaces.',
   'agent.noFileSystems': 'The guest reports no file systems.',
   'agent.nobody': 'No users are logged in.',

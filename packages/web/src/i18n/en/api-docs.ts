@@ -1,6 +1,5 @@
 /** English strings for the API reference. */
 export const apiDocs = {
-  'apiDocs.about': 'Details',
   'apiDocs.always': 'always present',
   'apiDocs.answers': 'Responses',
   'apiDocs.answersText':
@@ -14,7 +13,6 @@ export const apiDocs = {
   'apiDocs.countOf': '{{shown}} of {{count}} operations',
   'apiDocs.default': 'Default: {{value}}',
   'apiDocs.defaultKey': '{{name}}= can be omitted',
-  'apiDocs.description': 'Description',
   'apiDocs.download': 'OpenAPI document',
   'apiDocs.either': '{{left}} or {{right}}',
   'apiDocs.errorsText':
@@ -54,11 +52,9 @@ export const apiDocs = {
   'apiDocs.propertyString': 'key=value,…',
   'apiDocs.required': 'required',
   'apiDocs.requires': 'Requires {{name}}',
-  'apiDocs.result': 'Result',
   'apiDocs.resultNothing': 'None (null)',
   'apiDocs.resultTask': 'Task ID (UPID)',
   'apiDocs.search': 'Path, keyword or command',
-  'apiDocs.task': 'Task',
   'apiDocs.taskType': 'Runs as a task of type {{type}}; the response is sent before the task ends',
   'apiDocs.tasksText':
     'Long-running operations return a task ID immediately. Poll GET /nodes/{node}/tasks/{upid}/status for the result.',

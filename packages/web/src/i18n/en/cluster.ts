@@ -10,11 +10,9 @@ export const cluster = {
   'cluster.create': 'Create cluster',
   'cluster.createAbout':
     'This node becomes the first node of the cluster. Its guests keep running, and its configuration becomes that of the cluster.',
-  'cluster.createNow': 'Create',
   'cluster.database': 'Database',
   'cluster.evenNodes':
     'With an even number of nodes, the newest node has no vote. Add another node or a witness so that the cluster can tolerate more failures.',
-  'cluster.fingerprint': 'Fingerprint',
   'cluster.fingerprintHelp': 'SHA-256 fingerprint of the certificate of that node.',
   'cluster.fingerprintWrong': 'Enter 32 pairs of hexadecimal digits, separated by colons.',
   'cluster.follower': 'Follower',
@@ -101,7 +99,6 @@ export const cluster = {
   'ha.endMaintenance': 'End maintenance mode',
   'ha.endMaintenanceFailed': 'The maintenance mode of {{node}} could not be ended',
   'ha.fullAfter': '{{percent}} of the memory of {{node}} would be assigned to guests',
-  'ha.guest': 'Guest',
   'ha.guestHelp': 'Its disks must be on shared storage or replicated, so that other nodes can run it.',
   'ha.help.disabled': 'The guest is stopped. If its node fails, it is not recovered.',
   'ha.help.ignored': 'High availability does not manage the guest.',
@@ -131,7 +128,6 @@ export const cluster = {
   'ha.seconds': 'Failover (s)',
   'ha.outageLimit': 'Outage limit (s)',
   'ha.noOutageLimit': 'No limit',
-  'ha.target': 'Target node',
   'ha.whatIf': 'Simulate failure',
   'ha.whatIfTitle': 'If {{node}} fails now',
 } as const;

@@ -12,7 +12,6 @@ export const containerWizard = {
   'newct.hasKeys_one': '{{count}} SSH key',
   'newct.hasKeys_other': '{{count}} SSH keys',
   'newct.hasNoLogin': 'No password or SSH key',
-  'newct.hasPassword': 'Password',
   'newct.hostnameHelp': 'Default: {{name}}',
   'newct.ipv4Cidr': 'IPv4 address/prefix',
   'newct.ipv6Cidr': 'IPv6 address/prefix',
@@ -30,8 +29,6 @@ export const containerWizard = {
   'newct.noTemplate': 'No templates available. Add one below.',
   'newct.off': 'Off',
   'newct.on': 'On',
-  'newct.password': 'Password',
-  'newct.passwordAgain': 'Confirm password',
   'newct.privilegedTitle': 'Privileged containers are not isolated from the node',
   'newct.privilegedWarning':
     'Root in the container is also root on the node. A process that escapes from the container has full control of the node. Use privileged containers only for software that you trust as much as the node itself.',

@@ -44,7 +44,6 @@ export const container = {
   'container.features': 'Features',
   'container.fuse': 'FUSE',
   'container.fuseHelp': 'Allows FUSE file systems. A file system that hangs can block snapshots and backups.',
-  'container.gateway': 'Gateway',
   'container.growGuest': 'The file system is resized automatically.',
   'container.hasConsole': 'Console device',
   'container.hostManaged': 'Host-managed IP configuration',
@@ -69,7 +68,6 @@ export const container = {
   'container.moveCancel':
     'Progress is shown on this page. If you cancel, the volume stays on its current storage.',
   'container.mtuOfBridge': 'Same as bridge',
-  'container.nameServers': 'DNS servers',
   'container.nameServersHelp': "Space-separated. Leave empty to use the node's settings.",
   'container.nesting': 'Nesting',
   'container.nestingHelp':

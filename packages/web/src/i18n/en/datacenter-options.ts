@@ -1,19 +1,15 @@
 /** English strings for the Options page of the datacenter. */
 export const datacenterOptions = {
   'dc.option': 'Option',
-  'dc.value': 'Value',
   'dc.edit': 'Edit: {{option}}',
   'dc.saved': 'Saved: {{option}}',
   'dc.reset': 'Reset to default',
-  'dc.notSet': 'Not set',
   'dc.unlimited': 'No limit',
   'dc.unrestricted': 'No restrictions',
   'dc.noComma': 'The value must not contain a comma.',
   'dc.noEffect': 'Ryokan stores this value for other API clients, but does not act on it.',
-  'dc.groupGeneral': 'General',
   'dc.groupSecurity': 'Security',
   'dc.groupStored': 'Stored for compatibility, without effect in Ryokan',
-  'dc.notes': 'Notes',
   'dc.proxy': 'HTTP proxy',
   'dc.proxyHelp': 'Used for downloads, container registries, updates, ACME and webhooks.',
   'dc.catalog': 'Template catalog',
@@ -55,7 +51,6 @@ export const datacenterOptions = {
   'dc.insecure': 'Unencrypted',
   'dc.insecureWarning':
     'The memory and disks of guests can be read on the network. Use this only on a private network.',
-  'dc.network': 'Network',
   'dc.networkHelp': 'Each node needs an address in this network. Leave empty to use the cluster network.',
   'dc.useNetwork': 'Use {{network}}',
   'dc.replicationUnset': 'Migration network, copies of up to 60 minutes for failover',
@@ -95,7 +90,6 @@ export const datacenterOptions = {
   'dc.webauthn': 'Security keys (WebAuthn)',
   'dc.webauthnUnset': 'Bound to the host name in the browser',
   'dc.webauthnName': 'Display name',
-  'dc.webauthnDomain': 'Domain',
   'dc.webauthnOrigin': 'URL of the Web UI',
   'dc.webauthnSubdomains': 'Allow subdomains',
   'dc.webauthnWarning':

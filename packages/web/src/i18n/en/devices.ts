@@ -144,7 +144,6 @@ export const devices = {
   'tpm.add': 'Add TPM state',
   'tpm.help': 'Windows 11 requires version 2.0. The TPM state is stored in a small volume.',
   'tpm.storage': 'TPM storage',
-  'tpm.version': 'Version',
   'usb.device': 'USB vendor/device ID',
   'usb.deviceHelp': 'The device is recognized in any port.',
   'usb.none': 'No USB devices are connected to this node.',
@@ -161,7 +160,6 @@ export const devices = {
   'watchdog.pause': 'Pause',
   'watchdog.poweroff': 'Power off',
   'watchdog.reset': 'Reset',
-  'watchdog.shutdown': 'Shut down',
   'hibernate.body':
     'Writes up to {{size}} of memory to a storage and then stops the guest. The next start resumes it from there. Until then its configuration is locked.',
   'hibernate.storage': 'State storage',

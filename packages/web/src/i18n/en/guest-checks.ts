@@ -59,7 +59,6 @@ export const guestChecks = {
   'remove.noVolumes': 'This guest has no volumes.',
   'remove.purge': 'Remove from backup jobs, replication, HA and permissions',
   'remove.purgeHelp': 'Otherwise they apply to the next guest that uses this VMID.',
-  'remove.title': 'Remove {{name}}?',
   'remove.type': 'Enter {{vmid}} to confirm',
   'remove.unreferenced': 'Delete unreferenced volumes owned by this guest',
   'remove.unreferencedHelp': 'Searches all storages for volumes with this VMID.',

@@ -43,8 +43,6 @@ export const guestProtection = {
   'replication.addTitle': 'Replicate {{name}}',
   'bootTest.booted': 'Booted in',
   'bootTest.noScreenshot': 'No screenshot is available. Only that of the last test of a VM is kept.',
-  'bootTest.reason': 'Reason',
-  'bootTest.result': 'Result',
   'bootTest.screenshot': 'Screen of the guest at the end of the test',
   'bootTest.time': 'Tested',
   'coverage.ageUnchecked': 'Age not checked',

@@ -25,7 +25,6 @@ export const guest = {
   'console.setClipboard': 'Copy to guest clipboard',
   'console.shellLabel': 'Shell of {{node}}',
   'console.terminalLabel': '{{device}} of {{name}}',
-  'console.toolbar': 'Console',
   'console.type': 'Type text',
   'console.waiting': 'Connection lost. Reconnecting…',
   'guest.actionFailed': '{{action}} failed for {{name}}',

@@ -1,7 +1,6 @@
 /** English strings for HA rules and load balancing. */
 export const haRules = {
   'haRules.active': 'Active',
-  'haRules.addRule': 'Add rule',
   'haRules.apart': 'Keep on different nodes',
   'haRules.arm': 'Arm HA',
   'haRules.balance': 'Load balancing',
@@ -11,7 +10,6 @@ export const haRules = {
   'haRules.balanceTitle_one': 'Migrate {{count}} guest?',
   'haRules.balanceTitle_other': 'Migrate {{count}} guests?',
   'haRules.balanced': 'No migrations are recommended.',
-  'haRules.disabled': 'Disabled',
   'haRules.disarm': 'Disarm HA',
   'haRules.waitsForNodes': 'Waiting for {{nodes}} to return. Recovery begins in {{seconds}} s.',
   'haRules.recoverNow': 'Recover now',
@@ -21,7 +19,6 @@ export const haRules = {
     'Until HA is armed again, no node is fenced and no guest is recovered. Use it for work on the network of the cluster. Guests keep running.',
   'haRules.editRule': 'Edit rule {{rule}}',
   'haRules.failed': 'Failed to change high availability',
-  'haRules.guest': 'Guest',
   'haRules.imbalance': 'Imbalance between the nodes: {{percent}}.',
   'haRules.imbalanceAfter': 'Imbalance afterwards',
   'haRules.isDisarmed': 'High availability is disarmed: guests of a failed node are not recovered.',
@@ -31,7 +28,6 @@ export const haRules = {
   'haRules.noEffect': 'No effect',
   'haRules.noRules': 'No rules',
   'haRules.noRulesBody': 'Rules select nodes for guests, or keep guests together or apart.',
-  'haRules.nodes': 'Nodes',
   'haRules.onlyOn': 'Only on {{nodes}}',
   'haRules.preferred': 'Preferred node',
   'haRules.preferredNone': 'No preference',
@@ -41,9 +37,7 @@ export const haRules = {
   'haRules.removeRuleBody': 'HA may then start the guests on other nodes.',
   'haRules.resources': 'Resources',
   'haRules.rule': 'Rule',
-  'haRules.rules': 'Rules',
   'haRules.strict': 'Strict',
   'haRules.strictHelp': 'Never run on other nodes, even if these are down.',
-  'haRules.target': 'Target node',
   'haRules.together': 'Keep on the same node',
 } as const;

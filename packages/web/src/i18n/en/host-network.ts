@@ -1,6 +1,5 @@
 /** English strings for editing and applying a node's network configuration. */
 export const hostNetwork = {
-  'hostNetwork.add': 'Add',
   'hostNetwork.activePorts': 'Active ports: {{ports}}',
   'hostNetwork.addTitle': 'Add: {{type}}',
   'hostNetwork.answerFailed': 'Failed to keep or revert the network change',
@@ -14,11 +13,9 @@ export const hostNetwork = {
   'hostNetwork.autostart': 'Start automatically',
   'hostNetwork.bondPorts': 'Bond ports',
   'hostNetwork.bridgePorts': 'Bridge ports',
-  'hostNetwork.comment': 'Comment',
   'hostNetwork.currentProblems': 'Problems in the current network configuration',
   'hostNetwork.defaultMode': 'Default (balance-rr)',
   'hostNetwork.dhcp': 'IPv4 address from DHCP',
-  'hostNetwork.discard': 'Discard',
   'hostNetwork.discardFailed': 'Failed to discard the pending changes',
   'hostNetwork.editTitle': 'Edit {{iface}}',
   'hostNetwork.elsewhere':
@@ -44,14 +41,12 @@ export const hostNetwork = {
   'hostNetwork.diffCounts': 'Lines added: {{added}}, removed: {{removed}}',
   'hostNetwork.pending': 'Pending changes',
   'hostNetwork.picture': 'Network overview',
-  'hostNetwork.port': 'Port',
   'hostNetwork.prepare': 'Prepare changes',
   'hostNetwork.rawDevice': 'VLAN raw device',
   'hostNetwork.readOnly': 'The network configuration is read-only',
   'hostNetwork.remaining': 'The node is reachable. {{seconds}} seconds until the change is reverted',
   'hostNetwork.removeBody': 'The interface is removed when you apply the pending changes.',
   'hostNetwork.removeTitle': 'Remove {{iface}}?',
-  'hostNetwork.revert': 'Revert',
   'hostNetwork.reverting': 'Restoring the previous configuration',
   'hostNetwork.silent': '{{target}} does not respond',
   'hostNetwork.sameVlan': 'Management and storage need different VLAN IDs.',
@@ -68,7 +63,6 @@ export const hostNetwork = {
     'The node does not respond at this address. The previous configuration is restored unless you confirm.',
   'hostNetwork.type.alias': 'Alias',
   'hostNetwork.type.bond': 'Bond',
-  'hostNetwork.type.bridge': 'Bridge',
   'hostNetwork.type.eth': 'Ethernet',
   'hostNetwork.type.ovsBond': 'Open vSwitch bond',
   'hostNetwork.type.ovsBridge': 'Open vSwitch bridge',
@@ -90,10 +84,8 @@ export const hostNetwork = {
   'portForward.add': 'Forward a port',
   'portForward.none':
     'No forwarded ports. Forward a port of this node to reach a guest from other computers.',
-  'portForward.guest': 'Guest',
   'portForward.port': 'Port on the node',
   'portForward.guestPort': 'Port in the guest',
-  'portForward.protocol': 'Protocol',
   'portForward.portHelp': 'Leave empty to use a free port.',
   'portForward.badPort': 'Enter a port from 1 to 65535.',
   'portForward.exposure':

@@ -2,10 +2,8 @@
 export const importing = {
   'import.allKept': 'The entire configuration is supported.',
   'import.begin': 'Import',
-  'import.netDevice': 'Network device',
   'import.netDeviceCount_one': '{{count}} network device',
   'import.netDeviceCount_other': '{{count}} network devices',
-  'import.netDevices': 'Network',
   'import.change': 'VM configuration',
   'import.choose': 'Select a file',
   'import.controller': 'SCSI controller',
@@ -13,7 +11,6 @@ export const importing = {
   'import.devices': 'Other devices',
   'import.diskCount_one': '{{count}} disk, {{size}}',
   'import.diskCount_other': '{{count}} disks, {{size}}',
-  'import.disks': 'Disks',
   'import.emptyDisk': 'New empty disk',
   'import.failed': 'Failed to start the import',
   'import.file': 'File',

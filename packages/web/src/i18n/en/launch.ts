@@ -1,17 +1,10 @@
 /** English strings for launching guests from an image. */
 export const launch = {
   'launch.submit': 'Launch',
-  'launch.name': 'Name',
   'launch.displayName': 'Display name (optional)',
   'launch.count': 'Number of guests',
   'launch.image': 'Image',
-  'launch.size': 'Size',
-  'launch.node': 'Node',
-  'launch.storage': 'Storage',
-  'launch.bridge': 'Bridge',
-  'launch.automatic': 'Automatic',
   'launch.vms': 'Virtual machines',
-  'launch.containers': 'Containers',
   'launch.templates': 'Templates',
   'launch.sizeOfTemplate': 'Same as the template',
   'launch.sizeWithDisk': '{{cores}} vCPU, {{memory}} GiB memory, {{disk}} GiB disk',

@@ -4,7 +4,6 @@ export const mappings = {
   'mappings.another': 'Add another',
   'mappings.edit': 'Edit mapping: {{name}}',
   'mappings.entries': 'Mapped to',
-  'mappings.kind': 'Type',
   'mappings.mdev': 'Use with mediated devices',
   'mappings.mdevHelp': 'Each guest gets a virtual part of the device (vGPU) instead of the entire device.',
   'mappings.nameHelp':

@@ -6,7 +6,6 @@ export const metrics = {
   'metrics.bucket': 'Bucket',
   'metrics.compression': 'Compression',
   'metrics.editTitle': 'Edit {{name}}',
-  'metrics.enabled': 'Enabled',
   'metrics.enabledHelp': 'The connection is tested before an enabled server is saved.',
   'metrics.headers': 'HTTP headers (JSON)',
   'metrics.keepCredential': 'Leave empty to keep the stored value.',
@@ -17,9 +16,7 @@ export const metrics = {
   'metrics.noneBody':
     'Add an InfluxDB, Graphite or OpenTelemetry server, and each node sends its metrics there every ten seconds.',
   'metrics.organization': 'Organization',
-  'metrics.path': 'Path',
   'metrics.pathPrefix': 'API path prefix',
-  'metrics.port': 'Port',
   'metrics.problem': 'Problem',
   'metrics.prometheusConfig': 'Add to prometheus.yml',
   'metrics.prometheusIntro':
@@ -27,20 +24,12 @@ export const metrics = {
   'metrics.prometheusRules':
     'The manual (Metrics) explains the certificate file and has example alert rules.',
   'metrics.prometheusToken': 'Create the API token on a node',
-  'metrics.protocol': 'Protocol',
   'metrics.removeBody': 'The nodes no longer send metrics to it. The data on the server is kept.',
   'metrics.removeCredential': 'Remove the stored credentials',
-  'metrics.removeTitle': 'Remove {{name}}?',
-  'metrics.server': 'Server',
   'metrics.servers': 'Metric servers',
-  'metrics.state.disabled': 'Disabled',
   'metrics.state.failing': 'Failing',
   'metrics.state.ok': 'Sending',
   'metrics.state.unknown': 'Unknown',
   'metrics.state.waiting': 'Waiting',
-  'metrics.submit': 'Add',
   'metrics.timeout': 'Timeout (seconds)',
-  'metrics.token': 'Token',
-  'metrics.type': 'Type',
-  'metrics.verify': 'Verify certificate',
 } as const;

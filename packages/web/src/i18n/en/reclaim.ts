@@ -28,7 +28,6 @@ export const reclaim = {
     'These disks and backups take up to {{size}}. Deduplicated backups free less, because they share data.',
   'reclaim.useProposal': 'Keep 7 daily, 4 weekly and 6 monthly backups',
   'reclaim.active': 'May be in use',
-  'reclaim.kindUnknown': 'Disk',
   'reclaim.lastWrite': 'Last write',
   'reclaim.unknown': 'Unknown origin',
   'reclaim.unknownBody':

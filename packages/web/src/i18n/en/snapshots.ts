@@ -50,7 +50,6 @@ export const snapshots = {
     'Removes the snapshot from the configuration even if deleting a disk snapshot fails. Leftover data stays on the storage.',
   'snapshot.deleteKeeps': 'Later snapshots are kept: {{names}}.',
   'snapshot.deleteTitle': 'Delete snapshot {{name}}?',
-  'snapshot.description': 'Description',
   'snapshot.editTitle': 'Edit snapshot: {{name}}',
   'snapshot.heldHelp': 'The container is frozen for a moment while the snapshot is taken.',
   'snapshot.impossible': 'Snapshots are not supported',

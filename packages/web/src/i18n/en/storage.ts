@@ -32,9 +32,7 @@ export const storage = {
   'download.query': 'Query URL',
   'download.queryFailed': 'Failed to query the URL',
   'download.sizeUnknown': 'unknown size',
-  'download.start': 'Download',
   'download.title': 'Download from URL',
-  'download.verify': 'Verify certificate',
   'import.instead': 'Import existing VM',
   'import.open': 'Import as VM',
   'import.palette': 'Import VM',
@@ -42,7 +40,6 @@ export const storage = {
   'setAside.emptyBody':
     'Disks that no guest uses are never deleted automatically. They are listed here until you add them to a guest or remove them.',
   'setAside.guest': 'Former guest',
-  'setAside.reason': 'Reason',
   'setAside.recover': 'Add to guest',
   'setAside.recoverHelp': 'The volume becomes an unused disk of this guest. You can attach it there.',
   'setAside.recoverTitle': 'Add {{name}} to a guest',
@@ -51,7 +48,6 @@ export const storage = {
   'storage.content': 'Content',
   'storage.disabled': '(disabled)',
   'storage.editTitle': 'Edit storage: {{storage}}',
-  'storage.enabled': 'Enabled',
   'storage.enabledHelp': 'A disabled storage keeps its configuration but is not accessed.',
   'storage.folder': 'Directory',
   'storage.folderHelp': 'Created if it does not exist.',
@@ -71,7 +67,6 @@ export const storage = {
     'The remaining space is kept for running guests. New disks are refused, and tasks that write large amounts of data are paused. Free up space or expand the storage.',
   'storage.none': 'No storages',
   'storage.notFound': 'Storage {{storage}} not found on node {{node}}',
-  'storage.place': 'Path',
   'storage.removeBody':
     'Only the configuration is removed. The data is kept. Guests with disks on this storage cannot start until you add it again.',
   'storage.shared': 'Shared',

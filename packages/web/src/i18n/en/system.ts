@@ -9,9 +9,7 @@ export const system = {
     'All services of Ryokan on this node restart, and open consoles close. Guests and tasks keep running.',
   'system.clock': 'Clock',
   'system.defaultServers': 'Defaults of the time service',
-  'system.description': 'Description',
   'system.dnsServer': 'DNS server {{number}}',
-  'system.dnsServers': 'DNS servers',
   'system.edit': 'Edit: {{title}}',
   'system.endMaintenance': 'End maintenance mode',
   'system.endMaintenanceAbout': 'The highly available guests that left this node return to it.',
@@ -27,7 +25,6 @@ export const system = {
     'Its highly available guests are migrated to other nodes, and return when maintenance mode ends. Other guests stay.',
   'system.maintenanceTitle': 'Put {{node}} into maintenance mode?',
   'system.andMore': '{{guests}} and {{number}} more',
-  'system.inMaintenance': 'Maintenance mode',
   'system.losesQuorum':
     'Without this node, the cluster loses its quorum. No guest can be started or changed, and nodes with HA guests stop them or reset.',
   'system.maintenanceButton': 'Maintenance',
@@ -48,14 +45,11 @@ export const system = {
   'system.migrateStopped': 'Include stopped guests and templates',
   'system.migrateSubmit_one': 'Migrate {{count}} guest',
   'system.migrateSubmit_other': 'Migrate {{count}} guests',
-  'system.migrateTarget': 'Target node',
   'system.migrateTitle': 'Migrate all guests of {{node}}',
   'system.migrateUnchecked': 'Not checked in advance: {{guests}}',
   'system.noWatchdog': 'No driver is loaded',
-  'system.notSet': 'Not set',
   'system.notSynchronized': 'Not synchronized',
   'system.power': 'Power',
-  'system.reboot': 'Reboot',
   'system.rebootAbout':
     'Guests are shut down first. Highly available guests follow the shutdown policy of the datacenter.',
   'system.rebootTitle': 'Reboot the node {{node}}?',
@@ -66,7 +60,6 @@ export const system = {
   'system.service': 'Service',
   'system.serviceWarning': 'Programs and users that depend on this service may be interrupted.',
   'system.services': 'Services',
-  'system.shutdown': 'Shut down',
   'system.shutdownAbout':
     'Guests are shut down first. Highly available guests follow the shutdown policy of the datacenter. To start the node again, you need access to the machine or wake-on-LAN.',
   'system.shutdownTitle': 'Shut down the node {{node}}?',
@@ -83,7 +76,6 @@ export const system = {
   'system.timeZoneHelp': 'Schedules follow this zone. Use the same zone on all nodes of a cluster.',
   'system.wake.bind-interface': 'Sending interface',
   'system.wake.broadcast-address': 'Broadcast address',
-  'system.wake.mac': 'MAC address',
   'system.wakeFailed': 'Failed to wake {{node}}',
   'system.wakeHelp.bind-interface':
     'Used when this node wakes another one. Leave empty to use the default route.',
@@ -110,7 +102,6 @@ export const system = {
   'system.ups.charge': 'Battery charge',
   'system.ups.runtime': 'Battery runtime',
   'system.ups.load': 'Load',
-  'system.ups.error': 'Error',
   'system.ups.sourceHelp':
     'Enter the UPS and its NUT server as NAME@HOST, such as ups@localhost. Leave empty for none.',
   'system.ups.shutdown': 'Before the battery is empty',

@@ -11,7 +11,6 @@ export const templates = {
   'oci.tagCount_one': '{{count}} tag',
   'oci.tagCount_other': '{{count}} tags',
   'oci.tagsFailed': 'Failed to query the tags',
-  'templates.about': 'Details',
   'templates.allSections': 'All sections',
   'templates.architecture': 'Architecture',
   'templates.downloadOf': 'Download {{template}}',
@@ -22,7 +21,6 @@ export const templates = {
   'templates.keyringHelp': 'Contains the public keys used to verify the catalog. Required for http:// URLs.',
   'templates.maintainer': 'Maintainer',
   'templates.present': 'Downloaded',
-  'templates.saveUrl': 'Save',
   'templates.section': 'Section',
   'templates.title': 'Container templates',
   'templates.unreachable': 'Failed to load the template catalog',
@@ -32,7 +30,6 @@ export const templates = {
   'templates.url': 'Catalog URL',
   'templates.urlHelp': 'An index in aplinfo.dat format, optionally compressed (.gz).',
   'templates.use': 'Select',
-  'templates.version': 'Version',
   'templates.sourceBuild': 'Debian / Ubuntu packages',
   'templates.sourceOci': 'OCI image',
   'templates.buildHelp':

@@ -16,9 +16,7 @@ export const agent = {
     'IP アドレスの表示、正常なシャットダウン、整合性のあるスナップショットには、ゲストエージェントが必要です。ゲストにインストールして起動してください:',
   'agent.installWindows':
     'IP アドレスの表示、正常なシャットダウン、整合性のあるスナップショットには、ゲストエージェントが必要です。ゲストで virtio-win ISO の guest-agent フォルダからインストールしてください。',
-  'agent.kernel': 'カーネル',
   'agent.needsRunning': 'ゲストがエージェントを起動すると表示されます。',
-  'agent.newPassword': '新しいパスワード',
   'agent.noNetDevices': 'ゲストにネットワークインターフェースがありません。',
   'agent.noFileSystems': 'ゲストのファイルシステムを取得できません。',
   'agent.nobody': 'ログイン中のユーザーはいません。',

@@ -1,6 +1,5 @@
 /** Japanese strings for the API reference. */
 export const apiDocs = {
-  'apiDocs.about': '詳細',
   'apiDocs.always': '常に含まれる',
   'apiDocs.answers': 'レスポンス',
   'apiDocs.answersText':
@@ -14,7 +13,6 @@ export const apiDocs = {
   'apiDocs.countOf': '{{count}} 件中 {{shown}} 件の操作',
   'apiDocs.default': '既定値: {{value}}',
   'apiDocs.defaultKey': '{{name}}= を省略できます',
-  'apiDocs.description': '説明',
   'apiDocs.download': 'OpenAPI 文書',
   'apiDocs.either': '{{left}} または {{right}}',
   'apiDocs.errorsText':
@@ -55,11 +53,9 @@ export const apiDocs = {
   'apiDocs.propertyString': 'キー=値,…',
   'apiDocs.required': '必須',
   'apiDocs.requires': '{{name}} が必要です',
-  'apiDocs.result': '結果',
   'apiDocs.resultNothing': 'なし (null)。',
   'apiDocs.resultTask': 'タスクの ID (UPID)。',
   'apiDocs.search': 'パス、語句、コマンド',
-  'apiDocs.task': 'タスク',
   'apiDocs.taskType': '種類 {{type}} のタスクとして実行され、完了前にレスポンスが返ります',
   'apiDocs.tasksText':
     '時間のかかる操作は、すぐにタスク ID を返します。結果は GET /nodes/{node}/tasks/{upid}/status で確認します。',

@@ -2,12 +2,9 @@
 export const ceph = {
   'ceph.active': 'アクティブ',
   'ceph.addStorage': 'ストレージとして追加',
-  'ceph.advanced': '詳細設定',
-  'ceph.back': '戻る',
   'ceph.cluster': 'Ceph クラスタ',
   'ceph.clusterNetwork': 'レプリケーション用ネットワーク',
   'ceph.configuration': '設定',
-  'ceph.create': '作成',
   'ceph.crush': 'CRUSH マップ',
   'ceph.crush.about': 'CRUSH マップは、各オブジェクトのコピーをどのノードとディスクに保存するかを決めます。',
   'ceph.daemons': 'デーモン',
@@ -15,14 +12,12 @@ export const ceph = {
   'ceph.database': '設定データベース',
   'ceph.database.none': '設定されているオプションはありません',
   'ceph.database.section': 'セクション',
-  'ceph.database.value': '値',
   'ceph.destroy': '削除',
   'ceph.destroyDaemon':
     'デーモンを停止し、そのキーと {{node}} 上のフォルダを削除します。ゲストのデータには影響しません。',
   'ceph.destroyOffline':
     '{{node}} はオフラインです。デーモンは Ceph から削除されますが、ファイルはそのノードに残ります。',
   'ceph.destroyTitle': '{{name}} を削除しますか?',
-  'ceph.details': '詳細',
   'ceph.down': '停止中',
   'ceph.encrypt': '暗号化',
   'ceph.encryptHelp': 'ノードから抜いたディスクのデータを保護します。キーはモニタに保存されます。',
@@ -90,7 +85,6 @@ export const ceph = {
   'ceph.mute.week': '1 週間',
   'ceph.muted': 'ミュート中',
   'ceph.network': 'Ceph のネットワーク',
-  'ceph.next': '次へ',
   'ceph.noDaemons': 'まだありません',
   'ceph.notInQuorum': 'クォーラム外',
   'ceph.note': '情報',
@@ -177,8 +171,6 @@ export const ceph = {
   'ceph.pool.targetSize': '想定されるサイズ',
   'ceph.pool.tooFewDomains':
     'チャンクには障害ドメインが {{needed}} 個必要ですが、{{available}} 個しかありません。',
-  'ceph.pool.type': '種類',
-  'ceph.pools': 'プール',
   'ceph.purge': 'Ceph を削除',
   'ceph.purge.body':
     'Ceph のモニタ、マネージャ、キー、設定をすべてのノードから削除します。先にすべてのプール、OSD、メタデータサーバを削除してください。パッケージは残ります。',

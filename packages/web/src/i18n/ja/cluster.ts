@@ -12,11 +12,9 @@ export const cluster = {
   'cluster.create': 'クラスタを作成',
   'cluster.createAbout':
     'このノードがクラスタの最初のノードになります。ゲストは停止しません。このノードの設定がクラスタの設定になります。',
-  'cluster.createNow': '作成',
   'cluster.database': 'データベース',
   'cluster.evenNodes':
     'ノード数が偶数の場合、最後に参加したノードには投票権がありません。ノードをもう 1 台追加するか、ウィットネスを追加すると、より多くの障害に耐えられます。',
-  'cluster.fingerprint': 'フィンガープリント',
   'cluster.fingerprintHelp': '接続先ノードの証明書の SHA-256 フィンガープリント。',
   'cluster.fingerprintWrong': '2 桁の 16 進数を 32 組、コロン区切りで入力してください。',
   'cluster.follower': 'フォロワー',
@@ -103,7 +101,6 @@ export const cluster = {
   'ha.endMaintenance': 'メンテナンスモードを終了',
   'ha.endMaintenanceFailed': '{{node}} のメンテナンスモードを終了できませんでした',
   'ha.fullAfter': '{{node}} のメモリの {{percent}} がゲストに割り当てられます',
-  'ha.guest': 'ゲスト',
   'ha.guestHelp':
     'ほかのノードで実行するには、ディスクを共有ストレージに置くか、レプリケーションする必要があります。',
   'ha.help.disabled': '停止します。ノードに障害が起きても引き継がれません。',
@@ -135,7 +132,6 @@ export const cluster = {
   'ha.seconds': '復旧時間 (秒)',
   'ha.outageLimit': '通信断の許容 (秒)',
   'ha.noOutageLimit': '無制限',
-  'ha.target': 'ターゲットノード',
   'ha.whatIf': '障害をシミュレーション',
   'ha.whatIfTitle': '{{node}} に今障害が起きた場合',
 } as const;

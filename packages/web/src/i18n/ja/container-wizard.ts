@@ -11,7 +11,6 @@ export const containerWizard = {
   'newct.gateway6': 'IPv6 ゲートウェイ',
   'newct.hasKeys_other': 'SSH 鍵 {{count}} 個',
   'newct.hasNoLogin': 'パスワードも SSH 鍵もなし',
-  'newct.hasPassword': 'パスワード',
   'newct.hostnameHelp': '既定値: {{name}}',
   'newct.ipv4Cidr': 'IPv4 アドレス/プレフィックス長',
   'newct.ipv6Cidr': 'IPv6 アドレス/プレフィックス長',
@@ -29,8 +28,6 @@ export const containerWizard = {
   'newct.noTemplate': 'テンプレートがありません。下から追加してください。',
   'newct.off': 'オフ',
   'newct.on': 'オン',
-  'newct.password': 'パスワード',
-  'newct.passwordAgain': 'パスワード (確認)',
   'newct.privilegedTitle': '特権コンテナはノードから分離されません',
   'newct.privilegedWarning':
     'コンテナの root は、ノードの root でもあります。コンテナから抜け出したプロセスは、ノードを完全に制御できます。ノード自体と同じように信頼できるソフトウェアにのみ使用してください。',

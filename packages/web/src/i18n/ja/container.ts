@@ -43,7 +43,6 @@ export const container = {
   'container.fuse': 'FUSE',
   'container.fuseHelp':
     'FUSE ファイルシステムを許可します。応答しないファイルシステムがあると、スナップショットとバックアップが停止することがあります。',
-  'container.gateway': 'ゲートウェイ',
   'container.growGuest': 'ファイルシステムのサイズも自動的に変更されます。',
   'container.hasConsole': 'コンソールデバイス',
   'container.hostManaged': 'ホストによる IP 設定',
@@ -69,7 +68,6 @@ export const container = {
   'container.moveCancel':
     '進行状況はこのページに表示されます。キャンセルした場合、ボリュームは現在のストレージに残ります。',
   'container.mtuOfBridge': 'ブリッジと同じ',
-  'container.nameServers': 'DNS サーバ',
   'container.nameServersHelp': '空白区切り。空欄の場合はノードの設定を使用します。',
   'container.nesting': 'ネスト',
   'container.nestingHelp':

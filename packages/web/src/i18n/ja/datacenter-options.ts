@@ -1,19 +1,15 @@
 /** Japanese strings for the Options page of the datacenter. */
 export const datacenterOptions = {
   'dc.option': 'オプション',
-  'dc.value': '値',
   'dc.edit': '編集: {{option}}',
   'dc.saved': '保存しました: {{option}}',
   'dc.reset': '既定値に戻す',
-  'dc.notSet': '未設定',
   'dc.unlimited': '無制限',
   'dc.unrestricted': '制限なし',
   'dc.noComma': 'カンマは使用できません。',
   'dc.noEffect': 'この値はほかの API クライアントのために保存されるだけで、Ryokan の動作には影響しません。',
-  'dc.groupGeneral': '全般',
   'dc.groupSecurity': 'セキュリティ',
   'dc.groupStored': '互換性のための設定 (Ryokan の動作には影響しません)',
-  'dc.notes': 'メモ',
   'dc.proxy': 'HTTP プロキシ',
   'dc.proxyHelp': 'ダウンロード、コンテナレジストリ、アップデート、ACME、Webhook に使用します。',
   'dc.catalog': 'テンプレートカタログ',
@@ -57,7 +53,6 @@ export const datacenterOptions = {
   'dc.insecure': '暗号化なし',
   'dc.insecureWarning':
     'ゲストのメモリとディスクの内容をネットワーク上で読み取れるようになります。専用のネットワークでのみ使用してください。',
-  'dc.network': 'ネットワーク',
   'dc.networkHelp':
     '各ノードにこのネットワークのアドレスが必要です。空欄の場合はクラスタのネットワークを使用します。',
   'dc.useNetwork': '{{network}} を使用',
@@ -99,7 +94,6 @@ export const datacenterOptions = {
   'dc.webauthn': 'セキュリティキー (WebAuthn)',
   'dc.webauthnUnset': 'ブラウザで開いたホスト名を使用',
   'dc.webauthnName': '表示名',
-  'dc.webauthnDomain': 'ドメイン',
   'dc.webauthnOrigin': 'Web UI の URL',
   'dc.webauthnSubdomains': 'サブドメインを許可する',
   'dc.webauthnWarning':

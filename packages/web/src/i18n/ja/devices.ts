@@ -144,7 +144,6 @@ export const devices = {
   'tpm.add': 'TPM ステートを追加',
   'tpm.help': 'Windows 11 にはバージョン 2.0 が必要です。TPM ステートは小さなボリュームに保存されます。',
   'tpm.storage': 'TPM のストレージ',
-  'tpm.version': 'バージョン',
   'usb.device': 'USB ベンダ ID / デバイス ID',
   'usb.deviceHelp': 'どのポートに接続しても認識されます。',
   'usb.none': 'このノードに USB デバイスは接続されていません。',
@@ -161,7 +160,6 @@ export const devices = {
   'watchdog.pause': '一時停止',
   'watchdog.poweroff': '電源オフ',
   'watchdog.reset': 'リセット',
-  'watchdog.shutdown': 'シャットダウン',
   'hibernate.body':
     '最大 {{size}} のメモリをストレージに書き込み、ゲストを停止します。次回の起動時にそこから再開します。それまで設定はロックされます。',
   'hibernate.storage': 'ステートのストレージ',

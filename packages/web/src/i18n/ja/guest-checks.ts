@@ -53,7 +53,6 @@ export const guestChecks = {
   'remove.noVolumes': 'このゲストにボリュームはありません。',
   'remove.purge': 'バックアップジョブ、レプリケーション、HA、アクセス権からも削除する',
   'remove.purgeHelp': '削除しない場合、次にこの VMID を使用するゲストに適用されます。',
-  'remove.title': '{{name}} を削除しますか?',
   'remove.type': '確認のため {{vmid}} と入力してください',
   'remove.unreferenced': 'このゲストが所有する、参照されていないボリュームも削除する',
   'remove.unreferencedHelp': 'すべてのストレージで、この VMID のボリュームを検索します。',

@@ -44,8 +44,6 @@ export const guestProtection = {
   'bootTest.booted': '起動までの時間',
   'bootTest.noScreenshot':
     'スクリーンショットはありません。保存されるのは、各 VM の最新のテストのものだけです。',
-  'bootTest.reason': '理由',
-  'bootTest.result': '結果',
   'bootTest.screenshot': 'テスト終了時のゲストの画面',
   'bootTest.time': 'テスト日時',
   'coverage.ageUnchecked': '経過時間は未確認',

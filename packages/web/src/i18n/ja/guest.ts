@@ -25,7 +25,6 @@ export const guest = {
   'console.setClipboard': 'ゲストのクリップボードにコピー',
   'console.shellLabel': '{{node}} のシェル',
   'console.terminalLabel': '{{name}} の{{device}}',
-  'console.toolbar': 'コンソール',
   'console.type': 'テキストを入力',
   'console.waiting': '接続が切れました。再接続しています…',
   'guest.actionFailed': '{{name}} の{{action}}に失敗しました',

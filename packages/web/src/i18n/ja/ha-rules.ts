@@ -1,7 +1,6 @@
 /** Japanese strings for HA rules and load balancing. */
 export const haRules = {
   'haRules.active': '有効',
-  'haRules.addRule': 'ルールを追加',
   'haRules.apart': '別々のノードで実行',
   'haRules.arm': 'HA を有効化',
   'haRules.balance': '負荷分散',
@@ -10,7 +9,6 @@ export const haRules = {
   'haRules.balanceContainers': '実行中のコンテナは再起動されます。',
   'haRules.balanceTitle_other': 'ゲスト {{count}} 台をマイグレーションしますか?',
   'haRules.balanced': '推奨されるマイグレーションはありません。',
-  'haRules.disabled': '無効',
   'haRules.disarm': 'HA を無効化',
   'haRules.waitsForNodes': '{{nodes}} の復帰を待っています。{{seconds}} 秒後に復旧を開始します。',
   'haRules.recoverNow': '今すぐ復旧',
@@ -20,7 +18,6 @@ export const haRules = {
     'HA を再び有効にするまで、ノードのフェンシングとゲストの復旧は行われません。クラスタのネットワーク作業の際に使用します。ゲストは実行を続けます。',
   'haRules.editRule': 'ルール {{rule}} を編集',
   'haRules.failed': '高可用性 (HA) の設定を変更できませんでした',
-  'haRules.guest': 'ゲスト',
   'haRules.imbalance': 'ノード間の負荷の偏り: {{percent}}。',
   'haRules.imbalanceAfter': '実行後の偏り',
   'haRules.isDisarmed': '高可用性 (HA) は無効です。障害が発生したノードのゲストは復旧されません。',
@@ -31,7 +28,6 @@ export const haRules = {
   'haRules.noRules': 'ルールがありません',
   'haRules.noRulesBody':
     'ルールでは、ゲストを実行するノードや、同じノードまたは別々のノードで実行するゲストを指定します。',
-  'haRules.nodes': 'ノード',
   'haRules.onlyOn': '{{nodes}} でのみ実行',
   'haRules.preferred': '優先するノード',
   'haRules.preferredNone': '指定なし',
@@ -41,9 +37,7 @@ export const haRules = {
   'haRules.removeRuleBody': '削除すると、HA がゲストをほかのノードで起動することがあります。',
   'haRules.resources': 'リソース',
   'haRules.rule': 'ルール',
-  'haRules.rules': 'ルール',
   'haRules.strict': '厳格',
   'haRules.strictHelp': '指定したノードがすべて停止していても、ほかのノードでは実行しません。',
-  'haRules.target': 'ターゲットノード',
   'haRules.together': '同じノードで実行',
 };

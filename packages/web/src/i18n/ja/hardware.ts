@@ -1,15 +1,11 @@
 /** Japanese strings for guest hardware and options. */
 export const hardware = {
-  'copy.copy': 'コピー',
   'copy.delete': 'コピー後に元のファイルを削除',
   'copy.move': '移動',
   'copy.same': '別のノード、ストレージ、またはファイル名を指定してください',
   'copy.title': '{{name}} をコピー',
-  'hardware.add': '追加',
   'hardware.addDisk': 'ハードディスクを追加',
   'hardware.addNet': 'ネットワークデバイスを追加',
-  'hardware.addSubmit': '追加',
-  'hardware.advanced': '詳細設定',
   'hardware.affinity': 'CPU アフィニティ',
   'hardware.affinityHelp': 'ゲストが使用できるホストの CPU (例: 0-3)。空欄の場合はすべて使用します。',
   'hardware.alsoVolume': 'ボリュームも削除する',
@@ -20,7 +16,6 @@ export const hardware = {
   'hardware.ballooning': 'バルーニングデバイス',
   'hardware.ballooningHelp': 'ゲストのメモリ使用量を取得し、ノードがメモリを回収できるようにします。',
   'hardware.bios': 'BIOS の種類',
-  'hardware.bridge': 'ブリッジ',
   'hardware.notHere': '{{name}} (このノードでは利用不可)',
   'hardware.bus': 'バス',
   'hardware.busFull': 'このバスに空きスロットはありません。',
@@ -48,7 +43,6 @@ export const hardware = {
   'hardware.editOf': '編集: {{device}}',
   'hardware.efidisk': 'EFI ディスク',
   'hardware.emptyDrive': 'メディアなし',
-  'hardware.firewall': 'ファイアウォール',
   'hardware.grow': 'サイズ変更',
   'hardware.growBy': '増やすサイズ',
   'hardware.growHelp': '現在のサイズ: {{size}}。ディスクは縮小できません。',
@@ -67,7 +61,6 @@ export const hardware = {
   'hardware.mtuHelp': '1 を指定すると、ブリッジの MTU を使用します。VirtIO のみ。',
   'hardware.needsEfidisk':
     'EFI ディスクも追加してください。EFI ディスクがないと、UEFI の設定が保存されません。',
-  'hardware.network': 'ネットワークデバイス',
   'hardware.newest': '{{machine}} (最新版)',
   'hardware.next': '再起動後',
   'hardware.noBridge':
@@ -104,7 +97,6 @@ export const hardware = {
   'hardware.usb': 'USB デバイス',
   'hardware.userNet': 'ブリッジなし (QEMU ユーザーネットワーク)',
   'hardware.userNetHelp': 'NAT による外部への接続のみ可能です。ブリッジより低速です。',
-  'hardware.value': '値',
   'hardware.vcpus': '起動時の vCPU',
   'hardware.videoMemory': 'ビデオメモリ',
   'hardware.vlan': 'VLAN タグ',
@@ -168,9 +160,7 @@ export const hardware = {
   'config.applied': '保存して適用しました',
   'config.waitsWithProblem': '保存しましたが、実行中のゲストには適用できませんでした',
   'config.waits': '保存しました。再起動後に反映されます: {{keys}}',
-  'options.groupGeneral': '全般',
   'options.groupStart': '起動とシャットダウン',
-  'options.groupConsole': 'コンソール',
   'options.groupGuest': 'ゲストとの連携',
   'options.groupSystem': 'システム',
 } as const;

@@ -1,6 +1,5 @@
 /** Japanese strings for editing and applying a node's network configuration. */
 export const hostNetwork = {
-  'hostNetwork.add': '追加',
   'hostNetwork.activePorts': 'アクティブなポート: {{ports}}',
   'hostNetwork.addTitle': '追加: {{type}}',
   'hostNetwork.answerFailed': 'ネットワーク変更の確定または取り消しに失敗しました',
@@ -14,11 +13,9 @@ export const hostNetwork = {
   'hostNetwork.autostart': '自動起動',
   'hostNetwork.bondPorts': 'ボンドのポート',
   'hostNetwork.bridgePorts': 'ブリッジポート',
-  'hostNetwork.comment': 'コメント',
   'hostNetwork.currentProblems': '現在のネットワーク設定の問題',
   'hostNetwork.defaultMode': '既定 (balance-rr)',
   'hostNetwork.dhcp': 'DHCP で IPv4 アドレスを取得',
-  'hostNetwork.discard': '破棄',
   'hostNetwork.discardFailed': '保留中の変更を破棄できませんでした',
   'hostNetwork.editTitle': '{{iface}} の編集',
   'hostNetwork.elsewhere':
@@ -44,14 +41,12 @@ export const hostNetwork = {
   'hostNetwork.diffCounts': '追加 {{added}} 行、削除 {{removed}} 行',
   'hostNetwork.pending': '保留中の変更',
   'hostNetwork.picture': 'ネットワークの構成図',
-  'hostNetwork.port': 'ポート',
   'hostNetwork.prepare': '変更を準備',
   'hostNetwork.rawDevice': 'VLAN の親デバイス',
   'hostNetwork.readOnly': 'ネットワーク設定は読み取り専用です',
   'hostNetwork.remaining': 'ノードに接続できています。{{seconds}} 秒後に変更が元に戻ります',
   'hostNetwork.removeBody': '保留中の変更を適用すると、インターフェースが削除されます。',
   'hostNetwork.removeTitle': '{{iface}} を削除しますか?',
-  'hostNetwork.revert': '元に戻す',
   'hostNetwork.reverting': '以前の設定に戻しています',
   'hostNetwork.silent': '{{target}} は応答しません',
   'hostNetwork.sameVlan': '管理用とストレージ用には異なる VLAN ID を指定してください。',
@@ -66,7 +61,6 @@ export const hostNetwork = {
   'hostNetwork.unreachable': 'ノードはこのアドレスで応答しません。確定しなければ以前の設定に戻ります。',
   'hostNetwork.type.alias': 'エイリアス',
   'hostNetwork.type.bond': 'ボンド',
-  'hostNetwork.type.bridge': 'ブリッジ',
   'hostNetwork.type.eth': 'イーサネット',
   'hostNetwork.type.ovsBond': 'Open vSwitch ボンド',
   'hostNetwork.type.ovsBridge': 'Open vSwitch ブリッジ',
@@ -88,10 +82,8 @@ export const hostNetwork = {
   'portForward.add': 'ポートを転送',
   'portForward.none':
     '転送中のポートはありません。ノードのポートを転送すると、ほかのコンピュータからゲストに接続できます。',
-  'portForward.guest': 'ゲスト',
   'portForward.port': 'ノードのポート',
   'portForward.guestPort': 'ゲストのポート',
-  'portForward.protocol': 'プロトコル',
   'portForward.portHelp': '空欄にすると、空いているポートを使います。',
   'portForward.badPort': '1 から 65535 のポート番号を入力してください。',
   'portForward.exposure':

@@ -1,17 +1,10 @@
 /** Japanese strings for launching guests from an image. */
 export const launch = {
   'launch.submit': '作成して起動',
-  'launch.name': '名前',
   'launch.displayName': '表示名 (任意)',
   'launch.count': '台数',
   'launch.image': 'イメージ',
-  'launch.size': 'サイズ',
-  'launch.node': 'ノード',
-  'launch.storage': 'ストレージ',
-  'launch.bridge': 'ブリッジ',
-  'launch.automatic': '自動',
   'launch.vms': '仮想マシン',
-  'launch.containers': 'コンテナ',
   'launch.templates': 'テンプレート',
   'launch.sizeOfTemplate': 'テンプレートと同じ',
   'launch.sizeWithDisk': '{{cores}} vCPU、メモリ {{memory}} GiB、ディスク {{disk}} GiB',

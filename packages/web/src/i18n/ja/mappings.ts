@@ -4,7 +4,6 @@ export const mappings = {
   'mappings.another': 'さらに追加',
   'mappings.edit': 'マッピングを編集: {{name}}',
   'mappings.entries': 'マッピング先',
-  'mappings.kind': '種類',
   'mappings.mdev': '仲介デバイスとして使用',
   'mappings.mdevHelp': '各ゲストは、デバイス全体ではなく、その仮想的な一部 (vGPU) を使用します。',
   'mappings.nameHelp':

@@ -6,7 +6,6 @@ export const metrics = {
   'metrics.bucket': 'バケット',
   'metrics.compression': '圧縮',
   'metrics.editTitle': '{{name}} を編集',
-  'metrics.enabled': '有効',
   'metrics.enabledHelp': '有効にすると、保存する前に接続をテストします。',
   'metrics.headers': 'HTTP ヘッダ (JSON)',
   'metrics.keepCredential': '空欄の場合は、保存されている値を使用します。',
@@ -17,9 +16,7 @@ export const metrics = {
   'metrics.noneBody':
     'InfluxDB、Graphite、OpenTelemetry のサーバを追加すると、各ノードが 10 秒ごとにメトリクスを送信します。',
   'metrics.organization': '組織',
-  'metrics.path': 'パス',
   'metrics.pathPrefix': 'API パスのプレフィックス',
-  'metrics.port': 'ポート',
   'metrics.problem': '問題',
   'metrics.prometheusConfig': 'prometheus.yml に追加',
   'metrics.prometheusIntro':
@@ -27,20 +24,12 @@ export const metrics = {
   'metrics.prometheusRules':
     '証明書ファイルとアラートルールの例は、マニュアルの「メトリクス」を参照してください。',
   'metrics.prometheusToken': 'ノードで API トークンを作成',
-  'metrics.protocol': 'プロトコル',
   'metrics.removeBody': 'このサーバへのメトリクスの送信を停止します。サーバ上のデータは削除されません。',
   'metrics.removeCredential': '保存されている認証情報を削除',
-  'metrics.removeTitle': '{{name}} を削除しますか?',
-  'metrics.server': 'サーバ',
   'metrics.servers': 'メトリクスサーバ',
-  'metrics.state.disabled': '無効',
   'metrics.state.failing': '送信失敗',
   'metrics.state.ok': '送信中',
   'metrics.state.unknown': '不明',
   'metrics.state.waiting': '待機中',
-  'metrics.submit': '追加',
   'metrics.timeout': 'タイムアウト (秒)',
-  'metrics.token': 'トークン',
-  'metrics.type': '種類',
-  'metrics.verify': '証明書を検証',
 };

@@ -6,7 +6,6 @@ export const quotas = {
     '選択したテンプレートと、そのストレージ、ブリッジへのアクセス権をグループに追加します。',
   'quotas.clone': '{{template}} をクローン',
   'quotas.cpus': 'CPU 数',
-  'quotas.details': '詳細',
   'quotas.disk': 'ディスク容量',
   'quotas.editBody':
     '上限は下位のプールを含めた合計に適用されます。現在の使用量より小さくしても、増やせなくなるだけです。',
@@ -23,7 +22,6 @@ export const quotas = {
   'quotas.launch': 'ゲストを追加',
   'quotas.left': '残り {{left}}、使用中 {{used}}',
   'quotas.members': 'メンバー: {{members}} 人',
-  'quotas.memory': 'メモリ',
   'quotas.noTemplates': '利用できるテンプレートがありません。先にゲストをテンプレートに変換してください。',
   'quotas.none': '自分のプールにゲストがありません',
   'quotas.noneBody': 'クォータのあるプールや、自分用に作成されたプールのゲストがここに表示されます。',

@@ -29,7 +29,6 @@ export const reclaim = {
     'これらのディスクとバックアップは最大 {{size}} を使用しています。重複排除されたバックアップはデータを共有するため、解放される容量は少なくなります。',
   'reclaim.useProposal': '日次 7 件、週次 4 件、月次 6 件を保持する',
   'reclaim.active': '使用中の可能性',
-  'reclaim.kindUnknown': 'ディスク',
   'reclaim.lastWrite': '最終書き込み',
   'reclaim.unknown': '出所不明',
   'reclaim.unknownBody':

@@ -51,7 +51,6 @@ export const snapshots = {
     'ディスクのスナップショットの削除に失敗しても、設定からスナップショットを削除します。残ったデータはストレージに残ります。',
   'snapshot.deleteKeeps': '以降のスナップショットは残ります: {{names}}',
   'snapshot.deleteTitle': 'スナップショット {{name}} を削除しますか?',
-  'snapshot.description': '説明',
   'snapshot.editTitle': 'スナップショットを編集: {{name}}',
   'snapshot.heldHelp': 'スナップショットの取得中、コンテナは一時的に凍結されます。',
   'snapshot.impossible': 'スナップショットには対応していません',

@@ -33,9 +33,7 @@ export const storage = {
   'download.query': 'URL を照会',
   'download.queryFailed': 'URL を照会できませんでした',
   'download.sizeUnknown': 'サイズ不明',
-  'download.start': 'ダウンロード',
   'download.title': 'URL からダウンロード',
-  'download.verify': '証明書を検証',
   'import.instead': '既存の VM をインポート',
   'import.open': 'VM としてインポート',
   'import.palette': 'VM をインポート',
@@ -43,7 +41,6 @@ export const storage = {
   'setAside.emptyBody':
     'どのゲストも使用していないディスクが自動的に削除されることはありません。ゲストに追加するか削除するまで、ここに表示されます。',
   'setAside.guest': '元のゲスト',
-  'setAside.reason': '理由',
   'setAside.recover': 'ゲストに追加',
   'setAside.recoverHelp': 'ボリュームはこのゲストの未使用ディスクになります。その後、ゲストに接続できます。',
   'setAside.recoverTitle': '{{name}} をゲストに追加',
@@ -52,7 +49,6 @@ export const storage = {
   'storage.content': 'コンテンツ',
   'storage.disabled': '(無効)',
   'storage.editTitle': 'ストレージを編集: {{storage}}',
-  'storage.enabled': '有効',
   'storage.enabledHelp': '無効なストレージは、設定が残りますが、アクセスされません。',
   'storage.folder': 'ディレクトリ',
   'storage.folderHelp': '存在しない場合は作成されます。',
@@ -73,7 +69,6 @@ export const storage = {
     '残りの空き容量は実行中のゲスト用に確保されています。新しいディスクは作成できず、大量のデータを書き込むタスクは一時停止されます。不要なデータを削除するか、ストレージを拡張してください。',
   'storage.none': 'ストレージはありません',
   'storage.notFound': 'ノード {{node}} にストレージ {{storage}} が見つかりません',
-  'storage.place': 'パス',
   'storage.removeBody':
     '削除されるのは設定だけで、データは残ります。このストレージにディスクがあるゲストは、ストレージを追加し直すまで起動できません。',
   'storage.shared': '共有',

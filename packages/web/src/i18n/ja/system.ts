@@ -9,9 +9,7 @@ export const system = {
     'このノードの Ryokan のサービスをすべて再起動し、開いているコンソールを閉じます。ゲストとタスクは動作を続けます。',
   'system.clock': '時計',
   'system.defaultServers': '時刻サービスの既定値',
-  'system.description': '説明',
   'system.dnsServer': 'DNS サーバ {{number}}',
-  'system.dnsServers': 'DNS サーバ',
   'system.edit': '編集: {{title}}',
   'system.endMaintenance': 'メンテナンスモードを終了',
   'system.endMaintenanceAbout': 'このノードから退避した HA ゲストが戻ります。',
@@ -27,7 +25,6 @@ export const system = {
     'HA ゲストをほかのノードにマイグレーションし、メンテナンスモードの終了時に戻します。その他のゲストは移動しません。',
   'system.maintenanceTitle': '{{node}} をメンテナンスモードにしますか?',
   'system.andMore': '{{guests}} ほか {{number}} 台',
-  'system.inMaintenance': 'メンテナンスモード',
   'system.losesQuorum':
     'このノードが停止すると、クラスタはクォーラムを失います。ゲストの起動や変更ができなくなり、HA ゲストのあるノードはゲストを停止するかリセットされます。',
   'system.maintenanceButton': 'メンテナンス',
@@ -47,14 +44,11 @@ export const system = {
   'system.migrateRestarts': '実行中のコンテナは再起動されます: {{guests}}',
   'system.migrateStopped': '停止中のゲストとテンプレートを含める',
   'system.migrateSubmit_other': '{{count}} 台をマイグレーション',
-  'system.migrateTarget': 'ターゲットノード',
   'system.migrateTitle': '{{node}} の一括マイグレーション',
   'system.migrateUnchecked': '事前にチェックしていないゲスト: {{guests}}',
   'system.noWatchdog': 'ドライバが読み込まれていません',
-  'system.notSet': '未設定',
   'system.notSynchronized': '未同期',
   'system.power': '電源',
-  'system.reboot': '再起動',
   'system.rebootAbout':
     '先にゲストをシャットダウンします。HA ゲストはデータセンターのシャットダウンポリシーに従います。',
   'system.rebootTitle': 'ノード {{node}} を再起動しますか?',
@@ -65,7 +59,6 @@ export const system = {
   'system.service': 'サービス',
   'system.serviceWarning': 'このサービスを利用しているプログラムやユーザーに影響することがあります。',
   'system.services': 'サービス',
-  'system.shutdown': 'シャットダウン',
   'system.shutdownAbout':
     '先にゲストをシャットダウンします。HA ゲストはデータセンターのシャットダウンポリシーに従います。ノードをもう一度起動するには、マシンを直接操作するか Wake-on-LAN を使用します。',
   'system.shutdownTitle': 'ノード {{node}} をシャットダウンしますか?',
@@ -83,7 +76,6 @@ export const system = {
     'スケジュールはこのタイムゾーンに従います。クラスタではすべてのノードで同じ設定にしてください。',
   'system.wake.bind-interface': '送信インターフェース',
   'system.wake.broadcast-address': 'ブロードキャストアドレス',
-  'system.wake.mac': 'MAC アドレス',
   'system.wakeFailed': '{{node}} を起動できませんでした',
   'system.wakeHelp.bind-interface':
     'このノードからほかのノードを起動するときに使用します。空欄の場合は既定のルートを使用します。',
@@ -110,7 +102,6 @@ export const system = {
   'system.ups.charge': 'バッテリ残量',
   'system.ups.runtime': '残り運転時間',
   'system.ups.load': '負荷',
-  'system.ups.error': 'エラー',
   'system.ups.sourceHelp':
     'UPS 名と NUT サーバを NAME@HOST の形式で入力します (例: ups@localhost)。使わない場合は空にします。',
   'system.ups.shutdown': 'バッテリが切れる前の動作',

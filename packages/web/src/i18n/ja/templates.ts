@@ -9,7 +9,6 @@ export const templates = {
   'oci.tag': 'タグ',
   'oci.tagCount_other': 'タグ {{count}} 個',
   'oci.tagsFailed': 'レジストリからタグを取得できませんでした',
-  'templates.about': '詳細',
   'templates.allSections': 'すべてのセクション',
   'templates.architecture': 'アーキテクチャ',
   'templates.downloadOf': '{{template}} をダウンロード',
@@ -20,7 +19,6 @@ export const templates = {
   'templates.keyringHelp': 'カタログの検証に使用する公開鍵。http:// の URL の場合は必須です。',
   'templates.maintainer': 'メンテナ',
   'templates.present': 'ダウンロード済み',
-  'templates.saveUrl': '保存',
   'templates.section': 'セクション',
   'templates.title': 'コンテナテンプレート',
   'templates.unreachable': 'テンプレートカタログを読み込めませんでした',
@@ -30,7 +28,6 @@ export const templates = {
   'templates.url': 'カタログの URL',
   'templates.urlHelp': 'aplinfo.dat 形式のインデックス (圧縮形式 .gz も可)。',
   'templates.use': '選択',
-  'templates.version': 'バージョン',
   'templates.sourceBuild': 'Debian / Ubuntu パッケージ',
   'templates.sourceOci': 'OCI イメージ',
   'templates.buildHelp':

@@ -83,7 +83,7 @@ export function AddTotpDialog({ userid, onClose }: DialogProps) {
       />
       <TextField
         {...bind('description', 'totp-description')}
-        label={t('account.description')}
+        label={t('word.description')}
         placeholder={t('account.descriptionExample')}
       />
       <PasswordField {...bind('password')} />
@@ -113,7 +113,7 @@ export function AddKeyDialog({ userid, onClose }: DialogProps) {
       <p>{t('account.keyIntro')}</p>
       <TextField
         {...bind('description', 'key-description')}
-        label={t('account.description')}
+        label={t('word.description')}
         placeholder={t('account.keyExample')}
       />
       <PasswordField {...bind('password')} />

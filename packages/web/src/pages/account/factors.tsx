@@ -33,10 +33,10 @@ export function Factors() {
             rowKey={({ id }) => id}
             initialSort={{ key: 'created' }}
             columns={[
-              { key: 'type', title: t('account.kind'), render: ({ type }) => kindText(t, type) },
+              { key: 'type', title: t('word.type'), render: ({ type }) => kindText(t, type) },
               {
                 key: 'description',
-                title: t('account.description'),
+                title: t('word.description'),
                 render: ({ description, left }) =>
                   left === undefined ? description : t('account.remainingKeys', { count: left }),
               },

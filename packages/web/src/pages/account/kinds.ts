@@ -4,7 +4,7 @@ import type { PlainKey, Translate } from '../../i18n/index.ts';
 export const kindKeys = {
   webauthn: 'account.kind.webauthn',
   totp: 'account.kind.totp',
-  recovery: 'account.kind.recovery',
+  recovery: 'word.recoveryKey',
 } as const satisfies Readonly<Record<string, PlainKey>>;
 
 export type Kind = keyof typeof kindKeys;

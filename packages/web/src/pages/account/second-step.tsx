@@ -47,7 +47,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
       <p className="ry-subtle">{t('account.secondStep', { user: challenge.username })}</p>
       <div aria-live="assertive">{error ? <Alert isInline variant="danger" title={error} /> : null}</div>
       {kinds.length > 1 ? (
-        <ToggleGroup aria-label={t('account.kind')} isCompact>
+        <ToggleGroup aria-label={t('word.type')} isCompact>
           {kinds.map((option) => (
             <ToggleGroupItem
               key={option}
@@ -66,7 +66,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
       {kind === 'totp' || kind === 'recovery' ? (
         <Field
           id="second-factor"
-          label={t(kind === 'totp' ? 'account.code' : 'account.recoveryKey')}
+          label={t(kind === 'totp' ? 'account.code' : 'word.recoveryKey')}
           {...(kind === 'recovery' && remainingKeys <= lowRecoveryKeyCount
             ? { help: t('account.fewKeys', { count: remainingKeys }) }
             : {})}

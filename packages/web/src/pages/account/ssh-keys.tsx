@@ -33,11 +33,7 @@ export function SshKeys() {
           keys.length === 0 ? (
             <p className="ry-subtle">{t('account.noSshKeys')}</p>
           ) : (
-            <ValueTable
-              label={t('account.sshKeys')}
-              name={t('column.name')}
-              value={t('account.keyFingerprint')}
-            >
+            <ValueTable label={t('account.sshKeys')} name={t('column.name')} value={t('word.fingerprint')}>
               {keys.map(({ fingerprint, type, comment }) => (
                 <ValueRow
                   key={fingerprint}

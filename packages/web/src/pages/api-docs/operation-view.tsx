@@ -48,12 +48,12 @@ function OperationFacts({ operation }: { operation: Operation }) {
     events: t('apiDocs.kindEvents'),
   };
   return (
-    <Panel title={t('apiDocs.about')}>
+    <Panel title={t('word.details')}>
       <Facts
         rows={[
           rule ? [t('apiDocs.permission'), permissionText(rule, t)] : undefined,
           source['x-task']
-            ? [t('apiDocs.task'), t('apiDocs.taskType', { type: source['x-task'] })]
+            ? [t('column.task'), t('apiDocs.taskType', { type: source['x-task'] })]
             : undefined,
           tokenRefused ? [t('apiDocs.token'), t('apiDocs.tokenRefused')] : undefined,
           kinds[transport] ? [t('apiDocs.kind'), kinds[transport]] : undefined,
@@ -113,10 +113,10 @@ function Result({ operation, document }: { operation: Operation; document: ApiDo
   else if (schema) kind = <TypeText schema={schema} />;
   else kind = operation.transport === 'websocket' ? t('apiDocs.kindWebsocket') : t('apiDocs.kindEvents');
   return (
-    <Panel title={t('apiDocs.result')}>
+    <Panel title={t('word.result')}>
       <div>{kind}</div>
       {rows.length > 0 ? (
-        <SchemaTable rows={rows} label={t('apiDocs.result')} requiredText={t('apiDocs.always')} />
+        <SchemaTable rows={rows} label={t('word.result')} requiredText={t('apiDocs.always')} />
       ) : null}
     </Panel>
   );

@@ -19,7 +19,7 @@ export function SchemaTable(props: { rows: readonly Row[]; label: string; requir
           <th scope="col" className="ry-wide">
             {t('apiDocs.type')}
           </th>
-          <th scope="col">{t('apiDocs.description')}</th>
+          <th scope="col">{t('word.description')}</th>
         </tr>
       </thead>
       <tbody>

@@ -50,7 +50,7 @@ function CephSections() {
         { key: 'status', title: t('column.status'), content: <Overview /> },
         { key: 'osds', title: t('ceph.osds'), content: <Osds /> },
         { key: 'daemons', title: t('ceph.daemons'), content: <Daemons /> },
-        { key: 'pools', title: t('ceph.pools'), content: <Pools /> },
+        { key: 'pools', title: t('word.pools'), content: <Pools /> },
         { key: 'fs', title: 'CephFS', content: <FileSystems /> },
         { key: 'flags', title: t('ceph.flags'), content: <Flags /> },
         { key: 'crush', title: 'CRUSH', content: <CrushMap /> },

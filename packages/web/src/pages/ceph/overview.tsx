@@ -167,11 +167,11 @@ function ClusterPanel() {
     <Panel title={t('ceph.cluster')}>
       <Facts
         rows={[
-          [t('node.version'), version],
+          [t('word.version'), version],
           ['FSID', id(fsid)],
           [t('ceph.free'), capacity && format.bytes(capacity.available)],
           [t('ceph.raw'), raw],
-          [t('ceph.pools'), pools],
+          [t('word.pools'), pools],
           [t('ceph.flags'), id(flags?.join(', '))],
         ]}
       />

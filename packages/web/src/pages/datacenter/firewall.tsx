@@ -68,7 +68,7 @@ function Groups({ mayChange }: { mayChange: boolean }) {
             groups.length === 0 ? (
               <p className="ry-subtle">{t('firewall.groupsNone')}</p>
             ) : (
-              <ValueTable label={t('firewall.groups')} name={t('column.name')} value={t('firewall.comment')}>
+              <ValueTable label={t('firewall.groups')} name={t('column.name')} value={t('access.comment')}>
                 {groups.map(({ group, comment }) => (
                   <ValueRow
                     key={group}
@@ -137,7 +137,7 @@ function GroupDialog({ onClose, onMade }: { onClose: () => void; onMade: (group:
       }}
     >
       <TextField id="group" label={t('column.name')} required mono {...form.text('group')} />
-      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -169,9 +169,9 @@ function GuestPlots({ guest }: { guest: Guest }) {
   const t = useT();
   const { node, vmid } = guest;
   const plots: PlotsProps<TObject, TSchema>['plots'] = [
-    { title: t('plot.cpu'), unit: 'percent', series: [{ key: 'cpu', label: t('plot.used') }] },
+    { title: t('column.cpu'), unit: 'percent', series: [{ key: 'cpu', label: t('plot.used') }] },
     {
-      title: t('plot.memory'),
+      title: t('column.memory'),
       unit: 'bytes',
       series: [
         { key: 'mem', label: t('plot.used') },
@@ -187,7 +187,7 @@ function GuestPlots({ guest }: { guest: Guest }) {
       ],
     },
     {
-      title: t('plot.disk'),
+      title: t('column.disk'),
       unit: 'rate',
       series: [
         { key: 'diskread', label: t('plot.read') },

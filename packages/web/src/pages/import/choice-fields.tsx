@@ -99,7 +99,7 @@ export function NetChoiceFields({ node, metadata, draft, change, problem }: Choi
         <legend className="ry-id">{key}</legend>
         <CheckField
           id={`${key}-use`}
-          label={[netDevice?.network ?? t('import.netDevice'), netDevice?.macaddr]
+          label={[netDevice?.network ?? t('word.networkDevice'), netDevice?.macaddr]
             .filter(Boolean)
             .join(' · ')}
           value={choice.use}

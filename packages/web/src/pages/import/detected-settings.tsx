@@ -30,13 +30,13 @@ export function DetectedSettings({ metadata }: { metadata: ImportMetadata }) {
           [t('import.firmware'), args.bios === 'ovmf' ? firmware(metadata, t) : 'SeaBIOS (BIOS)'],
           [t('import.controller'), args.scsihw],
           [
-            t('import.disks'),
+            t('word.disks'),
             t('import.diskCount', {
               count: disks.length,
               size: size > 0 || disks.length === 0 ? format.bytes(size) : t('import.sizeUnknown'),
             }),
           ],
-          [t('import.netDevices'), t('import.netDeviceCount', { count: Object.keys(metadata.net).length })],
+          [t('word.network'), t('import.netDeviceCount', { count: Object.keys(metadata.net).length })],
           devices.length > 0 ? [t('import.devices'), devices.join(', ')] : undefined,
         ]}
       />

@@ -19,7 +19,7 @@ import { localized } from '../../i18n/messages.ts';
 import { useLoginFields } from './login-fields.tsx';
 import { type LaunchOptions, usePlaceFields } from './place-fields.tsx';
 
-const groups = { cloud: 'launch.vms', container: 'launch.containers', template: 'launch.templates' } as const;
+const groups = { cloud: 'launch.vms', container: 'word.containers', template: 'launch.templates' } as const;
 const keyOf = ({ type, image }: OfferedImage): string => `${type}/${image}`;
 
 export function LaunchForm(props: {
@@ -108,7 +108,7 @@ export function LaunchForm(props: {
       <div className="ry-form-grid ry-launch-fields">
         <TextField
           id="name"
-          label={t('launch.name')}
+          label={t('column.name')}
           required
           value={name}
           onChange={(value) => setName(value.trim())}
@@ -134,11 +134,11 @@ export function LaunchForm(props: {
             group: t(offer.kind === 'cloud' && offer.upload ? 'launch.uploads' : groups[offer.kind]),
           }))}
         />
-        <SelectField id="size" label={t('launch.size')} value={sizeName} onChange={setSize} choices={sizes} />
+        <SelectField id="size" label={t('column.size')} value={sizeName} onChange={setSize} choices={sizes} />
         {props.nodes.length > 1 ? (
           <SelectField
             id="node"
-            label={t('launch.node')}
+            label={t('column.node')}
             value={node}
             onChange={props.onNode}
             choices={props.nodes.map((value) => ({ value, label: value }))}

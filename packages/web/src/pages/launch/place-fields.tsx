@@ -59,7 +59,7 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
         {options.pools.some(Boolean) ? (
           <SelectField
             id="pool"
-            label={t('wizard.pool')}
+            label={t('word.pool')}
             value={pool}
             onChange={setPool}
             choices={options.pools.map((value) => ({ value, label: value || t('wizard.noPool') }))}
@@ -68,21 +68,21 @@ export function usePlaceFields(options: LaunchOptions, image: OfferedImage | und
         {storages.length > 1 ? (
           <SelectField
             id="storage"
-            label={t('launch.storage')}
+            label={t('column.storage')}
             value={storage}
             onChange={setStorage}
-            choices={['', ...storages].map((value) => ({ value, label: value || t('launch.automatic') }))}
+            choices={['', ...storages].map((value) => ({ value, label: value || t('form.automatic') }))}
           />
         ) : null}
         {bridges.length > 1 ? (
           <SelectField
             id="bridge"
-            label={t('launch.bridge')}
+            label={t('word.bridge')}
             value={bridge}
             onChange={setBridge}
             choices={bridges.map((value) => ({
               value,
-              label: value === newNat ? t('launch.newNat') : value || t('launch.automatic'),
+              label: value === newNat ? t('launch.newNat') : value || t('form.automatic'),
             }))}
           />
         ) : null}

@@ -58,7 +58,7 @@ export function SystemLog({ node }: { node: string }) {
             onChange={setUnit}
             options={[
               ['', t('logs.allUnits')],
-              [kernel, t('logs.kernel')],
+              [kernel, t('word.kernel')],
               ...units.map((name) => [name, name.replace(/\.service$/, '')] as const),
             ]}
           />
@@ -162,7 +162,7 @@ function Lines(props: { lines: readonly JournalLine[]; follows: boolean; onScrol
 function Line({ line: { ty, t: time = 0, id, pid, p = 6, msg } }: { line: JournalLine }) {
   const t = useT();
   const format = useFormat();
-  if (ty === 'reboot') return <strong>{t('logs.reboot')}</strong>;
+  if (ty === 'reboot') return <strong>{t('word.reboot')}</strong>;
   return (
     <>
       <span className="ry-subtle">
@@ -171,7 +171,7 @@ function Line({ line: { ty, t: time = 0, id, pid, p = 6, msg } }: { line: Journa
       </span>
       {p > 4 ? null : (
         <strong className={p === 4 ? 'ry-log-warning' : 'ry-log-error'}>
-          {t(p === 4 ? 'logs.warning' : 'logs.error')}{' '}
+          {t(p === 4 ? 'word.warning' : 'word.error')}{' '}
         </strong>
       )}
       <span lang="en">{msg}</span>

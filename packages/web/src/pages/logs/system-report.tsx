@@ -19,7 +19,7 @@ export default function SystemReport({ node }: NodeTabProps) {
           <div className="ry-toolbar">
             <span className="ry-subtle">{t('logs.reportNote')}</span>
             <div className="ry-toolbar-actions">
-              <Button onClick={() => save(text)}>{t('logs.download')}</Button>
+              <Button onClick={() => save(text)}>{t('word.download')}</Button>
             </div>
           </div>
           <pre className="ry-journal" lang="en" role="region" aria-label={t('logs.report')} tabIndex={0}>

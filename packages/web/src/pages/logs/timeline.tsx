@@ -21,7 +21,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { Choice, TimeFilter, type TimeRange } from './filters.tsx';
 
 const kindKeys = {
-  task: 'timeline.task',
+  task: 'column.task',
   config: 'timeline.config',
   ha: 'timeline.ha',
   cluster: 'timeline.cluster',
@@ -124,8 +124,8 @@ function Entry({ entry }: { entry: TimelineEntry }) {
             </>
           ) : (
             <>
-              {severity === 'warning' ? <Badge tone="warn">{t('logs.warning')}</Badge> : null}
-              {severity === 'error' ? <Badge tone="bad">{t('logs.error')}</Badge> : null}
+              {severity === 'warning' ? <Badge tone="warn">{t('word.warning')}</Badge> : null}
+              {severity === 'error' ? <Badge tone="bad">{t('word.error')}</Badge> : null}
               <span lang={entry.texts ? undefined : 'en'}>{localized(textIn(entry, 'text') ?? '')}</span>
             </>
           )}

@@ -142,7 +142,7 @@ function System({ node, status }: { node: string; status: Status }) {
               threads: t('node.threadCount', { count: status.cpuinfo.cpus }),
             }),
           ],
-          [t('node.kernel'), `${status['current-kernel'].sysname} ${status['current-kernel'].release}`],
+          [t('word.kernel'), `${status['current-kernel'].sysname} ${status['current-kernel'].release}`],
           [t('node.boot'), status['boot-info'].mode === 'efi' ? 'UEFI' : 'BIOS'],
           [
             t('node.accelerator'),
@@ -151,7 +151,7 @@ function System({ node, status }: { node: string; status: Status }) {
             </span>,
           ],
           [t('summary.qemu'), status.qemuversion],
-          [t('node.version'), version?.product],
+          [t('word.version'), version?.product],
           [t('node.apiVersion'), version ? `Proxmox VE ${version.version}` : status.pveversion],
         ]}
       />
@@ -163,7 +163,7 @@ function NodePlots({ node }: NodeTabProps) {
   const t = useT();
   const plots: PlotsProps<TObject, TSchema>['plots'] = [
     {
-      title: t('plot.cpu'),
+      title: t('column.cpu'),
       unit: 'percent',
       series: [
         { key: 'cpu', label: t('plot.used') },
@@ -171,7 +171,7 @@ function NodePlots({ node }: NodeTabProps) {
       ],
     },
     {
-      title: t('plot.memory'),
+      title: t('column.memory'),
       unit: 'bytes',
       series: [
         { key: 'memused', label: t('plot.used') },

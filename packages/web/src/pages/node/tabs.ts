@@ -29,7 +29,7 @@ export function nodeTabs(t: Translate, hidesCeph = false): PageTab[] {
     ...tabGroup(t('tab.updates'), [
       audits && { key: 'updates', title: t('tab.updates') },
       audits && { key: 'repositories', title: t('tab.repositories') },
-      audits && { key: 'updates?part=history', title: t('updates.history') },
+      audits && { key: 'updates?part=history', title: t('word.history') },
     ]),
     ...tabGroup(t('nav.group.activity'), [
       { key: 'tasks', title: t('tab.tasks') },

@@ -40,7 +40,7 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
         {...bind('path', 'acl-path')}
         required={props.path === undefined}
         check={(text) => (text.startsWith('/') ? undefined : t('problem.pathNotAbsolute'))}
-        label={t('access.path')}
+        label={t('word.path')}
         help={props.path === undefined ? t('access.pathHelp') : undefined}
         mono
         disabled={props.path !== undefined}
@@ -50,7 +50,7 @@ export function AddPermissionDialog(props: { path?: string; onClose: () => void 
         label={t('access.subject')}
         value={subject}
         onChange={(value) => set({ subject: value as Subject, who: '' })}
-        choices={{ users: t('column.user'), groups: t('access.group'), tokens: t('access.token') }}
+        choices={{ users: t('column.user'), groups: t('access.group'), tokens: t('word.token') }}
       />
       <WhoField subject={subject} {...bind('who')} />
       <SelectField
@@ -89,7 +89,7 @@ function WhoField(props: { subject: Subject; value: string; onChange: (value: st
     groups: groups.map((group) => group.groupid),
     tokens: users.flatMap((user) => (user.tokens ?? []).map((token) => `${user.userid}!${token.tokenid}`)),
   };
-  const label = { users: t('column.user'), groups: t('access.group'), tokens: t('access.token') }[subject];
+  const label = { users: t('column.user'), groups: t('access.group'), tokens: t('word.token') }[subject];
   const known = [...names[subject]].sort();
   const field = { id: 'acl-who', label, required: true, value, onChange };
   const errors = [subject, 'access.userMissing', 'access.noGroup', 'access.tokenMissing'];

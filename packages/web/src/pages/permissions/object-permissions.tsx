@@ -69,12 +69,12 @@ function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open
         columns={[
           {
             key: 'userid',
-            title: t('access.who'),
+            title: t('column.name'),
             sort: (row) => row.userid,
             render: (row) => (
               <span className="ry-inline-list">
                 <span className="ry-id">{row.userid}</span>
-                {row.enabled ? null : <Badge tone="quiet">{t('access.disabled')}</Badge>}
+                {row.enabled ? null : <Badge tone="quiet">{t('word.disabled')}</Badge>}
               </span>
             ),
           },

@@ -75,7 +75,7 @@ export default function Pools() {
       <Loaded answer={answer}>
         {(pools) => (
           <DataTable<Pool>
-            label={t('rights.pools')}
+            label={t('word.pools')}
             rows={pools}
             rowKey={(pool) => pool.poolid}
             filterBy={(pool) => [pool.poolid, pool.comment]}
@@ -83,7 +83,7 @@ export default function Pools() {
             columns={[
               {
                 key: 'poolid',
-                title: t('rights.pool'),
+                title: t('word.pool'),
                 sort: (pool) => pool.poolid,
                 render: (pool) => <span className="ry-id">{pool.poolid}</span>,
               },
@@ -176,7 +176,7 @@ function AddPool({ onClose }: { onClose: () => void }) {
         id="pool-id"
         {...form.text('poolid')}
         name={['poolid', 'access.noParentPool']}
-        label={t('rights.pool')}
+        label={t('word.pool')}
         help={t('rights.poolHelp')}
         required
         mono

@@ -52,7 +52,7 @@ export function AddTokenDialog({ users, onClose }: { users: readonly string[]; o
         onChange={setUserid}
         choices={users}
       />
-      <TextField id="token-id" label={t('access.token')} required mono {...form.text('tokenid')} />
+      <TextField id="token-id" label={t('word.token')} required mono {...form.text('tokenid')} />
       <CheckField
         id="token-privsep"
         label={t('access.privsepLabel')}
@@ -86,7 +86,7 @@ export function SecretDialog({ id, secret, onClose }: { id: string; secret: stri
     >
       <div className="ry-form-rows">
         <Alert isInline variant="warning" title={t('access.secretOnce')} />
-        <CopyField label={t('access.token')} text={id} />
+        <CopyField label={t('word.token')} text={id} />
         <CopyField label={t('access.secretTitle')} text={secret} />
         <p>{t('rights.curl')}</p>
         <CopyField label={t('rights.curl')} text={curl} />

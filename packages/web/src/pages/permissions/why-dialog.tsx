@@ -16,7 +16,7 @@ type Check = Explanation['checks'][number];
 type Rule = Check['rules'][number];
 
 const effectTexts: Readonly<Record<Rule['effect'], PlainKey>> = {
-  applies: 'rights.effect.applies',
+  applies: 'word.yes',
   denies: 'rights.effect.denies',
   cancelled: 'rights.effect.cancelled',
   replaced: 'rights.effect.replaced',
@@ -121,7 +121,7 @@ function Rules({ check }: { check: Check }) {
         <caption>{title}</caption>
         <thead>
           <tr>
-            <th scope="col">{t('access.path')}</th>
+            <th scope="col">{t('word.path')}</th>
             <th scope="col">{t('access.role')}</th>
             <th scope="col">{t('rights.allows')}</th>
             <th scope="col">{t('rights.counts')}</th>

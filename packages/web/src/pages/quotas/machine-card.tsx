@@ -27,7 +27,7 @@ export function MachineCard({ guest }: { guest: Guest }) {
         <Facts
           rows={[
             [t('quotas.cpus'), guest.maxcpu],
-            [t('quotas.memory'), guest.maxmem && amountText('memory', guest.maxmem / 1024 ** 2)],
+            [t('column.memory'), guest.maxmem && amountText('memory', guest.maxmem / 1024 ** 2)],
           ]}
         />
         {guest.status === 'running' ? (
@@ -36,7 +36,7 @@ export function MachineCard({ guest }: { guest: Guest }) {
         <div className="ry-machine-actions">
           <GuestActions guest={guest} state={guestState(guest)} spice={false} />
           <Link to={`${path}/console`}>{t('tab.console')}</Link>
-          <Link to={`${path}/summary`}>{t('quotas.details')}</Link>
+          <Link to={`${path}/summary`}>{t('word.details')}</Link>
         </div>
         <MissingKeys guest={guest} />
       </div>

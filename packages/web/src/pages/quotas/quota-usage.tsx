@@ -16,7 +16,7 @@ export const resources: Readonly<
 > = {
   guests: { label: 'quotas.guests' },
   cpus: { label: 'quotas.cpus' },
-  memory: { label: 'quotas.memory', unit: 'MiB' },
+  memory: { label: 'column.memory', unit: 'MiB' },
   disk: { label: 'quotas.disk', unit: 'GiB' },
   snapshots: { label: 'quotas.snapshots' },
   'running-cpus': { label: 'quotas.runningCpus' },

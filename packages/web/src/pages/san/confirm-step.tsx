@@ -65,10 +65,7 @@ export function useConfirmStep(
             ],
             [t('column.size'), lun && format.bytes(lun.size)],
             [t('storage.content'), lun && contentOf(lun, t)],
-            [
-              t('storageOption.nodes'),
-              connection.nodes?.replaceAll(',', ', ') ?? t('storageOption.allNodes'),
-            ],
+            [t('word.nodes'), connection.nodes?.replaceAll(',', ', ') ?? t('storageOption.allNodes')],
           ]}
         />
         <TextField

@@ -58,10 +58,10 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
     set({ wwid: '' });
     return result.luns || result.targets.length === 0 ? go('san.lun') : stayOpen;
   };
-  const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
+  const back = (to: Step) => [{ text: t('word.back'), run: () => go(to) }];
   const pages: Record<Step, StepProps> = {
     'storageOption.portal': {
-      submit: t('storageWizard.next'),
+      submit: t('word.next'),
       ready: true,
       rules: rulesOf(sanProbe),
       checks: nodes.length > 0 ? [] : [{ state: 'error', text: t('storageWizard.noNodes') }],
@@ -93,7 +93,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
           {allNodes.length > 1 ? (
             <ChecksField
               id="san-node"
-              title={t('storageOption.nodes')}
+              title={t('word.nodes')}
               choices={allNodes}
               chosen={nodes}
               onChange={setNodes}
@@ -104,7 +104,7 @@ export default function SanWizard({ onClose }: { onClose: () => void }) {
       ),
     },
     'san.lun': {
-      submit: t('storageWizard.next'),
+      submit: t('word.next'),
       ready: lun !== undefined,
       checks: probe?.luns?.length ? [] : [{ state: 'error', text: t('san.noLunsHelp') }],
       others: back('storageOption.portal'),

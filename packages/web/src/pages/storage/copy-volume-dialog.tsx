@@ -42,7 +42,7 @@ export default function CopyVolumeDialog(props: {
   return (
     <FormDialog
       title={t('copy.title', { name: volumeName(volume.volid) })}
-      submit={t(isMove ? 'copy.move' : 'copy.copy')}
+      submit={t(isMove ? 'copy.move' : 'action.copy')}
       ready={chosen !== undefined && isFileName(content, name) && !isSame}
       onClose={props.onClose}
       request={requestOf(volumeCopy, {

@@ -43,7 +43,7 @@ export default function DownloadDialog(props: {
   return (
     <FormDialog
       title={t('download.title')}
-      submit={t('download.start')}
+      submit={t('word.download')}
       failed={t('download.failed')}
       ready={validUrl && isFileName(content, filename) && (algorithm === '' || checksum !== '')}
       onClose={props.onClose}
@@ -87,7 +87,7 @@ export default function DownloadDialog(props: {
         {...fileNameHelp(content, filename, t)}
       />
       {checksumFields}
-      <CheckField {...bind('verify')} label={t('download.verify')} />
+      <CheckField {...bind('verify')} label={t('word.verifyCertificate')} />
     </FormDialog>
   );
 }

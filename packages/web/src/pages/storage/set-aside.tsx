@@ -54,7 +54,7 @@ export default function SetAsideVolumes({ node, storage }: { node: string; stora
     },
     {
       key: 'reason',
-      title: t('setAside.reason'),
+      title: t('word.reason'),
       sort: reasonOf,
       render: (volume) => <span title={reasonOf(volume)}>{reasonOf(volume)}</span>,
     },

@@ -17,13 +17,13 @@ export function LoginFields() {
         <TextField
           {...bind('password')}
           type="password"
-          label={t('newct.password')}
+          label={t('login.password')}
           problem={problemText(problems, 'password')}
         />
         <TextField
           {...bind('passwordAgain', 'password-again')}
           type="password"
-          label={t('newct.passwordAgain')}
+          label={t('access.again')}
           problem={problemText(problems, 'passwordAgain')}
         />
       </div>

@@ -53,7 +53,7 @@ export function ContainerFacts() {
         [t('wizard.vmid'), id(draft.vmid)],
         [t('container.hostname'), draft.hostname || undefined],
         [t('options.displayName'), draft.displayName || undefined],
-        [t('wizard.pool'), draft.pool || undefined],
+        [t('word.pool'), draft.pool || undefined],
         [t('newct.template'), id(draft.template)],
         [t('newct.isolation'), isolationText(draft, t)],
         [t('newct.login'), loginText(draft, t)],
@@ -83,7 +83,7 @@ function isolationText({ unprivileged, nesting }: ContainerDraft, t: Translate):
 function loginText({ password, sshKeys }: ContainerDraft, t: Translate): string {
   const keys = keyLines(sshKeys).length;
   const methods = [
-    ...(password ? [t('newct.hasPassword')] : []),
+    ...(password ? [t('login.password')] : []),
     ...(keys > 0 ? [t('newct.hasKeys', { count: keys })] : []),
   ];
   return methods.join(', ') || t('newct.hasNoLogin');

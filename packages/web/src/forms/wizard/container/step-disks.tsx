@@ -160,7 +160,7 @@ function VolumeOptions({ name, volume, onChange }: VolumeProps) {
   const t = useT();
   const { draft } = useContainer();
   return (
-    <Advanced title={t('hardware.advanced')}>
+    <Advanced title={t('word.advanced')}>
       <div className="ry-form-grid">
         <SelectField
           id={`${name}-acl`}

@@ -71,11 +71,11 @@ function NetDeviceFields(props: NetDeviceProps & { onRemove: () => void }) {
         />
       </div>
       <AddressFields id={id} nic={nic} onChange={onChange} />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <NetDeviceOptions id={id} nic={nic} onChange={onChange} />
       </ExpandableSection>
       <div className="ry-form-checks">
-        <CheckField {...bind('firewall', `${id}-firewall`)} label={t('hardware.firewall')} />
+        <CheckField {...bind('firewall', `${id}-firewall`)} label={t('word.firewall')} />
         <Button variant="link" isDanger size="sm" onClick={props.onRemove}>
           {t('wizard.removeNic', { name: id })}
         </Button>

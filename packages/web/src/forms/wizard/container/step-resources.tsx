@@ -77,7 +77,7 @@ export function DnsStep() {
       />
       <TextField
         {...bind('nameserver')}
-        label={t('container.nameServers')}
+        label={t('word.dnsServers')}
         help={t('container.nameServersHelp')}
         placeholder={t('container.ofNode')}
         problem={problemText(problems, 'nameserver')}

@@ -84,7 +84,7 @@ function NicFields(props: {
       </div>
       <div className="ry-form-checks">
         {nic.bridge ? (
-          <CheckField {...bind('firewall', `${name}-firewall`)} label={t('hardware.firewall')} />
+          <CheckField {...bind('firewall', `${name}-firewall`)} label={t('word.firewall')} />
         ) : null}
         <Button variant="link" isDanger size="sm" onClick={props.onRemove}>
           {t('wizard.removeNic', { name })}

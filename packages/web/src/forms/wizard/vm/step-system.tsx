@@ -47,13 +47,13 @@ export function SystemStep() {
           std: t('wizard.vgaStd'),
           virtio: 'VirtIO-GPU',
           qxl: 'QXL',
-          serial0: t('wizard.vgaSerial'),
+          serial0: t('word.serialConsole'),
           none: t('wizard.vgaNone'),
         }}
       />
       <CheckField
         id="serial"
-        label={t('wizard.serial')}
+        label={t('word.serialConsole')}
         help={t('wizard.serialHelp')}
         value={draft.serial || draft.vga === 'serial0'}
         disabled={draft.vga === 'serial0'}

@@ -21,7 +21,7 @@ export function CreateDaemonDialog({ type, onClose }: { type: DaemonKind; onClos
   return (
     <TaskDialog
       title={t(kind.createLabel)}
-      submit={t('ceph.create')}
+      submit={t('word.create')}
       onClose={onClose}
       request={kind.create(node, id || node, address)}
     >

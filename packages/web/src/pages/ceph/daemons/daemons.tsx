@@ -118,7 +118,7 @@ const columnsOf = (t: Translate): Column<DaemonRow>[] => [
   },
   {
     key: 'version',
-    title: t('node.version'),
+    title: t('word.version'),
     width: '7rem',
     wide: true,
     render: (row) => row.ceph_version_short,

@@ -135,7 +135,7 @@ export function CreateOsdDialog({
   return (
     <TaskDialog
       title={t('ceph.osd.create')}
-      submit={t('ceph.create')}
+      submit={t('word.create')}
       ready={dev !== ''}
       rules={rulesOf(cephOsdCreate)}
       checks={checks}
@@ -151,7 +151,7 @@ export function CreateOsdDialog({
         label={t('ceph.encrypt')}
         help={t('ceph.encryptHelp')}
       />
-      <Advanced title={t('ceph.advanced')}>
+      <Advanced title={t('word.advanced')}>
         {layout.fields}
         {layout.hasVolumes ? null : (
           <NumberField
@@ -195,7 +195,7 @@ function StartReplacement({ osd, onClose }: OsdDialogProps) {
     >
       <p>{t('ceph.osd.replaceBody', { name })}</p>
       {field}
-      <Advanced title={t('ceph.advanced')}>{layout.fields}</Advanced>
+      <Advanced title={t('word.advanced')}>{layout.fields}</Advanced>
     </FormDialog>
   );
 }

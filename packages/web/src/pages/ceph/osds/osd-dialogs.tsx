@@ -44,7 +44,7 @@ export function OsdDetailsDialog({ osd, onClose }: OsdDialogProps) {
                 return [t(volumeLabels[device]), id(`${path} (${facts})`)] as const;
               }),
               [t('ceph.osd.encrypted'), t(process.encrypted ? 'word.yes' : 'word.no')],
-              [t('node.version'), process.version],
+              [t('word.version'), process.version],
               ['PID', process.pid],
               [t('column.memory'), process.mem_usage > 0 ? format.bytes(process.mem_usage) : undefined],
               [t('ceph.network'), id(process.front_addr)],

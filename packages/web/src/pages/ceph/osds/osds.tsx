@@ -98,7 +98,7 @@ function useEntries(onOpen: (action: Action, osd: Osd) => void): (osd: Osd) => M
       const onClick = () => void run(`${name} – ${label}`, () => call().then(announce)).then(refreshCeph);
       return { key: label, label, reason, onClick };
     };
-    const details = opens('details', t('ceph.details'));
+    const details = opens('details', t('word.details'));
     if (!mayModify) return [details];
     const notUp = isUp ? undefined : t('ceph.osd.isDown');
     const inUse = isUp || osd.in ? t('ceph.osd.stillInUse') : undefined;
@@ -178,6 +178,6 @@ function columnsOf(t: Translate, format: Format): Column<Osd>[] {
     { ...text('class', t('ceph.osd.class'), (osd) => osd.device_class), width: '5.5rem', wide: true },
     { ...number('pgs', t('ceph.pgsShort'), format.number), width: '5rem' },
     { ...number('crush_weight', t('ceph.osd.weight'), (value) => format.number(value, 2)), large: true },
-    { ...text('version', t('node.version'), (osd) => osd.ceph_version_short), width: '7rem', large: true },
+    { ...text('version', t('word.version'), (osd) => osd.ceph_version_short), width: '7rem', large: true },
   ];
 }

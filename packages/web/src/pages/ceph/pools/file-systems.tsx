@@ -78,7 +78,7 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
   return (
     <TaskDialog
       title={t('ceph.fs.create')}
-      submit={t('ceph.create')}
+      submit={t('word.create')}
       ready={name !== '' && pgs !== ''}
       rules={rulesOf(cephFsCreate)}
       checks={hasStandby ? [] : [{ state: 'warning', text: t('ceph.fs.needsStandby'), remedy }]}

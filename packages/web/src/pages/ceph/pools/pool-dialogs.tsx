@@ -52,7 +52,7 @@ export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
   return (
     <TaskDialog
       title={t('ceph.pool.create')}
-      submit={t('ceph.create')}
+      submit={t('word.create')}
       ready={name !== '' && k !== '' && m !== '' && isComplete(draft)}
       rules={rulesOf(cephPoolCreate)}
       checks={checks}
@@ -64,7 +64,7 @@ export function CreatePoolDialog({ onClose }: { onClose: () => void }) {
       <TextField {...bind('name', 'pool-name')} label={t('column.name')} required mono trim />
       <SelectField
         {...bind('type', 'pool-type')}
-        label={t('ceph.pool.type')}
+        label={t('word.type')}
         help={isErasure ? t('ceph.pool.erasureHelp') : undefined}
         choices={{ replicated: t('ceph.pool.replicated'), erasure: t('ceph.pool.erasure') }}
       />
@@ -143,7 +143,7 @@ function PoolFields(props: { draft: PoolDraft; pool?: Pool; onChange: (draft: Po
           min={1}
         />
       </div>
-      <ExpandableSection toggleText={t('ceph.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <div className="ry-form-grid">
           <SelectField
             {...bind('crush_rule')}

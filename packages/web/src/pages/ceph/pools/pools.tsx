@@ -35,7 +35,7 @@ export function Pools() {
       <Polled answer={useCall(cephPoolList, { node }, { everyMs: 15_000 })}>
         {(pools) => (
           <DataTable<Pool>
-            label={t('ceph.pools')}
+            label={t('word.pools')}
             rows={pools}
             rowKey={(pool) => pool.pool_name}
             filterBy={(pool) => [pool.pool_name, pool.crush_rule_name, applicationsOf(pool)]}

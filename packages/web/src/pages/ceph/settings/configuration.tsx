@@ -45,7 +45,7 @@ export function Configuration() {
                   sort: ({ name }) => name,
                   render: ({ name }) => id(name),
                 },
-                { key: 'value', title: t('ceph.database.value'), render: ({ value }) => id(value) },
+                { key: 'value', title: t('word.value'), render: ({ value }) => id(value) },
               ]}
               empty={<Empty title={t('ceph.database.none')} />}
             />

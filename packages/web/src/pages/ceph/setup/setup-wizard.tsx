@@ -76,12 +76,12 @@ export function SetupWizard({ state, onClose }: { state: SetupState; onClose: ()
       wide
       title={t('ceph.setup')}
       header={<DialogSteps label={t('ceph.setup.steps')} steps={steps} current={step} />}
-      submit={t(next ? 'ceph.next' : 'ceph.setup.start')}
+      submit={t(next ? 'word.next' : 'ceph.setup.start')}
       ready={step !== 'tab.disks' || (disks.length > 0 && storage.name !== '')}
       rules={rulesOf(cephSetupStart)}
       checks={checks[step]}
       checking={!next && plan.isFetching}
-      others={previous ? [{ text: t('ceph.back'), run: () => go(previous) }] : []}
+      others={previous ? [{ text: t('word.back'), run: () => go(previous) }] : []}
       failed=""
       onClose={onClose}
       request={!next && requestOf(cephSetupStart, choices)}

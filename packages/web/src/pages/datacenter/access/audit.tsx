@@ -83,13 +83,13 @@ export default function Audit() {
             },
             {
               key: 'result',
-              title: t('audit.result'),
+              title: t('word.result'),
               width: 'min(8rem, 23vw)',
               render: ({ result: outcome }) => <Badge tone={tones[outcome]}>{t(resultKeys[outcome])}</Badge>,
             },
             {
               key: 'reason',
-              title: t('audit.reason'),
+              title: t('word.reason'),
               wide: true,
               render: ({ reason }) => <span lang="en">{reason}</span>,
             },
@@ -114,7 +114,7 @@ export default function Audit() {
                 resetButtonLabel={t('action.clear')}
               />
               <FormSelect
-                aria-label={t('audit.result')}
+                aria-label={t('word.result')}
                 value={result}
                 onChange={(_, value) => setResult(value)}
               >

@@ -105,7 +105,7 @@ export function EditGroupDialog({ group, onClose }: { group: Group; onClose: () 
 const kindKeys: ReadonlyMap<string, PlainKey> = new Map([
   ['totp', 'access.kind.totp'],
   ['webauthn', 'access.kind.webauthn'],
-  ['recovery', 'access.kind.recovery'],
+  ['recovery', 'word.recoveryKey'],
 ]);
 
 /** Lets an administrator remove a second factor of a user who has lost the device. */

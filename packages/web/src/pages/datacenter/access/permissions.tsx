@@ -25,7 +25,7 @@ export function RuleTable() {
   const answer = useCall(aclList, {});
   const [adding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<Rule>();
-  const kinds = { user: t('column.user'), group: t('access.group'), token: t('access.token') } as const;
+  const kinds = { user: t('column.user'), group: t('access.group'), token: t('word.token') } as const;
   const text = (rule: Rule) => `${rule.path} · ${groupLabel(rule.ugid)} · ${rule.roleid}`;
   return (
     <>
@@ -40,7 +40,7 @@ export function RuleTable() {
             columns={[
               {
                 key: 'path',
-                title: t('access.path'),
+                title: t('word.path'),
                 sort: (rule) => rule.path,
                 render: (rule) => <span className="ry-id">{rule.path}</span>,
               },
@@ -54,7 +54,7 @@ export function RuleTable() {
               },
               {
                 key: 'ugid',
-                title: t('access.who'),
+                title: t('column.name'),
                 sort: (rule) => rule.ugid,
                 render: (rule) => <span className="ry-id">{groupLabel(rule.ugid)}</span>,
               },
@@ -146,7 +146,7 @@ export function RoleTable() {
                   </Button>
                 ),
               },
-              { key: 'what', title: t('rights.what'), render: (role) => roleText(t, role.roleid) },
+              { key: 'what', title: t('word.description'), render: (role) => roleText(t, role.roleid) },
               {
                 key: 'special',
                 title: t('access.builtin'),

@@ -68,7 +68,7 @@ export function UserTable() {
       sort: (user) => user.enable,
       render: (user) => (
         <Badge tone={user.enable === 0 ? 'quiet' : 'good'}>
-          {user.enable === 0 ? t('access.disabled') : t('access.enabled')}
+          {user.enable === 0 ? t('word.disabled') : t('access.enabled')}
         </Badge>
       ),
     },
@@ -169,7 +169,7 @@ export function TokenTable() {
             columns={[
               {
                 key: 'id',
-                title: t('access.token'),
+                title: t('word.token'),
                 sort: nameOf,
                 render: (token) => <span className="ry-id">{nameOf(token)}</span>,
               },

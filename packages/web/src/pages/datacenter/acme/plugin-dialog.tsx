@@ -84,7 +84,7 @@ export function PluginDialog({ row, onClose }: { row: PluginRow | undefined; onC
         max={172_800}
         {...form.text('validation-delay')}
       />
-      <CheckField id="plugin-enabled" label={t('certs.enabled')} {...form.invertedFlag('disable')} />
+      <CheckField id="plugin-enabled" label={t('access.enabled')} {...form.invertedFlag('disable')} />
     </FormDialog>
   );
 }

@@ -41,7 +41,7 @@ export function AcmePlugins() {
                 title: t('column.status'),
                 render: ({ disable }) => (
                   <Badge tone={disable ? 'quiet' : 'good'}>
-                    {t(disable ? 'certs.disabled' : 'certs.enabled')}
+                    {t(disable ? 'word.disabled' : 'access.enabled')}
                   </Badge>
                 ),
               },

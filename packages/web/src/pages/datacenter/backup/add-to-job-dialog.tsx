@@ -47,7 +47,7 @@ export default function AddToJobDialog({ guest, onClose }: { guest: Guest; onClo
   return (
     <FormDialog
       title={t('backupJob.addToTitle', { name: guestDisplayName(guest) })}
-      submit={t('backupJob.submit')}
+      submit={t('access.add')}
       ready={job !== undefined}
       others={[{ text: t('backupJob.new'), run: startNewJob }]}
       onClose={onClose}

@@ -139,7 +139,7 @@ export function BackupJobDialog(props: {
   return (
     <FormDialog
       title={t(job ? 'backupJob.editTitle' : 'backupJob.add')}
-      submit={t(job ? 'action.save' : 'backupJob.submit')}
+      submit={t(job ? 'action.save' : 'access.add')}
       ready={
         (storage !== '' || otherDestination.length > 0) && isSchedule(schedule) && isSelectionComplete(guests)
       }
@@ -233,7 +233,7 @@ export function BackupJobDialog(props: {
         {...form.flag('repeat-missed')}
       />
       <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
-      <CheckField id="enabled" label={t('backupJob.enabled')} {...form.flag('enabled')} />
+      <CheckField id="enabled" label={t('access.enabled')} {...form.flag('enabled')} />
     </FormDialog>
   );
 }

@@ -81,7 +81,7 @@ export default function BackupJobs() {
       render: (job) => (
         <>
           <span title={job.schedule}>{inWords(job.schedule)}</span>{' '}
-          {job.enabled === 0 ? <Badge tone="quiet">{t('backupJob.disabled')}</Badge> : null}
+          {job.enabled === 0 ? <Badge tone="quiet">{t('word.disabled')}</Badge> : null}
           {job.comment ? <div className="ry-subtle">{job.comment}</div> : null}
         </>
       ),
@@ -139,7 +139,7 @@ export default function BackupJobs() {
     },
   ];
   const entries = (job: BackupJob): MenuEntry[] => [
-    { key: 'run', label: t('backupJob.run'), onClick: () => void start(job) },
+    { key: 'run', label: t('word.runNow'), onClick: () => void start(job) },
     { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ dialog: 'edit', job }) },
     ...(runsOf(job).length > 0
       ? [{ key: 'runs', label: t('backupJob.runs'), onClick: () => setOpen({ dialog: 'runs', job }) }]

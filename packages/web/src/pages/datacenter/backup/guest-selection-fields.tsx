@@ -77,7 +77,7 @@ export function GuestSelectionFields(props: {
       {value.mode === 'pool' ? (
         <SelectField
           {...bind('pool')}
-          label={t('backupJob.pool')}
+          label={t('word.pool')}
           help={matches}
           warning={warning}
           choices={[...new Set([...pools.map(({ poolid }) => poolid), value.pool])].filter(Boolean)}

@@ -17,7 +17,7 @@ export function CreateClusterDialog({ onClose }: { onClose: () => void }) {
   return (
     <FormDialog
       title={t('cluster.create')}
-      submit={t('cluster.createNow')}
+      submit={t('word.create')}
       ready={name !== '' && problem === undefined}
       onClose={onClose}
       request={requestOf(clusterCreate, { clustername: name })}

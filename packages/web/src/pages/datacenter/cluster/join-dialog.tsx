@@ -108,7 +108,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
                   </span>,
                 ],
                 [
-                  t('cluster.fingerprint'),
+                  t('word.fingerprint'),
                   <span key="f" className="ry-id ry-wrap">
                     {info.fingerprint}
                   </span>,
@@ -130,7 +130,7 @@ export function JoinClusterDialog({ onClose }: { onClose: () => void }) {
           />
           <TextField
             id="join-fingerprint"
-            label={t('cluster.fingerprint')}
+            label={t('word.fingerprint')}
             help={t('cluster.fingerprintHelp')}
             problem={badFingerprint ? t('cluster.fingerprintWrong') : undefined}
             required

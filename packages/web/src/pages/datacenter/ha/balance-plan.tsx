@@ -99,13 +99,13 @@ function Moves({ moves }: { moves: readonly Move[] }) {
   const columns: Column<Move>[] = [
     {
       key: 'guest',
-      title: t('haRules.guest'),
+      title: t('word.guest'),
       render: (move) => <Link to={`/${move.type}/${move.vmid}/summary`}>{guestDisplayName(move)}</Link>,
     },
     { key: 'from', title: t('column.node'), width: '10rem', wide: true, render: ({ node }) => node },
     {
       key: 'to',
-      title: t('haRules.target'),
+      title: t('word.targetNode'),
       width: 'min(10rem, 24vw)',
       render: ({ target }) => target,
     },

@@ -98,7 +98,7 @@ export default function ResourceDialog(props: { row?: HaRow; vmid?: number; onCl
           id="ha-guest"
           name="sid"
           required
-          label={t('ha.guest')}
+          label={t('word.guest')}
           help={t('ha.guestHelp')}
           value={sid}
           onChange={setChosen}

@@ -65,7 +65,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
         };
   return (
     <FormDialog
-      title={present ? t('haRules.editRule', { rule }) : t('haRules.addRule')}
+      title={present ? t('haRules.editRule', { rule }) : t('word.addRule')}
       submit={t(present ? 'action.save' : 'access.add')}
       ready={
         rule.trim() !== '' &&
@@ -105,7 +105,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
         <>
           <ChecksField
             id="ha-node"
-            title={t('haRules.nodes')}
+            title={t('word.nodes')}
             choices={nodeNames}
             chosen={nodes}
             onChange={bind('nodes').onChange}

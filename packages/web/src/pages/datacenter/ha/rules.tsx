@@ -63,7 +63,7 @@ export function Rules() {
       width: 'min(23rem, max(26vw, 10.5rem))',
       render: (rule) => {
         const problem = textIn(rule, 'problem');
-        const reason = rule.disable ? t('haRules.disabled') : problem && localized(problem);
+        const reason = rule.disable ? t('word.disabled') : problem && localized(problem);
         return reason ? (
           <span title={reason}>
             {describeRule(rule)} <span className="ry-pending-note">({reason})</span>
@@ -81,7 +81,7 @@ export function Rules() {
       render: (rule) =>
         rule.problem === undefined ? (
           <Badge tone={rule.disable ? 'quiet' : 'good'}>
-            {t(rule.disable ? 'haRules.disabled' : 'haRules.active')}
+            {t(rule.disable ? 'word.disabled' : 'haRules.active')}
           </Badge>
         ) : (
           <Badge tone="warn">{t('haRules.noEffect')}</Badge>
@@ -90,12 +90,12 @@ export function Rules() {
   ];
   return (
     <Panel
-      title={t('haRules.rules')}
+      title={t('word.rules')}
       className="ry-span"
       actions={
         canEdit ? (
           <Button variant="secondary" onClick={() => setOpen({ dialog: 'add' })}>
-            {t('haRules.addRule')}
+            {t('word.addRule')}
           </Button>
         ) : null
       }
@@ -103,7 +103,7 @@ export function Rules() {
       <DataTable<Rule>
         inline
         wraps
-        label={t('haRules.rules')}
+        label={t('word.rules')}
         rows={rules}
         rowKey={({ rule }) => rule}
         columns={columns}

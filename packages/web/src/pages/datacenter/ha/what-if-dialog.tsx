@@ -59,7 +59,7 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
               columns={[
                 {
                   key: 'vmid',
-                  title: t('ha.guest'),
+                  title: t('word.guest'),
                   sort: ({ vmid }) => vmid,
                   render: ({ type, vmid, name }) => guestDisplayName({ type, vmid, name }),
                 },
@@ -81,7 +81,7 @@ export function WhatIfDialog({ node, onClose }: { node: string; onClose: () => v
                 },
                 {
                   key: 'target',
-                  title: t('ha.target'),
+                  title: t('word.targetNode'),
                   width: 'min(10rem, 20vw)',
                   render: ({ target }) => target ?? '',
                 },

@@ -40,7 +40,7 @@ export function DetailsDialog(props: {
   const t = useT();
   const format = useFormat();
   return (
-    <Dialog title={t('findings.details')} size="medium" onClose={props.onClose}>
+    <Dialog title={t('word.details')} size="medium" onClose={props.onClose}>
       {props.findings.map((found) => (
         <div key={found.id} className="ry-finding-details">
           <Facts
@@ -100,7 +100,7 @@ export function MuteDialog(props: { findings: readonly Finding[]; text: string; 
         help={t('findings.muteAbout')}
         choices={durations.map(([key, value]) => ({ value: String(value), label: t(key) }))}
       />
-      <TextField {...bind('comment')} label={t('findings.reason')} />
+      <TextField {...bind('comment')} label={t('word.reason')} />
     </FormDialog>
   );
 }

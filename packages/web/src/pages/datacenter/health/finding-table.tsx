@@ -131,7 +131,7 @@ export function FindingTable(props: {
         menu={{
           nameOf: ({ findings }) => heading(findings),
           entries: ({ findings }) => [
-            { key: 'details', label: t('findings.details'), onClick: () => showDetails(findings) },
+            { key: 'details', label: t('word.details'), onClick: () => showDetails(findings) },
             ...(mayModify ? [muteEntry(findings)] : []),
           ],
         }}

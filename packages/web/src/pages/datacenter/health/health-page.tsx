@@ -14,7 +14,7 @@ export default function HealthPage() {
       sections={[
         { key: 'findings', title: t('findings.title'), content: <Findings /> },
         { key: 'checks', title: t('findings.checks'), content: <Checks /> },
-        { key: 'history', title: t('findings.history'), content: <History /> },
+        { key: 'history', title: t('word.history'), content: <History /> },
         { key: 'selftest', title: t('selftest.title'), content: <Selftest /> },
       ]}
     />

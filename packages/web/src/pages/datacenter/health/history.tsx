@@ -57,7 +57,7 @@ export function History() {
     <Loaded answer={answer}>
       {(events) => (
         <DataTable<Event>
-          label={t('findings.history')}
+          label={t('word.history')}
           rows={events}
           rowKey={({ time, change, id, severity }) => `${time} ${change} ${severity} ${id}`}
           filterBy={(event) => [textOf(event), event.id]}

@@ -40,7 +40,7 @@ const scopes = [
   ['', 'selftest.allChecks'],
   ['latency,iommu,kvm,preset,cpu', 'selftest.hardware'],
   ['write,snapshot,backup', 'tab.storage'],
-  ['container', 'selftest.containers'],
+  ['container', 'word.containers'],
   ['migration', 'selftest.migration'],
   ['catalog', 'selftest.catalog'],
 ] as const;

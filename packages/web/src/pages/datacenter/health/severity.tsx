@@ -16,7 +16,7 @@ const levels: readonly Level[] = ['danger', 'warning', 'unknown', 'info', 'ok'];
 const tones = { danger: 'bad', warning: 'warn', unknown: 'quiet', info: 'info', ok: 'good' } as const;
 const labels = {
   danger: 'findings.level.danger',
-  warning: 'findings.level.warning',
+  warning: 'word.warning',
   unknown: 'findings.level.unknown',
   info: 'findings.level.info',
   ok: 'findings.level.ok',

@@ -46,7 +46,7 @@ export function MappingDialog({ row, onClose }: { row: MappingRow | undefined; o
         <>
           <SelectField
             id="mapping-kind"
-            label={t('mappings.kind')}
+            label={t('word.type')}
             value={kind}
             onChange={(next) => set({ kind: next as MappingKind, map: [], draft: '' })}
             choices={Object.entries(mappingKinds).map(([value, { label }]) => ({ value, label: t(label) }))}

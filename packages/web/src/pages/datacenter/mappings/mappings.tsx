@@ -43,7 +43,7 @@ export default function Mappings() {
               },
               {
                 key: 'kind',
-                title: t('mappings.kind'),
+                title: t('word.type'),
                 width: '10rem',
                 wide: true,
                 sort: (row) => row.kind,

@@ -35,18 +35,20 @@ export function fieldsOf(
   if (type === 'graphite')
     return {
       basic: [
-        ['proto', 'metrics.protocol'],
-        ['path', 'metrics.path', 'proxmox'],
+        ['proto', 'word.protocol'],
+        ['path', 'word.path', 'proxmox'],
       ],
       advanced: [draft.proto === 'tcp' ? timeout : mtu],
     };
   if (type === 'opentelemetry')
     return {
       basic: [
-        ['otel-protocol', 'metrics.protocol'],
-        ['otel-path', 'metrics.path', '/v1/metrics'],
+        ['otel-protocol', 'word.protocol'],
+        ['otel-path', 'word.path', '/v1/metrics'],
         ['otel-headers', 'metrics.headers', '{"Authorization": "Bearer …"}'],
-        ...(draft['otel-protocol'] === 'http' ? [] : [['otel-verify-ssl', 'metrics.verify'] as const]),
+        ...(draft['otel-protocol'] === 'http'
+          ? []
+          : [['otel-verify-ssl', 'word.verifyCertificate'] as const]),
       ],
       advanced: [
         ['otel-resource-attributes', 'metrics.attributes', '{"site": "tokyo"}'],
@@ -55,15 +57,15 @@ export function fieldsOf(
         ['otel-timeout', 'metrics.timeout', '5'],
       ],
     };
-  const protocol: OptionField = ['influxdbproto', 'metrics.protocol'];
+  const protocol: OptionField = ['influxdbproto', 'word.protocol'];
   if ((draft.influxdbproto ?? 'udp') === 'udp') return { basic: [protocol], advanced: [mtu] };
   return {
     basic: [
       protocol,
       ['organization', 'metrics.organization', 'proxmox'],
       ['bucket', 'metrics.bucket', 'proxmox'],
-      ['token', 'metrics.token'],
-      ...(draft.influxdbproto === 'http' ? [] : [['verify-certificate', 'metrics.verify'] as const]),
+      ['token', 'word.token'],
+      ...(draft.influxdbproto === 'http' ? [] : [['verify-certificate', 'word.verifyCertificate'] as const]),
     ],
     advanced: [
       ['api-path-prefix', 'metrics.pathPrefix'],

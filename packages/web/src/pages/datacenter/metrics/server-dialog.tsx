@@ -76,7 +76,7 @@ export function ServerDialog({
   return (
     <FormDialog
       title={server ? t('metrics.editTitle', { name: id }) : t('metrics.add')}
-      submit={t(server ? 'action.save' : 'metrics.submit')}
+      submit={t(server ? 'action.save' : 'access.add')}
       rules={rulesOf(metricServerCreate, 'otel-headers', 'otel-resource-attributes')}
       ready={id !== '' && Boolean(draft.server) && Boolean(draft.port)}
       onClose={onClose}
@@ -88,7 +88,7 @@ export function ServerDialog({
           <TextField {...bind('id')} label={t('column.name')} required />
           <SelectField
             id="type"
-            label={t('metrics.type')}
+            label={t('word.type')}
             value={type}
             choices={Object.entries(typeNames).map(([value, label]) => ({ value, label }))}
             onChange={(value) => {
@@ -99,8 +99,8 @@ export function ServerDialog({
         </div>
       )}
       <div className="ry-form-grid">
-        {input(['server', 'metrics.server'], true)}
-        {input(['port', 'metrics.port'], true)}
+        {input(['server', 'word.server'], true)}
+        {input(['port', 'word.port'], true)}
       </div>
       {basic.map((field) => input(field))}
       {server?.hasCredentials ? (
@@ -111,7 +111,7 @@ export function ServerDialog({
       ) : null}
       <CheckField
         id="enabled"
-        label={t('metrics.enabled')}
+        label={t('access.enabled')}
         help={t('metrics.enabledHelp')}
         value={draft.disable !== '1'}
         onChange={(isOn) => setDraft({ ...draft, disable: isOn ? '' : '1' })}

@@ -38,7 +38,7 @@ const states = {
   unknown: { tone: 'warn', label: 'metrics.state.unknown' },
   waiting: { tone: 'info', label: 'metrics.state.waiting' },
   ok: { tone: 'good', label: 'metrics.state.ok' },
-  disabled: { tone: 'quiet', label: 'metrics.state.disabled' },
+  disabled: { tone: 'quiet', label: 'word.disabled' },
 } as const;
 
 function useColumns(): Column<Server>[] {
@@ -65,14 +65,14 @@ function useColumns(): Column<Server>[] {
     { key: 'id', title: t('column.name'), width: '10rem', sort: ({ id }) => id, render: ({ id }) => id },
     {
       key: 'type',
-      title: t('metrics.type'),
+      title: t('word.type'),
       width: '9rem',
       sort: ({ type }) => type,
       render: ({ type }) => typeNames[type as MetricServerType],
     },
     {
       key: 'server',
-      title: t('metrics.server'),
+      title: t('word.server'),
       width: '16rem',
       wide: true,
       render: ({ server, port }) => `${server.includes(':') ? `[${server}]` : server}:${port}`,
@@ -137,7 +137,7 @@ export function MetricServers() {
       {open?.dialog === 'edit' ? <ServerDialog server={open.server} onClose={close} /> : null}
       {open?.dialog === 'remove' ? (
         <ConfirmDialog
-          title={t('metrics.removeTitle', { name: open.id })}
+          title={t('access.removeTitle', { name: open.id })}
           confirm={t('action.remove')}
           onClose={close}
           request={requestOf(metricServerDelete, { id: open.id })}

@@ -42,7 +42,7 @@ export function HistoryTable() {
       await invalidate(notificationHistory);
     });
   const entries = (delivery: Delivery): MenuEntry[] => [
-    { key: 'details', label: t('notification.details'), onClick: () => setShown(delivery) },
+    { key: 'details', label: t('word.details'), onClick: () => setShown(delivery) },
     ...(delivery['can-retry'] && hasAreaPrivilege('mapping', 'Mapping.Modify')
       ? [{ key: 'retry', label: t('notification.retry'), onClick: () => void retry(delivery) }]
       : []),
@@ -79,7 +79,7 @@ export function HistoryTable() {
     { key: 'status', title: t('column.status'), width: '8rem', sort: ({ status }) => status, render: badge },
     {
       key: 'error',
-      title: t('notification.severity.error'),
+      title: t('word.error'),
       wide: true,
       render: (delivery) => titled(errorOf(delivery)),
     },
@@ -89,7 +89,7 @@ export function HistoryTable() {
       <Loaded answer={answer}>
         {(rows) => (
           <DataTable<Delivery>
-            label={t('notification.history')}
+            label={t('word.history')}
             rows={rows}
             rowKey={({ node, id }) => `${node}/${id}`}
             filterBy={(row) => [row.subject, row.target, row.node, t(states[row.status].text), errorOf(row)]}
@@ -101,11 +101,7 @@ export function HistoryTable() {
         )}
       </Loaded>
       {shown ? (
-        <Dialog
-          title={shown.subject ?? t('notification.details')}
-          size="medium"
-          onClose={() => setShown(undefined)}
-        >
+        <Dialog title={shown.subject ?? t('word.details')} size="medium" onClose={() => setShown(undefined)}>
           <Facts
             rows={[
               [t('column.status'), badge(shown)],

@@ -49,7 +49,7 @@ function Form(props: { stored: Options; onClose: () => void }) {
   return (
     <FormDialog
       title={isNew ? t('notification.addMatcher') : t('notification.editTitle', { name })}
-      submit={t(isNew ? 'notification.submit' : 'action.save')}
+      submit={t(isNew ? 'access.add' : 'action.save')}
       ready={name !== '' && isRuleComplete(rules)}
       wide
       onClose={props.onClose}
@@ -70,7 +70,7 @@ function Form(props: { stored: Options; onClose: () => void }) {
         />
       ) : null}
       <fieldset className="ry-form-rows">
-        <legend className="ry-small-heading">{t('notification.rules')}</legend>
+        <legend className="ry-small-heading">{t('word.rules')}</legend>
         <RuleEditor rule={rules} onChange={bind('rules').onChange} />
       </fieldset>
       <ChecksField

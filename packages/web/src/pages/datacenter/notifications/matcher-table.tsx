@@ -54,7 +54,7 @@ export function MatcherTable() {
     { key: 'name', title: t('column.name'), sort: ({ name }) => name, render: ({ name }) => name },
     {
       key: 'rules',
-      title: t('notification.rules'),
+      title: t('word.rules'),
       wide: true,
       render: (matcher) => titled(summaryOf(rulesOf(matcher), t)),
     },
@@ -69,9 +69,7 @@ export function MatcherTable() {
       title: t('column.status'),
       width: '8rem',
       render: ({ disable }) => (
-        <Badge tone={disable ? 'quiet' : 'good'}>
-          {t(disable ? 'notification.disabled' : 'access.enabled')}
-        </Badge>
+        <Badge tone={disable ? 'quiet' : 'good'}>{t(disable ? 'word.disabled' : 'access.enabled')}</Badge>
       ),
     },
   ];

@@ -10,7 +10,7 @@ import './notifications.css';
 /** Page for notification targets, the matchers that route events to them, and the delivery history. */
 export default function Notifications() {
   const t = useT();
-  const history = { key: 'history', title: t('notification.history'), content: <HistoryTable /> };
+  const history = { key: 'history', title: t('word.history'), content: <HistoryTable /> };
   return (
     <Sections
       label={t('tab.notifications')}

@@ -20,8 +20,8 @@ export const ruleNames = {
 export const severityNames = {
   info: 'notification.severity.info',
   notice: 'notification.severity.notice',
-  warning: 'notification.severity.warning',
-  error: 'notification.severity.error',
+  warning: 'word.warning',
+  error: 'word.error',
   unknown: 'notification.severity.unknown',
 } as const;
 
@@ -82,7 +82,7 @@ export function RuleEditor({ rule, onChange, onRemove }: Props) {
               isInline
               onClick={() => add(newRule('severity', { values: ['warning', 'error'] }))}
             >
-              {t('notification.addRule')}
+              {t('word.addRule')}
             </Button>
             <Button
               variant="link"
@@ -139,7 +139,7 @@ function RuleValues({ rule, onChange }: Props) {
         />
       )}
       <TextInput
-        aria-label={t('notification.value')}
+        aria-label={t('word.value')}
         list={kind === 'exact' ? `${id}values` : undefined}
         placeholder={
           kind === 'calendar' ? 'mon..fri 9:00-17:00' : kind === 'regex' ? '^pve' : 'vzdump,replication'

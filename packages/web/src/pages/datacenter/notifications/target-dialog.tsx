@@ -109,7 +109,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
   return (
     <FormDialog
       title={target ? t('notification.editTitle', { name }) : t('notification.add')}
-      submit={t(target ? 'action.save' : 'notification.submit')}
+      submit={t(target ? 'action.save' : 'access.add')}
       rules={rulesOf(
         isPreset(kind) ? presetCreate : targetMethods[kind].create,
         'body',
@@ -126,7 +126,7 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         <div className="ry-form-grid">
           <SelectField
             {...bind('kind', 'type')}
-            label={t('notification.type')}
+            label={t('word.type')}
             choices={Object.entries(kindNames(t)).map(([value, label]) => ({ value, label }))}
           />
           <TextField

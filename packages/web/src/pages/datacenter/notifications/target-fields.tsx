@@ -30,7 +30,7 @@ export function TargetFields(props: Props) {
   const { kind, isNew } = props;
   if (kind === 'smtp' || kind === 'sendmail') return <EmailFields {...props} />;
   if (kind === 'webhook') return <WebhookFields {...props} />;
-  const token = { ...bind(props, 'token'), type: 'password', label: t('notification.token') } as const;
+  const token = { ...bind(props, 'token'), type: 'password', label: t('word.token') } as const;
   if (kind === 'gotify') {
     return (
       <>
@@ -73,7 +73,7 @@ function EmailFields(props: Props) {
         />
         <TextField
           {...bind(props, 'mailto-user')}
-          label={t('notification.users')}
+          label={t('word.users')}
           help={t('notification.usersHelp')}
         />
       </div>
@@ -95,7 +95,7 @@ function EmailFields(props: Props) {
             />
             <NumberField
               {...bind(props, 'port')}
-              label={t('notification.port')}
+              label={t('word.port')}
               placeholder={modes.find(({ value }) => value === props.draft.mode)?.port ?? ''}
               min={1}
               max={65_535}
@@ -132,10 +132,10 @@ function LoginFields(props: Props) {
         label={t('notification.authMethod')}
         value={draft['auth-method'] || 'plain'}
         onChange={choose}
-        choices={[{ value: 'plain', label: t('notification.password') }, ...providers]}
+        choices={[{ value: 'plain', label: t('login.password') }, ...providers]}
         help={usesOAuth(draft) ? t('notification.oauthHelp') : undefined}
       />
-      <TextField {...bind(props, 'username')} label={t('notification.username')} />
+      <TextField {...bind(props, 'username')} label={t('login.user')} />
       {usesOAuth(draft) ? (
         <>
           <TextField {...bind(props, 'oauth2-client-id')} label={t('notification.clientId')} required mono />
@@ -148,12 +148,7 @@ function LoginFields(props: Props) {
           />
         </>
       ) : (
-        <TextField
-          {...bind(props, 'password')}
-          type="password"
-          label={t('notification.password')}
-          help={help}
-        />
+        <TextField {...bind(props, 'password')} type="password" label={t('login.password')} help={help} />
       )}
       {draft['auth-method'] === 'microsoft-oauth2' ? (
         <TextField {...bind(props, 'oauth2-tenant-id')} label={t('notification.tenantId')} required mono />
@@ -222,8 +217,8 @@ function Pairs(props: {
             onChange={(_, name) => set(index, { name })}
           />
           <TextInput
-            aria-label={`${title}: ${t('notification.value')}`}
-            placeholder={t(isSecret ? 'notification.secretValue' : 'notification.value')}
+            aria-label={`${title}: ${t('word.value')}`}
+            placeholder={t(isSecret ? 'notification.secretValue' : 'word.value')}
             type={isSecret ? 'password' : 'text'}
             autoComplete={isSecret ? 'new-password' : 'off'}
             value={pair.value}

@@ -27,7 +27,7 @@ import { TargetDialog } from './target-dialog.tsx';
 import { kindNames, type Target, targetMethods, targetsOf } from './targets.ts';
 
 const states = {
-  disabled: { tone: 'quiet', text: 'notification.disabled' },
+  disabled: { tone: 'quiet', text: 'word.disabled' },
   unused: { tone: 'quiet', text: 'notification.unused' },
   unusable: { tone: 'warn', text: 'notification.unusable' },
   used: { tone: 'good', text: 'notification.used' },
@@ -70,7 +70,7 @@ export function TargetTable() {
     { key: 'name', title: t('column.name'), sort: ({ name }) => name, render: ({ name }) => name },
     {
       key: 'type',
-      title: t('notification.type'),
+      title: t('word.type'),
       wide: true,
       sort: ({ type }) => type,
       render: ({ type }) => kindNames(t)[type],
@@ -150,7 +150,7 @@ export function RemoveDialog(props: {
   const isReset = origin !== 'user-created';
   return (
     <ConfirmDialog
-      title={t(isReset ? 'notification.resetTitle' : 'notification.removeTitle', { name })}
+      title={t(isReset ? 'notification.resetTitle' : 'access.removeTitle', { name })}
       confirm={t(isReset ? 'notification.reset' : 'action.remove')}
       onClose={props.onClose}
       request={props.request}

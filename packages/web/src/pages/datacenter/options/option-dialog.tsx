@@ -121,7 +121,7 @@ function MemberField(props: {
       const label = choiceText(field, choice, t);
       return { value: choice, label: choice === preset ? t('form.default', { value: label }) : label };
     });
-    const none = preset === '' ? [{ value: '', label: t('dc.notSet') }] : [];
+    const none = preset === '' ? [{ value: '', label: t('word.notSet') }] : [];
     return (
       <SelectField {...common} value={value || preset} onChange={onChange} choices={[...none, ...choices]} />
     );

@@ -30,12 +30,12 @@ export interface Option extends Member {
 }
 
 const limit = (label: PlainKey): Member => ({ label, unit: 'KiB/s' });
-const network: Member = { label: 'dc.network', help: 'dc.networkHelp', placeholder: '10.0.2.0/24' };
+const network: Member = { label: 'word.network', help: 'dc.networkHelp', placeholder: '10.0.2.0/24' };
 const channel: Member = { label: 'dc.channel', choices: { secure: 'dc.secure', insecure: 'dc.insecure' } };
 const balances = { shownIf: (values: Values) => values['ha-auto-rebalance'] === '1' };
 
 const general = {
-  description: { label: 'dc.notes', multiline: true },
+  description: { label: 'word.notes', multiline: true },
   http_proxy: { label: 'dc.proxy', help: 'dc.proxyHelp', placeholder: 'http://proxy.example.com:3128' },
   'template-catalogue': {
     label: 'dc.catalog',
@@ -151,7 +151,7 @@ const security = {
     unset: 'dc.webauthnUnset',
     members: {
       rp: { label: 'dc.webauthnName' },
-      id: { label: 'dc.webauthnDomain', placeholder: 'example.com' },
+      id: { label: 'word.domain', placeholder: 'example.com' },
       origin: { label: 'dc.webauthnOrigin', placeholder: 'https://pve.example.com:8006' },
       'allow-subdomains': { label: 'dc.webauthnSubdomains' },
     },
@@ -214,7 +214,7 @@ const keysOf = (group: Options) => Object.keys(group) as OptionKey[];
 export const storedOnly = keysOf(stored);
 
 export const optionGroups: readonly { readonly title: PlainKey; readonly keys: readonly OptionKey[] }[] = [
-  { title: 'dc.groupGeneral', keys: keysOf(general) },
+  { title: 'word.general', keys: keysOf(general) },
   { title: 'tab.guests', keys: keysOf(guests) },
   { title: 'tab.cluster', keys: keysOf(cluster) },
   { title: 'dc.groupSecurity', keys: keysOf(security) },

@@ -59,7 +59,7 @@ function OptionTable({ stored }: { stored: StoredOptions }) {
   };
   return (
     <div className="ry-hardware">
-      <ValueTable label={t('tab.options')} name={t('dc.option')} value={t('dc.value')}>
+      <ValueTable label={t('tab.options')} name={t('dc.option')} value={t('word.value')}>
         {groups.map(({ title, keys }) => (
           <Fragment key={title}>
             <ValueGroup title={t(title)} />
@@ -92,5 +92,7 @@ function OptionValue({ name, text }: { name: OptionKey; text: string }) {
   const { unset } = options[name];
   const [first] = form.fields;
   const preset = unset ? t(unset) : first && presetOf(first) && describe(first, presetOf(first));
-  return <span className="ry-subtle">{preset ? t('form.default', { value: preset }) : t('dc.notSet')}</span>;
+  return (
+    <span className="ry-subtle">{preset ? t('form.default', { value: preset }) : t('word.notSet')}</span>
+  );
 }

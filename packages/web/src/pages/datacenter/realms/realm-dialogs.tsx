@@ -97,7 +97,7 @@ function Settings({ draft, onChange }: { draft: RealmDraft; onChange: (draft: Re
     <>
       <SelectField
         id="realm-type"
-        label={t('realms.type')}
+        label={t('word.type')}
         value={draft.type}
         onChange={change}
         choices={addableTypes.map((type) => ({ value: type, label: typeNames[type] }))}

@@ -17,9 +17,9 @@ export const realmFieldLabels: Partial<LabelKeys<RealmField>> = {
   certkey: 'realms.field.certkey',
   'client-id': 'realms.field.client-id',
   'client-key': 'realms.field.client-key',
-  comment: 'realms.field.comment',
+  comment: 'access.comment',
   default: 'realms.field.default',
-  domain: 'realms.field.domain',
+  domain: 'word.domain',
   filter: 'realms.field.filter',
   group_classes: 'realms.field.group_classes',
   group_dn: 'realms.field.group_dn',
@@ -32,11 +32,11 @@ export const realmFieldLabels: Partial<LabelKeys<RealmField>> = {
   mode: 'realms.field.mode',
   order: 'realms.field.order',
   password: 'realms.field.password',
-  port: 'realms.field.port',
+  port: 'word.port',
   prompt: 'realms.field.prompt',
   'query-userinfo': 'realms.field.query-userinfo',
   scopes: 'realms.field.scopes',
-  server1: 'realms.field.server1',
+  server1: 'word.server',
   server2: 'realms.field.server2',
   sslversion: 'realms.field.sslversion',
   sync_attributes: 'realms.field.sync_attributes',
@@ -44,7 +44,7 @@ export const realmFieldLabels: Partial<LabelKeys<RealmField>> = {
   user_attr: 'realms.field.user_attr',
   user_classes: 'realms.field.user_classes',
   'username-claim': 'realms.field.username-claim',
-  verify: 'realms.field.verify',
+  verify: 'word.verifyCertificate',
 };
 
 export const realmFieldHelpKeys: Partial<LabelKeys<RealmField>> = {
@@ -66,7 +66,7 @@ export const realmChoiceLabels: Readonly<Partial<Record<RealmField, Partial<Labe
     'ldap+starttls': 'realms.choice.mode.ldap+starttls',
   },
   sslversion: {
-    '': 'realms.choice.sslversion.',
+    '': 'form.automatic',
     tlsv1_2: 'realms.choice.sslversion.tlsv1_2',
     tlsv1_3: 'realms.choice.sslversion.tlsv1_3',
   },
@@ -78,15 +78,15 @@ export const realmChoiceLabels: Readonly<Partial<Record<RealmField, Partial<Labe
 
 export const realmSectionLabels: LabelKeys<'users' | 'groups' | 'connection' | 'login'> = {
   connection: 'realms.part.connection',
-  groups: 'realms.part.groups',
+  groups: 'access.groups',
   login: 'realms.part.login',
-  users: 'realms.part.users',
+  users: 'word.users',
 };
 
 export const syncScopeLabels: LabelKeys<'both' | 'users' | 'groups'> = {
   both: 'realms.scope.both',
-  groups: 'realms.scope.groups',
-  users: 'realms.scope.users',
+  groups: 'access.groups',
+  users: 'word.users',
 };
 
 export const removeVanishedLabels: LabelKeys<'entry' | 'acl' | 'properties'> = {

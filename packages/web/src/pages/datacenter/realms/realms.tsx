@@ -76,7 +76,7 @@ function RealmTable() {
     { key: 'realm', title: t('login.realm'), render: ({ realm }) => <span className="ry-id">{realm}</span> },
     {
       key: 'type',
-      title: t('realms.type'),
+      title: t('word.type'),
       render: ({ type }) => typeName(type, t),
     },
     { key: 'comment', title: t('access.comment'), wide: true, render: ({ comment }) => commentText(comment) },
@@ -85,7 +85,7 @@ function RealmTable() {
       title: t('realms.preselected'),
       width: '9rem',
       wide: true,
-      render: (realm) => (realm.default ? t('realms.yes') : ''),
+      render: (realm) => (realm.default ? t('word.yes') : ''),
     },
   ];
   return (

@@ -80,7 +80,7 @@ export function SyncJobDialog(props: { job?: SyncJob; jobs: readonly SyncJob[]; 
         choices={job ? [job.realm] : directories}
       />
       <ScheduleField id="job-schedule" suggestions={schedules} {...form.text('schedule')} />
-      <CheckField id="job-enabled" label={t('realms.job.enabled')} {...form.flag('enabled')} />
+      <CheckField id="job-enabled" label={t('access.enabled')} {...form.flag('enabled')} />
       <TextField id="job-comment" label={t('access.comment')} {...form.text('comment')} />
       <CheckField
         id="job-own"

@@ -29,7 +29,7 @@ export function SyncJobs() {
   const [open, setOpen] = useState<Open>();
   const close = () => setOpen(undefined);
   const entries = (job: SyncJob): MenuEntry[] => [
-    { key: 'run', label: t('realms.job.run'), onClick: () => void runNow(t, job) },
+    { key: 'run', label: t('word.runNow'), onClick: () => void runNow(t, job) },
     { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ what: 'edit', job }) },
     {
       key: 'remove',
@@ -78,7 +78,7 @@ export function SyncJobs() {
 
 function NextRun({ job }: { job: SyncJob }) {
   const t = useT();
-  if (job.enabled === 0) return t('realms.job.off');
+  if (job.enabled === 0) return t('word.disabled');
   const next = job['next-run'];
   return next === undefined ? t('realms.job.never') : <Time at={next} />;
 }

@@ -50,7 +50,7 @@ export function SyncPreview({ preview }: { preview: Preview }) {
               <tr>
                 <th scope="col">{t('realms.change')}</th>
                 <th scope="col">{t('column.name')}</th>
-                <th scope="col">{t('realms.detail')}</th>
+                <th scope="col">{t('word.details')}</th>
               </tr>
             </thead>
             <tbody>

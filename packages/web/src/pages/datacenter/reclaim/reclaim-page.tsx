@@ -22,7 +22,7 @@ const kinds = {
   'set-aside': 'reclaim.kindSetAside',
   snapshot: 'reclaim.kindSnapshot',
   backup: 'reclaim.kindBackup',
-  'unknown-disk': 'reclaim.kindUnknown',
+  'unknown-disk': 'column.disk',
 } as const satisfies Record<ReclaimableItem['kind'], Key>;
 
 type Removal = 'remove' | 'remove-unknown';

@@ -33,7 +33,7 @@ function StateBadge({ job }: { job: ReplicationJob }) {
   const t = useT();
   const isTargetOffline = useOfflineNodeNames().includes(job.target);
   if (job.remove_job) return <Badge tone="warn">{t('replication.removing')}</Badge>;
-  if (job.disable) return <Badge tone="quiet">{t('backupJob.disabled')}</Badge>;
+  if (job.disable) return <Badge tone="quiet">{t('word.disabled')}</Badge>;
   if (job.pid !== undefined)
     return (
       <Badge tone="info" busy>

@@ -80,7 +80,7 @@ export default function ReplicationDialog(props: {
             <SelectField
               id="replication-guest"
               name="id"
-              label={t('replication.guest')}
+              label={t('word.guest')}
               value={chosen}
               onChange={setChosen}
               choices={guests.map((candidate) => ({
@@ -114,11 +114,7 @@ export default function ReplicationDialog(props: {
         min={1}
         {...form.text('rate')}
       />
-      <CheckField
-        id="replication-enabled"
-        label={t('replication.enabled')}
-        {...form.invertedFlag('disable')}
-      />
+      <CheckField id="replication-enabled" label={t('access.enabled')} {...form.invertedFlag('disable')} />
     </FormDialog>
   );
 }

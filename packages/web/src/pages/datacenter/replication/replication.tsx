@@ -50,7 +50,7 @@ export default function Replication() {
   const columns: Column<ReplicationJob>[] = [
     {
       key: 'guest',
-      title: t('replication.guest'),
+      title: t('word.guest'),
       sort: (job) => job.guest,
       render: (job) => {
         const guest = guests.get(job.guest);
@@ -101,7 +101,7 @@ export default function Replication() {
       if (node) trackTask(await api.call(nodeReplicationRun, { node, id: job.id }));
     });
   const entries = (job: ReplicationJob): MenuEntry[] => [
-    { key: 'run', label: t('replication.runNow'), onClick: () => void start(job) },
+    { key: 'run', label: t('word.runNow'), onClick: () => void start(job) },
     { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ dialog: 'edit', job }) },
     {
       key: 'remove',

@@ -42,7 +42,7 @@ export function Addresses({ zone, vnet, mayChange }: { zone: string; vnet: strin
       </ConfirmDialog>,
     );
   const userOf = ({ vmid, gateway }: Address) =>
-    vmid ? guestNameOf(vmid) : t(gateway ? 'sdn.gateway' : 'sdn.reserved');
+    vmid ? guestNameOf(vmid) : t(gateway ? 'word.gateway' : 'sdn.reserved');
   // An address is changed through its MAC address.
   const entries = (row: Address) =>
     editAndRemoveEntries(t, (mode) => (mode === 'edit' ? edit(row) : release(row))).filter(

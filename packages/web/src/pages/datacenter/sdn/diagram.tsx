@@ -62,7 +62,7 @@ function Segment({ network, resources }: { network: Network; resources: Readonly
   const nodes = [...new Set([...network.nodes, ...guests.map(({ node }) => node)])];
   const facts = [
     ...network.subnets,
-    ...network.gateways.map((gateway) => `${t('sdn.gateway')} ${gateway}`),
+    ...network.gateways.map((gateway) => `${t('word.gateway')} ${gateway}`),
     network.snat && 'NAT',
     `${t('sdn.zone')} ${zone} (${type})`,
     tag && `${type === 'vlan' || type === 'qinq' ? 'VLAN' : 'VNI'} ${tag}`,

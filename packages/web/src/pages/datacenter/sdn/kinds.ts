@@ -92,7 +92,7 @@ export const fabrics: Kind = {
 };
 
 export const fabricNodes: Kind = {
-  title: 'sdn.nodes',
+  title: 'word.nodes',
   add: 'sdn.addNode',
   about: 'sdn.aboutNodes',
   methods: sdnFabricNodes,
@@ -140,7 +140,7 @@ export const ipams: Kind = {
 };
 
 export const dnsServers: Kind = {
-  title: 'sdn.dnsServers',
+  title: 'word.dnsServers',
   add: 'sdn.addDns',
   about: 'sdn.aboutDns',
   methods: sdnDns,

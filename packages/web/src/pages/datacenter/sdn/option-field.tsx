@@ -78,7 +78,7 @@ export function OptionField(props: Props) {
     return (
       <SelectField
         {...field}
-        choices={[...(required ? [] : [{ value: '', label: t('sdn.notSet') }]), ...plain(choices)]}
+        choices={[...(required ? [] : [{ value: '', label: t('word.notSet') }]), ...plain(choices)]}
       />
     );
   return (

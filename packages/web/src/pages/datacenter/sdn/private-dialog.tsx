@@ -52,7 +52,7 @@ export function PrivateNetworkDialog({ onClose }: { onClose: () => void }) {
   return (
     <FormDialog
       title={t('sdn.createPrivate')}
-      submit={t('sdn.create')}
+      submit={t('word.create')}
       rules={rulesOf(sdnPrivateCreate)}
       ready={vnet !== ''}
       checks={checks}

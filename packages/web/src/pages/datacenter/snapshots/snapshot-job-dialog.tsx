@@ -50,7 +50,7 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
   return (
     <FormDialog
       title={t(job ? 'snapshotJob.editTitle' : 'snapshotJob.add')}
-      submit={t(job ? 'action.save' : 'backupJob.submit')}
+      submit={t(job ? 'action.save' : 'access.add')}
       ready={isValidId && isSchedule(schedule) && isSelectionComplete(guests)}
       checks={[
         ...(retention === '' ? [{ state: 'error' as const, text: t('snapshotJob.needsRetention') }] : []),
@@ -85,7 +85,7 @@ export function SnapshotJobDialog({ job, onClose }: { job: SnapshotJob | undefin
       <p className="ry-subtle">{t('snapshotJob.retentionHelp')}</p>
       <CheckField id="repeat" label={t('backupJob.repeat')} {...form.flag('repeat-missed')} />
       <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
-      <CheckField id="enabled" label={t('backupJob.enabled')} {...form.flag('enabled')} />
+      <CheckField id="enabled" label={t('access.enabled')} {...form.flag('enabled')} />
     </FormDialog>
   );
 }

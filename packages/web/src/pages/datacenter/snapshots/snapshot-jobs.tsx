@@ -41,7 +41,7 @@ export default function SnapshotJobs() {
     await invalidate(snapshotJobs);
   };
   const entries = (job: SnapshotJob): MenuEntry[] => [
-    { key: 'run', label: t('backupJob.run'), onClick: () => void start(job) },
+    { key: 'run', label: t('word.runNow'), onClick: () => void start(job) },
     { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ dialog: 'edit', job }) },
     {
       key: 'remove',
@@ -107,7 +107,7 @@ function useColumns(showRuns: (job: SnapshotJob) => void): Column<SnapshotJob>[]
       sort: (job) => job.id,
       render: (job) => (
         <>
-          {job.id} {job.enabled ? null : <Badge tone="quiet">{t('backupJob.disabled')}</Badge>}
+          {job.id} {job.enabled ? null : <Badge tone="quiet">{t('word.disabled')}</Badge>}
           {job.comment ? <div className="ry-subtle">{job.comment}</div> : null}
         </>
       ),

@@ -31,7 +31,7 @@ const mono = true;
 /** Label and help text of each option. The type is exhaustive, so a missing option is a compile error. */
 const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, FieldTexts>> = {
   path: { label: 'storage.folder', help: 'storage.folderHelp', placeholder: '/mnt/data', mono },
-  server: { label: 'storageOption.server', placeholder: 'nas.example.com', mono },
+  server: { label: 'word.server', placeholder: 'nas.example.com', mono },
   export: { label: 'storageOption.export', placeholder: '/srv/ryokan', mono },
   share: { label: 'storageOption.share', mono },
   portal: { label: 'storageOption.portal', placeholder: '192.0.2.1:3260', mono },
@@ -43,7 +43,7 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   vgname: { label: 'storageOption.vgname', mono },
   base: { label: 'storageOption.base', help: 'storageOption.baseHelp', mono },
   thinpool: { label: 'storageOption.thinpool', mono },
-  pool: { label: 'storageOption.pool', mono },
+  pool: { label: 'word.pool', mono },
   options: { label: 'storageOption.options', placeholder: 'vers=4.2', mono },
   endpoint: { label: 'storageOption.endpoint', placeholder: 'https://s3.example.com', mono },
   bucket: { label: 'storageOption.bucket', mono },
@@ -52,15 +52,15 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   'virtual-hosted': { label: 'storageOption.virtualHosted', help: 'storageOption.virtualHostedHelp' },
   proxy: { label: 'storageOption.proxy', placeholder: 'http://proxy.example.com:3128', mono },
   datastore: { label: 'storageOption.datastore', mono },
-  port: { label: 'storageOption.port' },
-  fingerprint: { label: 'storageOption.fingerprint', help: 'storageOption.fingerprintHelp', mono },
+  port: { label: 'word.port' },
+  fingerprint: { label: 'word.fingerprint', help: 'storageOption.fingerprintHelp', mono },
   'skip-cert-verification': {
     label: 'storageOption.skipVerification',
     help: 'storageOption.skipVerificationHelp',
   },
-  username: { label: 'storageOption.username' },
-  password: { label: 'storageOption.password' },
-  domain: { label: 'storageOption.domain' },
+  username: { label: 'login.user' },
+  password: { label: 'login.password' },
+  domain: { label: 'word.domain' },
   subdir: { label: 'storageOption.subdir', mono },
   smbversion: { label: 'storageOption.smbversion' },
   'data-pool': { label: 'storageOption.dataPool', help: 'storageOption.dataPoolHelp', mono },
@@ -244,7 +244,7 @@ export function StorageFields(props: {
       {optional.filter(({ option }) => !advanced.has(option)).map(field)}
       {needsLogin ? scan : null}
       {advancedOptions.length > 0 ? (
-        <Advanced title={t('storageOption.advanced')}>{advancedOptions.map(field)}</Advanced>
+        <Advanced title={t('word.advanced')}>{advancedOptions.map(field)}</Advanced>
       ) : null}
     </>
   );

@@ -164,12 +164,12 @@ function AddStorage({ save, onClose }: { save: Save; onClose: () => void }) {
           focus={step === 'storage.type' ? 'input:checked' : undefined}
         />
       }
-      submit={t(next ? 'storageWizard.next' : 'access.add')}
+      submit={t(next ? 'word.next' : 'access.add')}
       ready={isReady[step]}
       rules={rulesOf(storageCreate)}
       returnsSecret={createsKey(shown)}
       checks={step === 'storageWizard.use' ? contentChecks(type, shown, t) : []}
-      others={previous ? [{ text: t('storageWizard.back'), run: () => go(previous) }] : []}
+      others={previous ? [{ text: t('word.back'), run: () => go(previous) }] : []}
       remedyFor={() => ({ text: t('storageWizard.changeLocation'), run: () => go('storageWizard.location') })}
       onClose={onClose}
       request={!next && requestOf(storageCreate, request)}
@@ -214,7 +214,7 @@ function Summary({ type, name, draft }: { type: string; name: string; draft: Sto
   const content = (storageTypeInfo(type)?.content ?? []).filter((kind) => draft.content.includes(kind));
   const keepsBackups = draft.content.includes('backup');
   const isDeduplicated = keepsBackups && deduplicates(type, values.deduplicate);
-  const yesOrNo = (value: unknown) => t(value ? 'storageWizard.yes' : 'storageWizard.no');
+  const yesOrNo = (value: unknown) => t(value ? 'word.yes' : 'word.no');
   return (
     <>
       <Facts
@@ -223,10 +223,7 @@ function Summary({ type, name, draft }: { type: string; name: string; draft: Sto
           [t('storage.type'), storageTypeName(type, t)],
           [t('storageWizard.location'), formatStorageLocation(values)],
           [t('storage.content'), content.map((kind) => t(`content.${kind}`)).join(', ') || undefined],
-          [
-            t('storageOption.nodes'),
-            String(values.nodes ?? t('storageOption.allNodes')).replaceAll(',', ', '),
-          ],
+          [t('word.nodes'), String(values.nodes ?? t('storageOption.allNodes')).replaceAll(',', ', ')],
           [t('storage.shared'), yesOrNo(storageTypeInfo(type)?.shared ?? values.shared)],
           [
             t('storageOption.retention'),
@@ -234,7 +231,7 @@ function Summary({ type, name, draft }: { type: string; name: string; draft: Sto
           ],
           [t('storageOption.deduplicate'), keepsBackups ? yesOrNo(isDeduplicated) : undefined],
           [t('storageKey.label'), isDeduplicated ? yesOrNo(values['encryption-key']) : undefined],
-          [t('storage.enabled'), yesOrNo(draft.enabled)],
+          [t('access.enabled'), yesOrNo(draft.enabled)],
         ]}
       />
       {draft.enabled ? <p className="ry-subtle">{t('storageScan.help')}</p> : null}

@@ -85,7 +85,7 @@ export function StorageUseFields(props: {
       ) : null}
       <CheckField
         id="storage-enabled"
-        label={t('storage.enabled')}
+        label={t('access.enabled')}
         help={t('storage.enabledHelp')}
         value={draft.enabled}
         onChange={(enabled) => onChange({ ...draft, enabled })}
@@ -115,7 +115,7 @@ function NodesField({ value, onChange }: { value: FieldValue; onChange: (value: 
       {value === undefined ? null : (
         <ChecksField
           id="storage-node"
-          title={t('storageOption.nodes')}
+          title={t('word.nodes')}
           choices={[...new Set([...known, ...chosen])]}
           chosen={chosen}
           onChange={(nodes) => onChange([...nodes].sort().join(','))}

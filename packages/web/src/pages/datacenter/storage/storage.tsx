@@ -94,7 +94,7 @@ export default function DatacenterStorage() {
               },
               {
                 key: 'path',
-                title: t('storage.place'),
+                title: t('word.path'),
                 wide: true,
                 render: (definition) => (
                   <span className="ry-id" title={formatStorageLocation(definition)}>

@@ -66,7 +66,7 @@ export function PlanPanel() {
         <div className="ry-updates-lines">
           <SelectField
             id="reboot"
-            label={t('updates.reboot')}
+            label={t('word.reboot')}
             value={reboot}
             onChange={(value) => set({ reboot: rebootModes.find((mode) => mode === value) ?? 'auto' })}
             choices={rebootModes.map((value) => ({ value, label: t(rebootLabels[value]) }))}

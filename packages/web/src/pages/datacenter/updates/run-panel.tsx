@@ -100,7 +100,7 @@ function NodeProgress({ row, state }: { row: Status['nodes'][number]; state: Sta
         {t(stepLabels[step])}
       </Badge>
       {row.rebooted ? <span>{t('updates.rebooted')}</span> : null}
-      {row.maintenance ? <span>{t('updates.maintenance')}</span> : null}
+      {row.maintenance ? <span>{t('word.maintenanceMode')}</span> : null}
       <HeldLine packages={row.held} />
       <GuestLines guests={row.guests} />
     </div>

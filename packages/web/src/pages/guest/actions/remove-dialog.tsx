@@ -40,7 +40,7 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
         label: t('remove.type', { vmid }),
         accepted: [String(vmid), guest.name, guest['display-name']],
       }}
-      title={t('remove.title', { name: guestDisplayName(guest) })}
+      title={t('access.removeTitle', { name: guestDisplayName(guest) })}
       confirm={t('guest.remove')}
       onClose={onClose}
       request={requestOf(kindOf(guest).destroy, {

@@ -38,11 +38,11 @@ export default function SaveImageDialog({ guest, onClose }: { guest: Guest; onCl
     >
       <p>{t('launch.saveHelp')}</p>
       <div className="ry-form-grid">
-        <TextField {...bind('name')} label={t('launch.name')} required trim />
+        <TextField {...bind('name')} label={t('column.name')} required trim />
         {vmidField}
         <SelectField
           id="storage"
-          label={t('launch.storage')}
+          label={t('column.storage')}
           value={storage}
           onChange={setStorage}
           choices={targets.map((value) => ({ value, label: value || t('launch.sameStorage') }))}

@@ -106,7 +106,7 @@ export function BackupForm(props: {
       <TextField
         {...bind('notes')}
         name="notes-template"
-        label={t('backup.notes')}
+        label={t('word.notes')}
         help={t('backup.notesHelp', { variables: '{{guestname}}, {{node}}, {{vmid}}, {{cluster}}' })}
       />
       <CheckField {...bind('keep', 'protected')} label={t('backup.protect')} help={t('backup.protectHelp')} />

@@ -245,7 +245,7 @@ function useColumns(guestNode: string, showTest: (volume: GuestBackup) => void):
     },
     {
       key: 'notes',
-      title: t('backup.notes'),
+      title: t('word.notes'),
       wide: true,
       sort: (volume) => volume.notes,
       render: (volume) => (

@@ -76,7 +76,7 @@ export default function FilesDialog(props: { node: string; volume: Volume; onClo
       render: (entry) =>
         entry.type === 'v' ? null : (
           <a href={link(entry)} download>
-            {t('backup.saveFile')}
+            {t('word.download')}
           </a>
         ),
     },

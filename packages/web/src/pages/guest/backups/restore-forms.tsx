@@ -185,7 +185,7 @@ export function useDiskForm(backup: Backup): RestoreForm {
     }),
     children: (
       <>
-        <SelectField id="disk" label={t('backup.disk')} value={disk} onChange={setDisk} choices={disks} />
+        <SelectField id="disk" label={t('column.disk')} value={disk} onChange={setDisk} choices={disks} />
         {storageField}
       </>
     ),

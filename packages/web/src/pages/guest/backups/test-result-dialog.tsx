@@ -36,14 +36,14 @@ export default function TestResultDialog(props: {
         <Facts
           rows={[
             [
-              t('bootTest.result'),
+              t('word.result'),
               <Badge key="result" tone={result[1]}>
                 {t(result[0])}
               </Badge>,
             ],
             [t('bootTest.time'), format.dateTime(test.time)],
             [t('bootTest.booted'), test.seconds === undefined ? undefined : format.duration(test.seconds)],
-            [t('bootTest.reason'), problem && localized(problem)],
+            [t('word.reason'), problem && localized(problem)],
           ]}
         />
         {isVmBackup(volid) && guest && canOnGuest(can, guest, 'VM.Console') ? (

@@ -126,7 +126,7 @@ function SnapshotDialog({ guests, onClose }: Props) {
       />
       <AreaField
         id="description"
-        label={t('snapshot.description')}
+        label={t('word.description')}
         value={description}
         onChange={setDescription}
       />
@@ -221,7 +221,7 @@ function PoolDialog({ guests, onClose }: Props) {
     >
       <SelectField
         id="pool"
-        label={t('group.pool')}
+        label={t('word.pool')}
         help={t('bulk.poolHelp')}
         required
         value={pool}

@@ -26,7 +26,7 @@ const offers: readonly Offer[] = [
   { action: 'tags', label: 'guest.tags', privileges: ['VM.Config.Options'], forTemplates: true },
   {
     action: 'pool',
-    label: 'group.pool',
+    label: 'word.pool',
     privileges: ['VM.Allocate', 'Permissions.Modify'],
     forTemplates: true,
   },

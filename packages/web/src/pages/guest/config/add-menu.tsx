@@ -32,7 +32,7 @@ export function AddMenu(props: {
         isDisabled={props.disabled}
         onClick={() => props.onChoose(first.group)}
       >
-        {t('hardware.add')}
+        {t('access.add')}
       </Button>
     );
   return (
@@ -42,7 +42,7 @@ export function AddMenu(props: {
         variant: 'primary',
         icon: <PlusIcon />,
         isDisabled: props.disabled,
-        children: t('hardware.add'),
+        children: t('access.add'),
       }}
     >
       {(close) => (

@@ -82,7 +82,7 @@ function DeviceTable(props: DeviceTabProps & { entries: Entries }) {
       {rows.length === 0 && props.empty ? (
         <Empty title={props.empty.title}>{props.empty.body}</Empty>
       ) : (
-        <ValueTable label={props.label} name={t('hardware.device')} value={t('hardware.value')}>
+        <ValueTable label={props.label} name={t('hardware.device')} value={t('word.value')}>
           {rows.map((row) => (
             <ValueRow
               key={row.id}

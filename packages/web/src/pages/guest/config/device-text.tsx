@@ -32,7 +32,7 @@ const names: Readonly<Record<DeviceGroup, PlainKey>> = {
   cloudinit: 'hardware.cloudinit',
   efidisk: 'hardware.efidisk',
   tpm: 'hardware.tpm',
-  network: 'hardware.network',
+  network: 'word.networkDevice',
   serial: 'hardware.serial',
   parallel: 'hardware.parallel',
   rng: 'hardware.rng',
@@ -50,7 +50,7 @@ const names: Readonly<Record<DeviceGroup, PlainKey>> = {
   rootfs: 'container.rootfs',
   mountpoint: 'container.mountPoint',
   device: 'container.device',
-  netDevice: 'hardware.network',
+  netDevice: 'word.networkDevice',
 };
 
 const icons: Readonly<Partial<Record<DeviceGroup, ComponentType>>> = {

@@ -31,9 +31,9 @@ import { dialogTarget, type Entries, revert, useEntries } from './use-entries.ts
 const OptionDialog = lazy(() => import('./option-dialog.tsx'));
 
 const groupTitles: Readonly<Record<OptionGroup, PlainKey>> = {
-  general: 'options.groupGeneral',
+  general: 'word.general',
   start: 'options.groupStart',
-  console: 'options.groupConsole',
+  console: 'word.console',
   guest: 'options.groupGuest',
   system: 'options.groupSystem',
 };
@@ -69,7 +69,7 @@ function Table({ guest, state, entries, label, rows, note }: OptionTableProps & 
         <p className="ry-toolbar ry-subtle">{reasonText(edit.reason.key, state.lock, t)}</p>
       ) : null}
       {note}
-      <ValueTable label={label} name={t('options.option')} value={t('hardware.value')}>
+      <ValueTable label={label} name={t('options.option')} value={t('word.value')}>
         {rows.map((row, index) => {
           const entry = entries.get(row.key);
           const isEditable = !row.fixed && may.key(row.key);

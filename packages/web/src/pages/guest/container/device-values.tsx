@@ -46,11 +46,11 @@ export function NetDeviceValue({ text }: { text: string }) {
   const net = readPropertyString(lxcNetFields, text).value;
   if (!net) return <span className="ry-id">{text}</span>;
   const facts: readonly (readonly [string, ReactNode])[] = [
-    [t('hardware.bridge'), net.bridge],
+    [t('word.bridge'), net.bridge],
     ['IPv4', net.ip],
-    [t('container.gateway'), net.gw],
+    [t('word.gateway'), net.gw],
     ['IPv6', net.ip6],
-    [t('container.gateway'), net.gw6],
+    [t('word.gateway'), net.gw6],
     ['MAC', net.hwaddr],
     [t('hardware.vlan'), net.tag],
     [t('net.trunks'), net.trunks],
@@ -58,7 +58,7 @@ export function NetDeviceValue({ text }: { text: string }) {
     [t('net.mtu'), net.mtu],
   ];
   const flags = [
-    ...(net.firewall ? [t('hardware.firewall')] : []),
+    ...(net.firewall ? [t('word.firewall')] : []),
     ...(net.link_down ? [t('hardware.linkDown')] : []),
     ...(net['host-managed'] ? [t('container.hostManaged')] : []),
   ];

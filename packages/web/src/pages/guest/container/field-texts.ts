@@ -26,7 +26,7 @@ export const containerNetFieldTexts: FieldTextsByName = {
   trunks: { label: 'net.trunks', help: 'net.trunksHelp', placeholder: '2;5', mono: true },
   rate: { label: 'hardware.rate', unit: 'MB/s', empty: 'hardware.noLimit' },
   mtu: { label: 'net.mtu', empty: 'container.mtuOfBridge' },
-  firewall: { label: 'hardware.firewall' },
+  firewall: { label: 'word.firewall' },
   link_down: { label: 'hardware.linkDown' },
   'host-managed': { label: 'container.hostManaged', help: 'container.hostManagedHelp' },
 };

@@ -47,7 +47,7 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
   return (
     <ConfigDialog
       title={unused ? t('hardware.attachTitle', { volume: unused }) : t('container.addMount')}
-      submit={unused ? t('hardware.attach') : t('hardware.addSubmit')}
+      submit={unused ? t('hardware.attach') : t('access.add')}
       target={target}
       change={ready ? { [key]: formatPropertyString(mountPointFields, values) } : undefined}
       onClose={onClose}
@@ -185,7 +185,7 @@ function MountOptions(props: {
   return (
     <>
       <SchemaFields {...common} names={bind || root ? ['ro'] : ['ro', 'backup']} />
-      <Advanced title={t('hardware.advanced')}>
+      <Advanced title={t('word.advanced')}>
         {bind ? null : (
           <SelectField
             id="acl"

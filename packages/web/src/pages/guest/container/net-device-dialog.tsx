@@ -60,7 +60,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
   return (
     <ConfigDialog
       title={row ? t('hardware.editNet', { key: row.id }) : t('hardware.addNet')}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={target}
       change={key && changed && complete ? { [key]: next } : undefined}
       onClose={onClose}
@@ -101,7 +101,7 @@ export function NetDeviceDialog(props: DeviceDialogProps) {
         onChange={(ip6, gw6) => set({ ip6, gw6 })}
       />
       <SchemaFields {...fields} names={['tag', 'firewall', 'link_down']} />
-      <Advanced title={t('hardware.advanced')}>
+      <Advanced title={t('word.advanced')}>
         <TextField
           id="mac"
           name="hwaddr"
@@ -165,7 +165,7 @@ function AddressFields(props: {
             id={`${id}-gateway`}
             name={gatewayKey}
             check={(text) => schemaProblem(lxcNetFields.properties[gatewayKey], text)}
-            label={t('container.gateway')}
+            label={t('word.gateway')}
             mono
             value={gateway ?? ''}
             onChange={(next) => onChange(props.address, next.trim() || undefined)}

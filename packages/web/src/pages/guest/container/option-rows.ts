@@ -132,7 +132,7 @@ export const containerDnsOptions: readonly OptionRow[] = [
   },
   {
     key: 'nameserver',
-    label: 'container.nameServers',
+    label: 'word.dnsServers',
     help: 'container.nameServersHelp',
     option: { kind: 'text', mono: true, empty: 'container.ofNode' },
   },

@@ -131,7 +131,7 @@ function AliasDialog({
         mono
       />
       <TextField id="cidr" label={t('firewall.address')} required mono {...form.text('cidr')} />
-      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

@@ -29,7 +29,7 @@ interface OptionRow {
 }
 
 const guestRows: readonly OptionRow[] = [
-  { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '0' },
+  { key: 'enable', label: 'word.firewall', kind: 'switch', preset: '0' },
   { key: 'policy_in', label: 'firewall.optionPolicyIn', kind: 'policy', preset: 'DROP' },
   { key: 'policy_out', label: 'firewall.optionPolicyOut', kind: 'policy', preset: 'ACCEPT' },
   { key: 'log_level_in', label: 'firewall.logLevelIn', kind: 'log', preset: 'nolog' },
@@ -48,16 +48,16 @@ const rowsOf: Readonly<Record<FirewallTarget['level'], readonly OptionRow[]>> = 
   guest: guestRows,
   group: [],
   vnet: [
-    { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '0' },
+    { key: 'enable', label: 'word.firewall', kind: 'switch', preset: '0' },
     { key: 'policy_forward', label: 'firewall.optionPolicyForward', kind: 'forwardPolicy', preset: 'ACCEPT' },
     { key: 'log_level_forward', label: 'firewall.logLevelForward', kind: 'log', preset: 'nolog' },
   ],
   datacenter: [
-    { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '0' },
+    { key: 'enable', label: 'word.firewall', kind: 'switch', preset: '0' },
     ...common.filter(({ kind }) => kind === 'policy'),
   ],
   node: [
-    { key: 'enable', label: 'firewall.optionEnable', kind: 'switch', preset: '1' },
+    { key: 'enable', label: 'word.firewall', kind: 'switch', preset: '1' },
     ...common.filter(({ kind }) => kind === 'log'),
     { key: 'ndp', label: 'firewall.optionNdp', kind: 'switch', preset: '1' },
     { key: 'nosmurfs', label: 'firewall.optionSmurfs', kind: 'switch', preset: '1' },
@@ -82,7 +82,7 @@ const values: Readonly<Record<Exclude<OptionRow['kind'], 'number'>, readonly str
 };
 
 function valueText(t: Translate, kind: OptionRow['kind'], value: string): string {
-  if (kind === 'switch') return value === '1' ? t('firewall.enabled') : t('firewall.disabled');
+  if (kind === 'switch') return value === '1' ? t('access.enabled') : t('word.disabled');
   return value === 'nolog' ? t('firewall.logOff') : value;
 }
 
@@ -103,7 +103,7 @@ export function FirewallOptions({ target }: { target: FirewallTarget }) {
       <Loaded answer={answer}>
         {(options) => (
           <>
-            <ValueTable label={t('firewall.options')} name={t('options.option')} value={t('hardware.value')}>
+            <ValueTable label={t('firewall.options')} name={t('options.option')} value={t('word.value')}>
               {rowsOf[target.level].map((row) => {
                 const name = t(row.label);
                 const value = optionValue(options, row);
@@ -160,11 +160,11 @@ function OptionDialog(props: {
       onSubmit={(send) => commitFirewallChange(target, send())}
     >
       {row.kind === 'number' ? (
-        <NumberField {...bind('value')} label={t('hardware.value')} min={1} help={defaultText(t, row)} />
+        <NumberField {...bind('value')} label={t('word.value')} min={1} help={defaultText(t, row)} />
       ) : (
         <SelectField
           {...bind('value')}
-          label={t('hardware.value')}
+          label={t('word.value')}
           empty={defaultText(t, row)}
           choices={values[row.kind].map((choice) => ({
             value: choice,

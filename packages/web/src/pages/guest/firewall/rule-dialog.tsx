@@ -74,7 +74,7 @@ export default function RuleDialog(props: Props) {
   const groups = useCall(clusterFirewall.groups.list, {}, { enabled: group });
   const title = rule
     ? t('firewall.ruleTitle', { pos: rule.pos })
-    : t(group ? 'firewall.addGroup' : 'firewall.addRule');
+    : t(group ? 'firewall.addGroup' : 'word.addRule');
   return (
     <FormDialog
       title={title}
@@ -88,7 +88,7 @@ export default function RuleDialog(props: Props) {
       }
       onSubmit={(send) => commitFirewallChange(target, send())}
     >
-      <CheckField id="enable" label={t('firewall.enabled')} {...form.flag('enable')} />
+      <CheckField id="enable" label={t('access.enabled')} {...form.flag('enable')} />
       {group ? (
         <SelectField
           id="action"
@@ -125,7 +125,7 @@ export default function RuleDialog(props: Props) {
         <TextField label={t('firewall.iface')} mono {...text('iface')} />
       )}
       {group ? null : <PacketMatchFields hidden={hidden} text={text} />}
-      <TextField label={t('firewall.comment')} {...text('comment')} />
+      <TextField label={t('access.comment')} {...text('comment')} />
     </FormDialog>
   );
 }
@@ -143,7 +143,7 @@ function NetDeviceField(field: {
   if (rest.value !== '' && !netDevices.includes(rest.value)) netDevices.push(rest.value);
   return (
     <SelectField
-      label={t('firewall.netDevice')}
+      label={t('word.networkDevice')}
       choices={[{ value: '', label: t('firewall.anyNetDevice') }, ...plain(netDevices.sort())]}
       {...rest}
     />
@@ -171,7 +171,7 @@ function PacketMatchFields(props: {
         {...text('macro')}
       />
       {hidden.includes('proto') ? null : (
-        <TextField label={t('firewall.protocol')} help={t('firewall.protocolHelp')} {...text('proto')} />
+        <TextField label={t('word.protocol')} help={t('firewall.protocolHelp')} {...text('proto')} />
       )}
       {hidden.includes('icmp-type') ? null : (
         <TextField label={t('firewall.icmpType')} {...text('icmp-type')} />

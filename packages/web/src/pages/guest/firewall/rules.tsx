@@ -28,7 +28,7 @@ export function Rules({ target, title }: { target: FirewallTarget; title?: strin
   const add = (
     <>
       <Button size="sm" isDisabled={!target.mayChange} onClick={() => setOpen({ kind: 'add', group: false })}>
-        {t('firewall.addRule')}
+        {t('word.addRule')}
       </Button>
       {target.level === 'group' ? null : (
         <Button
@@ -43,12 +43,12 @@ export function Rules({ target, title }: { target: FirewallTarget; title?: strin
     </>
   );
   return (
-    <Panel title={title ?? t('firewall.rules')} actions={add}>
+    <Panel title={title ?? t('word.rules')} actions={add}>
       <Loaded answer={answer}>
         {(rules) => (
           <DataTable
             inline
-            label={t('firewall.rules')}
+            label={t('word.rules')}
             columns={columns(t, target)}
             menu={ruleMenu(t, target, rules.length, setOpen)}
             rows={rules}
@@ -111,7 +111,7 @@ function columns(t: Translate, target: FirewallTarget): Column<Rule>[] {
     { key: 'pos', title: t('firewall.pos'), numeric: true, width: '3.5rem', render: (rule) => rule.pos },
     {
       key: 'enable',
-      title: t('firewall.enabled'),
+      title: t('access.enabled'),
       width: '5rem',
       render: (rule) => (
         <Checkbox
@@ -160,7 +160,7 @@ function columns(t: Translate, target: FirewallTarget): Column<Rule>[] {
     { key: 'dest', title: t('firewall.dest'), wide: true, render: (rule) => rule.dest ?? t('firewall.any') },
     {
       key: 'iface',
-      title: t(target.level === 'guest' ? 'firewall.netDevice' : 'firewall.iface'),
+      title: t(target.level === 'guest' ? 'word.networkDevice' : 'firewall.iface'),
       wide: true,
       width: '9.5rem',
       render: (rule) => rule.iface ?? t('firewall.anyNetDevice'),
@@ -168,7 +168,7 @@ function columns(t: Translate, target: FirewallTarget): Column<Rule>[] {
     { key: 'log', title: t('firewall.log'), wide: true, width: '6.5rem', render: (rule) => rule.log ?? '' },
     {
       key: 'comment',
-      title: t('firewall.comment'),
+      title: t('access.comment'),
       wide: true,
       render: (rule) =>
         rule.errors

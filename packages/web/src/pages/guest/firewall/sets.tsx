@@ -74,7 +74,7 @@ function IpSetSection(props: { target: FirewallTarget; set: IpSet; onOpen: (open
       <Loaded answer={answer}>
         {(members) =>
           members.length === 0 ? null : (
-            <ValueTable label={title} name={t('firewall.members')} value={t('firewall.comment')}>
+            <ValueTable label={title} name={t('word.ipAddresses')} value={t('access.comment')}>
               {members.map((member) => (
                 <MemberRow
                   key={member.cidr}
@@ -161,7 +161,7 @@ function SetDialog({ target, onClose }: { target: FirewallTarget; onClose: () =>
       onSubmit={(send) => commitFirewallChange(target, send())}
     >
       <TextField id="name" label={t('column.name')} required mono {...form.text('name')} />
-      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }
@@ -189,7 +189,7 @@ function MemberDialog({
     >
       <TextField id="cidr" label={t('firewall.addressOrAlias')} required mono {...form.text('cidr')} />
       <CheckField id="nomatch" label={t('firewall.except')} {...form.flag('nomatch')} />
-      <TextField id="comment" label={t('firewall.comment')} {...form.text('comment')} />
+      <TextField id="comment" label={t('access.comment')} {...form.text('comment')} />
     </FormDialog>
   );
 }

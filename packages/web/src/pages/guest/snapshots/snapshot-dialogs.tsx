@@ -89,7 +89,7 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
         trim
         problem={problem && t(nameProblems[problem])}
       />
-      <AreaField {...bind('description')} label={t('snapshot.description')} />
+      <AreaField {...bind('description')} label={t('word.description')} />
       <ExpiryField {...bind('expire')} />
       {isRunning && !withRam ? <p className="ry-subtle">{t('snapshot.heldHelp')}</p> : null}
       {withRam ? (
@@ -133,7 +133,7 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
       })}
       refresh={snapshotReads}
     >
-      <AreaField {...bind('description')} label={t('snapshot.description')} />
+      <AreaField {...bind('description')} label={t('word.description')} />
       <ExpiryField snapshot={snapshot} {...bind('expire')} />
     </FormDialog>
   );

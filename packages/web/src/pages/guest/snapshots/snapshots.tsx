@@ -85,7 +85,7 @@ function SnapshotTable({ guest, state, list }: GuestTabProps & { list: readonly 
         <ValueTable
           label={t('tab.snapshots')}
           name={t('column.name')}
-          value={t('snapshot.description')}
+          value={t('word.description')}
           className="ry-snapshots"
           nameClass="ry-snapshot-column"
         >

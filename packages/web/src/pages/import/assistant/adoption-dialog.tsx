@@ -68,10 +68,10 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
     set({ typed: '', acceptsRisk: false });
     return stayOpen;
   };
-  const back = (to: Step) => [{ text: t('storageWizard.back'), run: () => go(to) }];
+  const back = (to: Step) => [{ text: t('word.back'), run: () => go(to) }];
   const pages: Record<Step, StepProps> = {
     'adoption.database': {
-      submit: t('storageWizard.next'),
+      submit: t('word.next'),
       ready: database.path !== '',
       checks: useRootChecks(true),
       onSubmit: async () => {
@@ -93,7 +93,7 @@ export function AdoptionDialog({ node, onClose }: { node: string; onClose: () =>
       ),
     },
     'assistant.mapping': {
-      submit: t('storageWizard.next'),
+      submit: t('word.next'),
       ready: true,
       checks: draft.guests.length > 0 ? [] : [{ state: 'error', text: t('assistant.select') }],
       others: back('adoption.database'),

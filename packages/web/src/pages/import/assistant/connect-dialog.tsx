@@ -102,11 +102,11 @@ export function ConnectDialog(props: {
           <DialogSteps label={t('storageWizard.steps')} steps={steps} current={steps[pins ? 1 : 0]} />
         )
       }
-      submit={t(pins || type === 'vmx' ? 'assistant.connectSubmit' : 'storageWizard.next')}
+      submit={t(pins || type === 'vmx' ? 'assistant.connectSubmit' : 'word.next')}
       ready={pins ? isConfirmed : !isTaken && !required.includes('')}
       rules={rulesOf(importSourceSet)}
       checks={hasChanged ? [{ state: 'warning', text: t('assistant.identityChanged') }] : rootChecks}
-      others={pins ? [{ text: t('storageWizard.back'), run: () => show() }] : []}
+      others={pins ? [{ text: t('word.back'), run: () => show() }] : []}
       failed=""
       request={(type === 'vmx' || pins) && connectRequest()}
       onSubmit={submit}
@@ -173,7 +173,7 @@ function LoginFields(props: {
       <div className="ry-form-grid">
         <TextField
           id="source-server"
-          label={t('storageOption.server')}
+          label={t('word.server')}
           disabled={props.isServerFixed}
           required
           mono
@@ -181,21 +181,16 @@ function LoginFields(props: {
         />
         <NumberField
           id="source-port"
-          label={t('storageOption.port')}
+          label={t('word.port')}
           placeholder={type === 'pve' ? '8006' : '443'}
           {...form.text('port')}
         />
       </div>
       <div className="ry-form-grid">
-        <TextField
-          id="source-username"
-          label={t('storageOption.username')}
-          required
-          {...form.text('username')}
-        />
+        <TextField id="source-username" label={t('login.user')} required {...form.text('username')} />
         <TextField
           id="source-password"
-          label={t('storageOption.password')}
+          label={t('login.password')}
           type="password"
           required
           {...form.text('password')}

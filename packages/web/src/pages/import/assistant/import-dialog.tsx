@@ -86,7 +86,7 @@ export function ImportDialog(props: {
     ...(acceptsRisk ? { 'accept-risk': true } : {}),
     ...(start === '' ? {} : { start: start === '1' }),
   });
-  const back = (to: Step) => ({ text: t('storageWizard.back'), run: () => go(to) });
+  const back = (to: Step) => ({ text: t('word.back'), run: () => go(to) });
   const ready = plans.filter((plan) => plan.ready);
   const isBlocked = ready.length < plans.length;
   const skip = { text: t('assistant.skipBlocked'), run: () => setPlanned({ plans: ready, params }) };
@@ -101,7 +101,7 @@ export function ImportDialog(props: {
   ) : null;
   const pages: Record<Step, StepProps> = {
     'assistant.mapping': {
-      submit: t('storageWizard.next'),
+      submit: t('word.next'),
       ready: survey.data !== undefined && mapping.isComplete,
       checking: survey.isLoading,
       onSubmit: createPlan,

@@ -79,7 +79,7 @@ export function MappingFields(props: {
       </div>
       <SelectField
         id="map-pool"
-        label={t('storageOption.pool')}
+        label={t('word.pool')}
         value={choices.pool}
         empty={t('assistant.noPool')}
         choices={pools.map(({ poolid }) => ({ value: poolid, label: poolid }))}

@@ -35,10 +35,10 @@ const groupLabels = {
 } as const;
 const kindLabels = {
   user: 'column.user',
-  token: 'access.token',
+  token: 'word.token',
   group: 'access.group',
   role: 'access.role',
-  pool: 'storageOption.pool',
+  pool: 'word.pool',
   member: 'settingsImport.member',
   permission: 'settingsImport.permission',
   'backup-job': 'settingsImport.job',
@@ -81,7 +81,7 @@ export function SettingsDialog({
         current="assistant.plan"
         submit={t('settingsImport.submit')}
         ready={countNew(planned.settings) > 0}
-        others={[{ text: t('storageWizard.back'), run: () => show() }]}
+        others={[{ text: t('word.back'), run: () => show() }]}
         request={requestOf(settingsImportRun, planned.request)}
         onSubmit={async (send) => {
           const total = countNew(await send());
@@ -95,7 +95,7 @@ export function SettingsDialog({
     <StepDialog
       {...common}
       current="assistant.source"
-      submit={t('storageWizard.next')}
+      submit={t('word.next')}
       ready={kinds.length > 0 && source + path.trim() !== ''}
       checks={checks}
       onSubmit={() => show({ ...form.valuesWith({ source, path }), node, only: kinds.join(',') })}

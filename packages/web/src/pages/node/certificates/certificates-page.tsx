@@ -168,7 +168,7 @@ function CertificateFacts({ certificate }: { certificate: Certificate }) {
         ],
         source === undefined ? undefined : [t('certs.renewal'), renewal],
         [
-          t('certs.fingerprint'),
+          t('word.fingerprint'),
           <span key="fingerprint" className="ry-id">
             {fingerprint}
           </span>,

@@ -116,7 +116,7 @@ export function CreateOnDisk({ node, disk, disks, onClose }: Props & { readonly 
     >
       <SelectField
         {...bind('kind', 'disk-kind')}
-        label={t('disks.kind')}
+        label={t('word.type')}
         help={t('disks.kindHelp')}
         choices={storageKinds.map((option) => ({ value: option, label: labels[option] }))}
       />

@@ -55,7 +55,7 @@ export default function NodeDisks({ node }: NodeTabProps) {
     },
     {
       key: 'type',
-      title: t('disks.kind'),
+      title: t('word.type'),
       width: '6rem',
       wide: true,
       sort: (disk) => disk.type,
@@ -69,7 +69,7 @@ export default function NodeDisks({ node }: NodeTabProps) {
     },
     {
       key: 'size',
-      title: t('disks.size'),
+      title: t('column.size'),
       width: 'min(7rem, 20vw)',
       numeric: true,
       sort: (disk) => disk.size,

@@ -47,7 +47,7 @@ export function PoolStatusDialog(props: { node: string; name: string; onClose: (
                     {state}
                   </Badge>,
                 ],
-                [t('disks.zfsStatus'), status],
+                [t('column.status'), status],
                 [t('disks.zfsAction'), action],
                 [t('disks.zfsScan'), scan],
                 [t('disks.zfsErrors'), errors],

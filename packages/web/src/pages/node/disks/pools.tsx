@@ -46,14 +46,14 @@ export function Pools({ node }: NodeTabProps) {
     { key: 'name', title: t('column.name'), sort: ({ name }) => name, render: ({ name }) => name },
     {
       key: 'kind',
-      title: t('disks.kind'),
+      title: t('word.type'),
       width: 'min(9rem, 24vw)',
       sort: ({ kind }) => kinds[kind],
       render: ({ kind }) => kinds[kind],
     },
     {
       key: 'size',
-      title: t('disks.size'),
+      title: t('column.size'),
       width: '8rem',
       numeric: true,
       wide: true,

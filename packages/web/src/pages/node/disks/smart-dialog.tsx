@@ -44,7 +44,7 @@ export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk;
                 },
                 {
                   key: 'value',
-                  title: t('disks.smartValue'),
+                  title: t('word.value'),
                   width: '4rem',
                   numeric: true,
                   render: (attribute) => attribute.value,

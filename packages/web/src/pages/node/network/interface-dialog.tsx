@@ -192,7 +192,7 @@ export function InterfaceDialog(props: {
       />
       <TextField {...text('gateway6')} label={t('hostNetwork.gateway6')} mono disabled={auto6} />
       <NumberField {...text('mtu')} label="MTU" placeholder="1500" min={1280} max={65_520} />
-      <TextField {...text('comments')} label={t('hostNetwork.comment')} />
+      <TextField {...text('comments')} label={t('access.comment')} />
       <CheckField id="autostart" label={t('hostNetwork.autostart')} {...form.flag('autostart')} />
     </FormDialog>
   );

@@ -3,7 +3,7 @@ import { type PlainKey, useT } from '../../../i18n/index.ts';
 const types: Readonly<Record<string, PlainKey>> = {
   alias: 'hostNetwork.type.alias',
   bond: 'hostNetwork.type.bond',
-  bridge: 'hostNetwork.type.bridge',
+  bridge: 'word.bridge',
   eth: 'hostNetwork.type.eth',
   vlan: 'hostNetwork.type.vlan',
   OVSBond: 'hostNetwork.type.ovsBond',

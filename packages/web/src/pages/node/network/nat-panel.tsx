@@ -36,7 +36,7 @@ export function NatPanel({ node, nat }: { node: string; nat: Nat }) {
           <Facts
             rows={[
               [
-                t('natBridge.name'),
+                t('column.name'),
                 <span key="i" className="ry-id">
                   {nat.iface}
                 </span>,

@@ -177,7 +177,7 @@ function AddButtons({ onOpen }: { onOpen: (open: Open) => void }) {
       </Button>
       <DropdownMenu
         popperProps={{ position: 'end' }}
-        toggle={{ size: 'sm', variant: 'primary', icon: <PlusIcon />, children: t('hostNetwork.add') }}
+        toggle={{ size: 'sm', variant: 'primary', icon: <PlusIcon />, children: t('access.add') }}
       >
         {(close) => <MenuEntries entries={entries} onChosen={close} />}
       </DropdownMenu>
@@ -208,7 +208,7 @@ const columns = (t: Translate, typeText: (type: string) => string): Column<Inter
   },
   {
     key: 'type',
-    title: t('network.type'),
+    title: t('word.type'),
     wide: true,
     sort: (row) => typeText(row.type),
     render: (row) => typeText(row.type),
@@ -234,7 +234,7 @@ const columns = (t: Translate, typeText: (type: string) => string): Column<Inter
   },
   {
     key: 'gateway',
-    title: t('network.gateway'),
+    title: t('word.gateway'),
     wide: true,
     render: (row) => (
       <span className="ry-id">{[row.gateway, row.gateway6].filter(Boolean).join(', ') || '–'}</span>
@@ -248,7 +248,7 @@ const columns = (t: Translate, typeText: (type: string) => string): Column<Inter
   },
   {
     key: 'comment',
-    title: t('hostNetwork.comment'),
+    title: t('access.comment'),
     large: true,
     render: (row) => row.comments?.trim() ?? '',
   },

@@ -94,7 +94,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
                 )
               }
             >
-              {t('hostNetwork.discard')}
+              {t('form.discard')}
             </Button>
           </>
         ) : null
@@ -200,7 +200,7 @@ function TrialPanel(props: {
             isDisabled={busy || !isReached}
             onClick={() => void submitDecision(() => api.call(nodeNetworkRevert, { node }))}
           >
-            {t('hostNetwork.revert')}
+            {t('action.revert')}
           </Button>
         </>
       }

@@ -55,11 +55,7 @@ export function PortForwards({ node }: { node: string }) {
           forwards.length === 0 ? (
             <p className="ry-subtle">{t('portForward.none')}</p>
           ) : (
-            <ValueTable
-              label={t('portForward.title')}
-              name={t('portForward.port')}
-              value={t('portForward.guest')}
-            >
+            <ValueTable label={t('portForward.title')} name={t('portForward.port')} value={t('word.guest')}>
               {forwards.map(({ port, proto, vmid, address, state, 'guest-port': guestPort }) => (
                 <ValueRow
                   key={`${port}/${proto}`}
@@ -129,7 +125,7 @@ function AddDialog({
       })}
       refresh={refresh}
     >
-      <SelectField id="vmid" label={t('portForward.guest')} choices={guests} {...form.text('vmid')} />
+      <SelectField id="vmid" label={t('word.guest')} choices={guests} {...form.text('vmid')} />
       <TextField
         id="guest-port"
         label={t('portForward.guestPort')}
@@ -146,7 +142,7 @@ function AddDialog({
       />
       <SelectField
         id="proto"
-        label={t('portForward.protocol')}
+        label={t('word.protocol')}
         choices={['tcp', 'udp'].map((value) => ({ value, label: value.toUpperCase() }))}
         {...form.text('proto')}
       />

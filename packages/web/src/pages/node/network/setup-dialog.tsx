@@ -69,7 +69,7 @@ export function NetworkSetupDialog(props: {
       />
       <SelectField
         {...bind('port')}
-        label={t('hostNetwork.port')}
+        label={t('word.port')}
         choices={ports.map(({ iface }) => ({ value: iface, label: iface }))}
       />
       <TextField {...bind('cidr')} label={t('hostNetwork.ipv4')} required mono />

@@ -157,7 +157,7 @@ export function HostsDialog({ node, present, onClose }: DialogProps<typeof nodeH
 }
 
 const wakeFields = [
-  { key: 'mac', label: 'system.wake.mac', help: 'system.wakeHelp.mac' },
+  { key: 'mac', label: 'column.mac', help: 'system.wakeHelp.mac' },
   { key: 'bind-interface', label: 'system.wake.bind-interface', help: 'system.wakeHelp.bind-interface' },
   {
     key: 'broadcast-address',

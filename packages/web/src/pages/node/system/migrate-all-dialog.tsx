@@ -127,7 +127,7 @@ export function MigrateAllDialog(props: {
     >
       <SelectField
         id="target"
-        label={t('system.migrateTarget')}
+        label={t('word.targetNode')}
         help={t('system.migrateHelp')}
         value={target}
         onChange={setTarget}

@@ -34,13 +34,13 @@ type Action = keyof typeof calls;
 
 const texts = {
   reboot: {
-    label: 'system.reboot',
+    label: 'word.reboot',
     title: 'system.rebootTitle',
     about: 'system.rebootAbout',
     begun: 'system.goingDown',
   },
   shutdown: {
-    label: 'system.shutdown',
+    label: 'word.shutDown',
     title: 'system.shutdownTitle',
     about: 'system.shutdownAbout',
     begun: 'system.goingDown',
@@ -68,7 +68,7 @@ const texts = {
 export function MaintenanceBadge({ node }: { node: string }) {
   const t = useT();
   return useNodesInMaintenance().includes(node) ? (
-    <Badge tone="warn">{t('system.inMaintenance')}</Badge>
+    <Badge tone="warn">{t('word.maintenanceMode')}</Badge>
   ) : null;
 }
 

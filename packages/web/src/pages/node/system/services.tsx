@@ -96,7 +96,7 @@ export function ServicesPanel({ node, mayEdit }: SystemPanelProps) {
               { key: 'state', title: t('system.state'), render: (row) => <ServiceState row={row} /> },
               {
                 key: 'desc',
-                title: t('system.description'),
+                title: t('word.description'),
                 width: '50%',
                 wide: true,
                 render: (row) => localized(textIn(row, 'desc') ?? ''),

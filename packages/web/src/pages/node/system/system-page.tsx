@@ -171,8 +171,8 @@ function DnsPanel({ node, mayEdit }: SystemPanelProps) {
         {({ search, dns1, dns2, dns3 }) => (
           <Facts
             rows={[
-              [t('system.searchDomain'), search ?? t('system.notSet')],
-              [t('system.dnsServers'), [dns1, dns2, dns3].filter(Boolean).join(', ') || t('system.notSet')],
+              [t('system.searchDomain'), search ?? t('word.notSet')],
+              [t('word.dnsServers'), [dns1, dns2, dns3].filter(Boolean).join(', ') || t('word.notSet')],
             ]}
           />
         )}
@@ -192,7 +192,7 @@ function HostsPanel({ node, mayEdit }: SystemPanelProps) {
       dialog={mayEdit && data && ((close) => <HostsDialog node={node} present={data} onClose={close} />)}
     >
       <Loaded answer={query}>
-        {(hosts) => <pre className="ry-system-file">{hosts.data || t('system.notSet')}</pre>}
+        {(hosts) => <pre className="ry-system-file">{hosts.data || t('word.notSet')}</pre>}
       </Loaded>
     </EditablePanel>
   );
@@ -216,7 +216,7 @@ function PowerPanel({ node, mayEdit }: SystemPanelProps) {
         {({ wakeonlan }) => (
           <Facts
             rows={[
-              [t('system.wakeOnLan'), wakeonlan ?? t('system.notSet')],
+              [t('system.wakeOnLan'), wakeonlan ?? t('word.notSet')],
               watchdog && [t('system.watchdogName'), watchdogText],
             ]}
           />
@@ -238,7 +238,7 @@ function UpsPanel({ node, mayEdit }: SystemPanelProps) {
       <Loaded answer={query}>
         {(units) =>
           units.length === 0 ? (
-            <p>{t('system.notSet')}</p>
+            <p>{t('word.notSet')}</p>
           ) : (
             units.map((unit) => <UpsFacts key={unit.source} unit={unit} />)
           )

@@ -41,7 +41,7 @@ export function UpsFacts({ unit }: { unit: ResultOf<typeof nodeUps>[number] }) {
         charge === undefined ? undefined : [t('system.ups.charge'), format.percent(charge / 100)],
         runtime === undefined ? undefined : [t('system.ups.runtime'), format.duration(runtime)],
         load === undefined ? undefined : [t('system.ups.load'), format.percent(load / 100)],
-        error === undefined ? undefined : [t('system.ups.error'), localized(error)],
+        error === undefined ? undefined : [t('word.error'), localized(error)],
       ]}
     />
   );

@@ -104,7 +104,7 @@ const columnsOf = (t: Translate): Column<Update>[] => [
     sort: (row) => (row.Security ? '' : row.Origin),
     render: (row) => (row.Security ? <Badge tone="warn">{t('updates.security')}</Badge> : row.Origin),
   },
-  { key: 'title', title: t('updates.description'), width: '30%', wide: true, render: (row) => row.Title },
+  { key: 'title', title: t('word.description'), width: '30%', wide: true, render: (row) => row.Title },
 ];
 
 function UpdateTable({ node, status }: { node: string; status: Status }) {

@@ -33,7 +33,7 @@ export function History({ node }: { node: string }) {
       <Loaded answer={useCall(nodeAptHistory, { node, limit: 500 })}>
         {(rows) => (
           <DataTable<Transaction>
-            label={t('updates.history')}
+            label={t('word.history')}
             rows={rows}
             rowKey={(row) => `${row['start-time']}/${row['start-index']}`}
             filterBy={(row) => [namesOf(row), row.comment, row['requested-by']]}
@@ -54,16 +54,14 @@ export function History({ node }: { node: string }) {
               },
               {
                 key: 'result',
-                title: t('updates.result'),
+                title: t('word.result'),
                 width: '7rem',
                 render: (row) => <Result row={row} />,
               },
             ]}
             menu={{
               nameOf: (row) => row.packages[0]?.package ?? '',
-              entries: (row) => [
-                { key: 'details', label: t('updates.details'), onClick: () => setShown(row) },
-              ],
+              entries: (row) => [{ key: 'details', label: t('word.details'), onClick: () => setShown(row) }],
             }}
             empty={<Empty title={t('updates.noHistory')}>{t('updates.noHistoryBody')}</Empty>}
           />

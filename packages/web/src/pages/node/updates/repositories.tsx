@@ -41,7 +41,7 @@ const columnsOf = (t: Translate): Column<Row>[] => [
     width: '7rem',
     render: (row) => (
       <Badge tone={row.Enabled ? 'good' : 'quiet'}>
-        {t(row.Enabled ? 'updates.enabled' : 'updates.disabled')}
+        {t(row.Enabled ? 'access.enabled' : 'word.disabled')}
       </Badge>
     ),
   },

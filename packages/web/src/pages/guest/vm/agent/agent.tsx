@@ -142,7 +142,7 @@ function SystemPanel({ node, vmid, info }: PartProps & { info: unknown }) {
         rows={[
           [t('agent.hostName'), hostNameOf(host.data?.result)],
           [t('agent.os'), name],
-          [t('agent.kernel'), [kernel, machine].filter(Boolean).join(' ') || undefined],
+          [t('word.kernel'), [kernel, machine].filter(Boolean).join(' ') || undefined],
           [t('agent.version'), agentVersionOf(info)],
         ]}
       />

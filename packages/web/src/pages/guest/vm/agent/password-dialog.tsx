@@ -31,7 +31,7 @@ export default function PasswordDialog(props: { node: string; vmid: number; onCl
       <TextField
         {...bind('password', 'guest-password')}
         type="password"
-        label={t('agent.newPassword')}
+        label={t('access.newPassword')}
         problem={tooShort ? t('agent.passwordShort', { count: minPasswordLength }) : undefined}
       />
     </FormDialog>

@@ -76,7 +76,7 @@ function PasswordForm(props: CloudInitFormProps) {
         id="text"
         name={key}
         type="password"
-        label={t('cloudinit.password')}
+        label={t('login.password')}
         help={props.value ? t('cloudinit.passwordKeep') : t('cloudinit.passwordHelp')}
         disabled={remove}
         value={remove ? '' : text}
@@ -127,7 +127,7 @@ const families = [
     modes: ['none', 'dhcp', 'static'],
     fields: [
       { key: 'ip', label: 'cloudinit.address', example: '192.0.2.10/24' },
-      { key: 'gw', label: 'network.gateway', example: '192.0.2.1' },
+      { key: 'gw', label: 'word.gateway', example: '192.0.2.1' },
     ],
   },
   {
@@ -136,7 +136,7 @@ const families = [
     modes: ['none', 'auto', 'dhcp', 'static'],
     fields: [
       { key: 'ip6', label: 'cloudinit.address', example: '2001:db8::10/64' },
-      { key: 'gw6', label: 'network.gateway', example: '2001:db8::1' },
+      { key: 'gw6', label: 'word.gateway', example: '2001:db8::1' },
     ],
   },
 ] as const;
@@ -155,7 +155,7 @@ function AddressForm(props: CloudInitFormProps) {
           <legend>{title}</legend>
           <SelectField
             id={mode}
-            label={t('cloudinit.mode')}
+            label={t('word.ipAddresses')}
             value={addresses[mode]}
             onChange={(value) => set({ [mode]: value })}
             choices={possible.map((kind) => ({ value: kind, label: t(modes[kind]) }))}

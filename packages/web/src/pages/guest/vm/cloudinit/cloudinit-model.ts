@@ -16,12 +16,12 @@ export interface CloudInitRow {
 }
 
 const before: readonly CloudInitRow[] = [
-  { key: 'ciuser', kind: 'text', label: 'cloudinit.user', help: 'cloudinit.userHelp' },
-  { key: 'cipassword', kind: 'password', label: 'cloudinit.password' },
+  { key: 'ciuser', kind: 'text', label: 'column.user', help: 'cloudinit.userHelp' },
+  { key: 'cipassword', kind: 'password', label: 'login.password' },
   { key: 'sshkeys', kind: 'keys', label: 'cloudinit.keys' },
 ];
 const after: readonly CloudInitRow[] = [
-  { key: 'nameserver', kind: 'text', label: 'cloudinit.nameserver', help: 'cloudinit.dnsHelp' },
+  { key: 'nameserver', kind: 'text', label: 'word.dnsServers', help: 'cloudinit.dnsHelp' },
   { key: 'searchdomain', kind: 'text', label: 'cloudinit.searchdomain', help: 'cloudinit.dnsHelp' },
   { key: 'ciupgrade', kind: 'flag', label: 'cloudinit.upgrade', help: 'cloudinit.upgradeHelp' },
   { key: 'citype', kind: 'form', label: 'cloudinit.type' },

@@ -90,7 +90,7 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
           {t('cloudinit.noDriveBody')}
         </Empty>
       )}
-      <ValueTable label={t('tab.cloudinit')} name={t('options.option')} value={t('hardware.value')}>
+      <ValueTable label={t('tab.cloudinit')} name={t('options.option')} value={t('word.value')}>
         {rows.map((row) => {
           const device = nameOfRow(row, t);
           const entry = entries.get(row.key);

@@ -14,7 +14,7 @@ const SnippetDialog = lazy(() => import('./snippet-dialog.tsx'));
 
 export const fileLabels: Readonly<Record<FileKind, PlainKey>> = {
   user: 'cloudinit.fileUser',
-  network: 'cloudinit.fileNetwork',
+  network: 'word.network',
   meta: 'cloudinit.fileMeta',
   vendor: 'cloudinit.fileVendor',
 };
@@ -78,10 +78,10 @@ export function FilesForm(props: CloudInitFormProps) {
             <Button
               variant="secondary"
               isDisabled={!mayWrite || !loaded}
-              aria-label={`${value ? t('cloudinit.editSnippet') : t('cloudinit.newSnippet')}: ${t(fileLabels[kind])}`}
+              aria-label={`${value ? t('action.edit') : t('cloudinit.newSnippet')}: ${t(fileLabels[kind])}`}
               onClick={() => setEditing(kind)}
             >
-              {value ? t('cloudinit.editSnippet') : t('cloudinit.newSnippet')}
+              {value ? t('action.edit') : t('cloudinit.newSnippet')}
             </Button>
           </SelectField>
         );

@@ -9,7 +9,7 @@ import { type PlainKey, useT } from '../../../../i18n/index.ts';
 
 const kinds: readonly (readonly ['user' | 'network' | 'meta', PlainKey])[] = [
   ['user', 'cloudinit.fileUser'],
-  ['network', 'cloudinit.fileNetwork'],
+  ['network', 'word.network'],
   ['meta', 'cloudinit.fileMeta'],
 ];
 

@@ -32,7 +32,7 @@ export function CdromDialog({ target, entries, row, onClose }: DeviceDialogProps
   return (
     <ConfigDialog
       title={row ? t('cdrom.changeTitle', { key: row.id }) : t('cdrom.add')}
-      submit={row ? t('cdrom.insert') : t('hardware.addSubmit')}
+      submit={row ? t('cdrom.insert') : t('access.add')}
       target={target}
       change={
         key && file && file !== before ? { [key]: driveString(key, { file, media: 'cdrom' }) } : undefined

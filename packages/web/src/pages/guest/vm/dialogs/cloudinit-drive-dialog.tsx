@@ -15,7 +15,7 @@ export default function CloudInitDriveDialog({ target, entries, onClose }: Devic
     <ConfigDialog
       asTask
       title={t('cloudinit.addDrive')}
-      submit={t('hardware.addSubmit')}
+      submit={t('access.add')}
       target={target}
       change={key && storage ? { [key]: `${storage}:cloudinit,media=cdrom` } : undefined}
       onClose={onClose}

@@ -45,7 +45,7 @@ export function DirectoryDialog(props: DeviceDialogProps) {
   return (
     <ConfigDialog
       title={t('hardware.directory')}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={props.target}
       change={
         key && dirid

@@ -42,7 +42,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
     <ConfigDialog
       asTask
       title={volume ? t('hardware.attachTitle', { volume }) : t('hardware.addDisk')}
-      submit={volume ? t('hardware.attach') : t('hardware.addSubmit')}
+      submit={volume ? t('hardware.attach') : t('access.add')}
       target={target}
       change={key && file ? { [key]: driveString(key, { file, ...drive }) } : undefined}
       onClose={onClose}

@@ -26,7 +26,7 @@ export function DiskOptions(props: {
   return (
     <>
       <SchemaFields {...common} names={basicOptions} />
-      <Advanced title={t('hardware.advanced')}>
+      <Advanced title={t('word.advanced')}>
         <SchemaFields {...common} names={advancedOptions} />
       </Advanced>
       <Advanced title={t('hardware.limits')}>

@@ -15,7 +15,7 @@ export function EfiDialog({ target, onClose }: DeviceDialogProps) {
     <ConfigDialog
       asTask
       title={t('hardware.efidisk')}
-      submit={t('hardware.addSubmit')}
+      submit={t('access.add')}
       target={target}
       change={change}
       onClose={onClose}

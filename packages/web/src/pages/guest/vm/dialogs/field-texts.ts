@@ -49,7 +49,7 @@ export const memoryFieldTexts: FieldTextsByName = {
 export const vgaFieldTexts: FieldTextsByName = {
   type: {
     label: 'hardware.display',
-    choices: { std: 'wizard.vgaStd', serial0: 'wizard.vgaSerial', none: 'wizard.vgaNone' },
+    choices: { std: 'wizard.vgaStd', serial0: 'word.serialConsole', none: 'wizard.vgaNone' },
     names: {
       virtio: 'VirtIO-GPU',
       'virtio-gl': 'VirtIO-GPU (VirGL)',
@@ -94,7 +94,7 @@ export const watchdogFieldTexts: FieldTextsByName = {
     help: 'watchdog.actionHelp',
     choices: {
       reset: 'watchdog.reset',
-      shutdown: 'watchdog.shutdown',
+      shutdown: 'word.shutDown',
       poweroff: 'watchdog.poweroff',
       pause: 'watchdog.pause',
       debug: 'watchdog.debug',
@@ -155,7 +155,7 @@ export const pciFieldTexts: FieldTextsByName = {
 export const netFieldTexts: FieldTextsByName = {
   tag: { label: 'hardware.vlan', empty: 'hardware.vlanNone' },
   trunks: { label: 'net.trunks', help: 'net.trunksHelp', placeholder: '2;5-10', mono: true },
-  firewall: { label: 'hardware.firewall' },
+  firewall: { label: 'word.firewall' },
   link_down: { label: 'hardware.linkDown' },
   rate: { label: 'hardware.rate', ...megabytes },
   mtu: { label: 'net.mtu', help: 'hardware.mtuHelp' },

@@ -70,7 +70,7 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
           onChange={setBalloon}
         />
       ) : null}
-      <ExpandableSection toggleText={t('hardware.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <SchemaFields
           fields={memoryFields}
           words={memoryFieldTexts}

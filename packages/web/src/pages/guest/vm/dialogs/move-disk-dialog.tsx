@@ -84,7 +84,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         disabled={isInSnapshot}
         value={remove}
       />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <NumberField
           {...bind('limit', 'bwlimit')}
           label={t('disk.moveLimit')}

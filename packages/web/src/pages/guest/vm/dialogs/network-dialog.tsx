@@ -41,7 +41,7 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
   return (
     <ConfigDialog
       title={row ? t('hardware.editNet', { key: row.id }) : t('hardware.addNet')}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={target}
       change={key && next !== text ? { [key]: next } : undefined}
       onClose={onClose}
@@ -77,7 +77,7 @@ export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogPro
         {...fields}
         names={net.bridge ? ['tag', 'firewall', 'link_down'] : ['firewall', 'link_down']}
       />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <SchemaFields {...fields} names={['rate', 'mtu', 'queues', ...(net.bridge ? ['trunks'] : [])]} />
       </ExpandableSection>
     </ConfigDialog>

@@ -60,7 +60,7 @@ export function PciDialog(props: DeviceDialogProps) {
   return (
     <ConfigDialog
       title={t('hardware.pci')}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={target}
       change={
         key && hasSelection
@@ -147,7 +147,7 @@ export function PciDialog(props: DeviceDialogProps) {
         values={values}
         onChange={setValues}
       />
-      <ExpandableSection toggleText={t('hardware.advanced')}>
+      <ExpandableSection toggleText={t('word.advanced')}>
         <SchemaFields
           fields={hostpciFields}
           words={pciFieldTexts}

@@ -50,7 +50,7 @@ export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
         value={cpuModel(values.cpu)}
         onChange={(model) => set({ cpu: withModel(values.cpu, model) })}
       />
-      <Advanced title={t('hardware.advanced')}>
+      <Advanced title={t('word.advanced')}>
         <NumberField
           {...bind('vcpus')}
           label={t('hardware.vcpus')}

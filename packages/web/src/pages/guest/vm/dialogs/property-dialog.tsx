@@ -108,7 +108,7 @@ export function PropertyDialog(props: DeviceDialogProps & { device: PropertyDevi
   return (
     <ConfigDialog
       title={t(device.title)}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={props.target}
       change={
         key === undefined

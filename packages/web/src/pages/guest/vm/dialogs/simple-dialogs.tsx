@@ -95,7 +95,7 @@ export function PortDialog(props: DeviceDialogProps & { family: keyof typeof por
   return (
     <ConfigDialog
       title={t(title)}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={target}
       change={key ? changeOf({ [key]: before }, { [key]: value }) : undefined}
       onClose={onClose}

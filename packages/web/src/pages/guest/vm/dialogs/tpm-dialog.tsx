@@ -16,7 +16,7 @@ export function TpmDialog({ target, onClose }: DeviceDialogProps) {
     <ConfigDialog
       asTask
       title={t('tpm.add')}
-      submit={t('hardware.addSubmit')}
+      submit={t('access.add')}
       target={target}
       change={
         storage
@@ -28,7 +28,7 @@ export function TpmDialog({ target, onClose }: DeviceDialogProps) {
       <StorageField {...bind('storage')} label={t('tpm.storage')} help={t('tpm.help')} node={target.node} />
       <SelectField
         {...bind('version', 'tpm-version')}
-        label={t('tpm.version')}
+        label={t('word.version')}
         choices={{ 'v2.0': 'TPM 2.0', 'v1.2': 'TPM 1.2' }}
       />
     </ConfigDialog>

@@ -56,7 +56,7 @@ export function UsbDialog(props: DeviceDialogProps) {
   return (
     <ConfigDialog
       title={t('hardware.usb')}
-      submit={row ? t('action.save') : t('hardware.addSubmit')}
+      submit={row ? t('action.save') : t('access.add')}
       target={target}
       change={key && hasSelection ? changeOf({ [key]: text }, { [key]: next }) : undefined}
       onClose={props.onClose}
