@@ -19,8 +19,12 @@ export function shellWord(word: string): string {
 /** A URL with credentials, or a private key that was pasted instead of a public one. */
 const embeddedSecret = /:\/\/[^/\s]+@|PRIVATE(?: |%20)KEY/;
 
-function isSecret(method: Method, name: string, value: string): boolean {
+/** The URL or header of a webhook or heartbeat is often its only credential. */
+const credentialParams = /\.(?:webhook\.\w+|heartbeatEnable) (?:url|header)$/;
+
+export function isSecret(method: Method, name: string, value: string): boolean {
   if (value === '' || (name === 'encryption-key' && value === 'autogen')) return false;
+  if (credentialParams.test(`${method.id} ${name}`)) return true;
   return isSecretParameter(name, method.params.properties[name]) || embeddedSecret.test(value);
 }
 

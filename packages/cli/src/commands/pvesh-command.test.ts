@@ -3,7 +3,7 @@ import '@ryokan/api/methods/index.ts';
 import { execFileSync } from 'node:child_process';
 import { isSecretParameter } from '@ryokan/api/audited.ts';
 import { encodeParams, fillPath, type Params } from '@ryokan/api/client.ts';
-import { pveshCommand } from '@ryokan/api/command-line/pvesh-command.ts';
+import { isSecret, pveshCommand } from '@ryokan/api/command-line/pvesh-command.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import { userCreate } from '@ryokan/api/methods/access/access.ts';
 import { storageCreate, storageDownload } from '@ryokan/api/methods/storage/storage.ts';
@@ -53,7 +53,7 @@ function sample(method: Method, name: string): Params[string] {
   if (method.path.endsWith(`{${name}}`) && ['volume', 'cidr'].includes(name)) return 'local:iso/a b.iso';
   if (schema?.type === 'boolean') return name.length % 2 === 0;
   if (schema?.type === 'integer' || schema?.type === 'number') return 100;
-  const text = isSecretParameter(name, schema) ? secret : `a 'b' ${name}`;
+  const text = isSecretParameter(name, schema) || isSecret(method, name, 'a') ? secret : `a 'b' ${name}`;
   return schema?.type === 'array' ? [text, text] : text;
 }
 
@@ -89,6 +89,16 @@ it('keeps the text of the user as it is', async () => {
     texts.map((comment) => ({ method: userCreate, params: { userid: 'a@pve', comment } })),
   );
 });
+
+it.each(['cluster.health.heartbeatEnable', 'cluster.notifications.webhook.create'])(
+  'hides the URL of %s',
+  (id) => {
+    const method = allMethods().find((other) => other.id === id) as Method;
+    expect(pveshCommand([{ method, params: { url: 'https://example.com/a' } }]).variables).toEqual([
+      'SECRET_URL',
+    ]);
+  },
+);
 
 it('does not run while a secret is unset', () => {
   const { text } = pveshCommand([{ method: userCreate, params: { userid: 'a@pve', password: secret } }]);
