@@ -14,7 +14,7 @@ import { type Check, Checks, type Remedy } from './core/checks.tsx';
 import { CommandView } from './core/command-view.tsx';
 import { type Confirmation, useConfirmation } from './core/confirmation.tsx';
 import { FormContext, type Rules, useFormState } from './core/form-state.ts';
-import { useOverride } from './override-field.tsx';
+import { useOverride } from './core/override-field.tsx';
 
 export type { Check, Remedy };
 

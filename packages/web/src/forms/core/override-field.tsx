@@ -1,10 +1,10 @@
 /** The `override` parameter, with which root@pam continues after one of Ceph's safety checks has refused. */
 import { useState } from 'react';
-import { type ApiRequest, withParams } from '../api/request.ts';
-import { useIsRoot } from '../components/root-button.tsx';
-import { useT } from '../i18n/index.ts';
-import { useShownState } from './core/shown-state.ts';
-import { CheckField } from './fields.tsx';
+import { type ApiRequest, withParams } from '../../api/request.ts';
+import { useIsRoot } from '../../components/root-button.tsx';
+import { useT } from '../../i18n/index.ts';
+import { CheckField } from '../fields.tsx';
+import { useShownState } from './shown-state.ts';
 
 /**
  * Offers the override once the server has refused a request, or if `isUnsafe` predicts that it will. `risk`
