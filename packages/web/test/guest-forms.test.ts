@@ -148,7 +148,9 @@ test('the wizards replace the ISO image, the template and the storages that the 
       const storage = `only-${/pve\d/.exec(pathname)?.[0]}`;
       const content = searchParams.get('content');
       const volid = `${storage}:${content}/${storage}.${content === 'iso' ? 'iso' : 'tar'}`;
-      const row = pathname.endsWith('/content') ? { volid, content } : { storage, content, active: 1 };
+      const row = pathname.endsWith('/content')
+        ? { volid, content }
+        : { storage, type: 'dir', content, active: 1 };
       return route.fulfill({ json: { data: [row] } });
     });
     for (const kind of ['qemu', 'lxc']) {
