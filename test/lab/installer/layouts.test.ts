@@ -180,6 +180,7 @@ describe.concurrent('mirrors', () => {
         // Without boot entries, the firmware needs the fallback loader on the remaining disk.
         await machines.btrfs.resetFirmware();
         await bootNode(machines.btrfs, { without: 'FIRST', skipsNode: true });
+        expect(await machines.btrfs.run('cat /proc/cmdline')).toContain('test.updated');
         await expect(machines.btrfs.run('grub-probe.distrib --target=device /')).rejects.toThrow('error');
         await machines.btrfs.run(
           `${addArgument('test.degraded')}; /etc/kernel/postinst.d/zz-update-grub`,

@@ -31,8 +31,6 @@ export interface BootOptions {
   readonly usb?: string;
   /** Serial number of a disk to leave out. */
   readonly without?: string;
-  /** Leaves the disks as they are after the machine has stopped. */
-  readonly discardsWrites?: boolean;
   /** Boots only Debian, which takes half the time, and postpones the first setup. */
   readonly skipsNode?: boolean;
   /** A shell script that runs in the live system before the installer starts. */
@@ -174,7 +172,7 @@ export class TestMachine {
           '-smbios',
           `type=11,value=io.systemd.credential.binary:${name}=${Buffer.from(text).toString('base64')}`,
         ]),
-        ...['-rtc', `base=${clock}`, ...(options.discardsWrites ? ['-snapshot'] : [])],
+        ...['-rtc', `base=${clock}`],
         ...this.#firmwareArguments(),
         ...mediumArguments(options),
         ...disks.flatMap((disk, index) => diskArguments(disk, index, this.diskFile(disk.serial))),
