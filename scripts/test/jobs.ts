@@ -23,10 +23,16 @@ const helpers = (...names: string[]) => names.map((name) => `test/support/${name
 /** Outside the gate too, these safety tests run on Debian 13, whose etcd and QEMU differ from older ones. */
 const debian13SafetyPaths = ['test/cluster/', ...integration('cluster', 'migration', 'vm')];
 
-/** In the gate, the tests in these folders see only cgroup v2. */
-const gateCgroup2Paths = ['test/cluster/', ...integration('cluster', 'containers', 'migration')];
+/** In the gate, these tests see only cgroup v2, as do those that import `containerCode`. */
+export const gateCgroup2Paths = [
+  'test/cluster/',
+  'test/journeys/',
+  ...integration('cluster', 'containers', 'migration'),
+  ...testFiles('test/integration/node', 'old-data selftest upgrade'),
+];
+const containerCode = helpers('images/busybox-template');
 /** These files change or measure limits. A controller that this machine has bound to v1 is missing from v2. */
-export const controllerFiles = testFiles('test/integration/containers', 'config-changes limits operations');
+export const controllerFiles = testFiles('test/integration/containers', 'limits operations');
 
 /** Debian 13 has no network, so it cannot run the tests that download programs or build a second system. */
 export const downloadingCode: readonly string[] = [
@@ -41,6 +47,13 @@ const imports = (file: string, code: readonly string[]) =>
 /** Returns true if the file downloads programs, or needs some that the runner does not install. */
 export const hasPrerequisites = (file: string): boolean =>
   imports(file, [...downloadingCode, ...helpers('storage/object-store')]);
+
+function wantsCgroup2(file: string): boolean {
+  if (controllerFiles.includes(file)) return false;
+  if (isInPaths(file, gateCgroup2Paths)) return true;
+  // A system that a test boots with systemd mounts cgroup v2 by itself.
+  return imports(file, containerCode) && !imports(file, helpers('debian13/system'));
+}
 
 export function labelOf({ file, env, system, seesOnlyCgroup2 }: Job): string {
   const details = [
@@ -60,7 +73,7 @@ export function jobOf(file: string, isGate = false): Job {
     ? suite.name === 'integration'
     : isSafety && isInPaths(file, debian13SafetyPaths);
   const usesDebian13 = wantsDebian13 && debianRelease() !== '13' && !imports(file, downloadingCode);
-  const seesOnlyCgroup2 = isGate && isInPaths(file, gateCgroup2Paths) && !controllerFiles.includes(file);
+  const seesOnlyCgroup2 = isGate && suite.name === 'integration' && wantsCgroup2(file);
   const seeds = longForms[file]?.seeds;
   const env = seeds ? { [seeds.variable]: process.env[seeds.variable] ?? String(seeds.short) } : {};
   return { suite, file, env, system: usesDebian13 ? 'debian13' : 'host', seesOnlyCgroup2, isSafety };

@@ -5,6 +5,7 @@ import { inProject } from '../checkout.ts';
 import { changedSince, git, uncommittedChanges } from './changed.ts';
 import { isTestFile, labRecordFile } from './source-tree.ts';
 import { isInPaths } from './suites.ts';
+import type { FileResult } from './test-results.ts';
 import { testFiles } from './tiers.ts';
 
 /** Raising this makes every lab due. */
@@ -12,26 +13,44 @@ const debianRelease = '13';
 
 const server = (names: string) => names.split(' ').map((name) => `packages/server/src/${name}`);
 const labs = (names: string) => testFiles('test/lab', names);
-const installer = ['packages/installer/', 'packaging/iso/', 'scripts/iso/'];
+const support = (names: string) => names.split(' ').map((name) => `test/support/${name}`);
+const inside = (names: string) => testFiles('test/lab/inside', names);
+const installer = ['packages/installer/', 'packaging/iso/', 'scripts/iso/', ...support('installer/')];
 
-/** Test files, and the paths that only they prove. A lab is also due when its own file changes. */
+/** Test files, the paths that only they prove, and their tests in other files. A lab is also due when its own file changes. */
 export const provenPaths: readonly (readonly [files: readonly string[], paths: readonly string[]])[] = [
   [testFiles('test/ceph', 'daemons debian13 osd pools safety setup startup upgrade'), server('ceph/')],
   [labs('debian-machine-ceph'), server('ceph/osd/')],
-  [labs('cephfs-kernel'), server('storage/tools/ceph.ts')],
+  [labs('cephfs-kernel'), server('storage/tools/ceph.ts storage/drivers/network/cephfs-mount.ts')],
+  [labs('cephfs-kernel'), inside('cephfs-kernel')],
   [labs('active-directory'), server('access/realms/directory/')],
   [labs('ansible terraform terraform-sdn'), ['packages/api/src/methods/']],
   [labs('backup-browser backup-hung-fleecing'), server('backup/')],
-  [labs('debian-guest'), server('guests/qemu/cloud-init/')],
+  [labs('debian-guest'), server('guests/qemu/cloud-init/ guests/qemu/agent/')],
+  [labs('debian-guest'), support('vm/agent-checks.ts vm/backup-checks.ts')],
   [labs('freeze-limit'), server('guests/qemu/agent/')],
   [labs('launch-debian'), server('launch/')],
   [labs('container-debian container-flow'), server('guests/lxc/setup/ guests/lxc/template/')],
   [labs('kvm-machine'), server('guests/lxc/limits.ts guests/lxc/lxc-config.ts host/process/cgroup.ts')],
-  [labs('kvm-machine'), server('host/hardware/')],
+  [
+    labs('kvm-machine'),
+    server('host/hardware/ guests/lxc/cgroup.ts guests/lxc/features.ts storage/drivers/rbd-mappings.ts'),
+  ],
+  [labs('kvm-machine'), ['packaging/ryokan-guests.service', ...support('lab/kvm/')]],
   [labs('cluster-update'), server('node/updates/')],
-  [labs('disk-replacement'), server('storage/disks/')],
-  [labs('host-network'), server('network/host/')],
-  [labs('sdn'), server('network/sdn/compiler/ network/sdn/routing/')],
+  [
+    labs('disk-replacement'),
+    [...server('storage/disks/'), ...inside('disk-replacement'), ...support('lab/mirror/')],
+  ],
+  [
+    labs('host-network'),
+    server('network/host/ network/open-vswitch.ts network/tap.ts network/vlan-bridge.ts'),
+  ],
+  [labs('host-network'), inside('host-network network-managers')],
+  [
+    labs('sdn'),
+    [...server('network/sdn/compiler/ network/sdn/routing/ network/sdn/runtime/'), ...support('lab/sdn/')],
+  ],
   [labs('late-writes'), ['packages/guard/']],
   [labs('journal'), server('node/logs/')],
   [labs('node-system'), server('node/system/ node/power.ts')],
@@ -39,10 +58,18 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
   [labs('manual'), ['docs/guide/']],
   [labs('installation-methods'), ['package.json', 'scripts/npm-prepare.mjs']],
   [labs('san'), server('storage/san/ node/san/')],
+  [labs('san'), server('storage/drivers/iscsi.ts storage/drivers/luns.ts storage/drivers/nvmeof.ts')],
+  [labs('san'), ['packaging/ryokan-san.service', ...inside('san'), ...support('lab/san/')]],
+  [labs('storage-backends'), inside('adopt-zfs')],
+  [labs('storage-backends storage-copies storage-lvm-chain storage-network'), inside('storage-drivers')],
+  [
+    labs('storage-backends storage-copies'),
+    server('storage/drivers/zfs-mounts.ts storage/drivers/zfs-streams.ts'),
+  ],
   [labs('storage-backends storage-copies'), server('storage/drivers/zfspool.ts storage/tools/zfs.ts')],
   [
     labs('storage-backends storage-copies storage-lvm-chain'),
-    server('storage/drivers/lvm/ storage/tools/lvm.ts'),
+    server('storage/drivers/lvm/ storage/drivers/block-base.ts storage/tools/lvm.ts'),
   ],
   [labs('storage-network'), server('storage/drivers/network/ storage/drivers/iscsi.ts')],
   [labs('installer/interactive installer/layouts installer/serial'), installer],
@@ -67,7 +94,8 @@ export async function dueLabs(
     if (commit && !changes.has(commit)) changes.set(commit, await changesOf(commit).catch(() => undefined));
     const changed = commit && release === debianRelease ? changes.get(commit) : undefined;
     const paths = provenPaths.flatMap(([labFiles, proven]) => (labFiles.includes(file) ? proven : []));
-    const matters = (path: string) => path === file || (isInPaths(path, paths) && !isTestFile(path));
+    const matters = (path: string) =>
+      [file, ...paths].includes(path) || (isInPaths(path, paths) && !isTestFile(path));
     if (!changed || changed.some(matters)) due.push(file);
   }
   return due;
@@ -79,8 +107,19 @@ export async function testedCommit(): Promise<string | undefined> {
   return changes.length > 0 ? undefined : (await git('rev-parse', '--short=12', 'HEAD'))[0]?.trim();
 }
 
-export function recordLab(file: string, commit: string): void {
-  const others = readRecord().filter((line) => !line.startsWith(`${file} `));
-  const lines = [...others, `${file} ${debianRelease} ${commit}`].sort();
+/** A failure removes the lab's line, which makes it due. A run that skipped all tests changes nothing. */
+export function recordAfter(
+  record: readonly string[],
+  file: string,
+  commit: string,
+  { passed, failed }: FileResult,
+): readonly string[] {
+  const others = record.filter((line) => !line.startsWith(`${file} `));
+  if (failed.length > 0) return others;
+  return passed.length > 0 ? [...others, `${file} ${debianRelease} ${commit}`].sort() : record;
+}
+
+export function recordLab(file: string, commit: string, result: FileResult): void {
+  const lines = recordAfter(readRecord(), file, commit, result);
   writeFileSync(inProject(labRecordFile), `${lines.join('\n')}\n`);
 }

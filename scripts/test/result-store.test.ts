@@ -31,6 +31,15 @@ test('keeps a safety file failed after a later pass', () => {
   expect(open().passOf({ ...job, isSafety: true })).toBeUndefined();
 });
 
+test('reports the failure of a safety file that a later pass would hide', () => {
+  const safety = { ...job, isSafety: true };
+  open().add(job, failed);
+  expect(open().lastingFailureOf(safety)).toBeUndefined();
+  open().add(job, passed);
+  expect(open().lastingFailureOf(safety)?.failed).toEqual(['b (in an earlier run with these sources)']);
+  expect(open().lastingFailureOf(job)).toBeUndefined();
+});
+
 test('does not count a pass on another platform', () => {
   open().add(job, passed);
   expect(open().passOf({ ...job, system: 'debian13' })).toBeUndefined();

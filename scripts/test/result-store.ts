@@ -59,4 +59,14 @@ export class ResultStore {
     const latest = records.at(-1);
     return decisive.every(({ failed }) => failed.length === 0) && latest?.passed.length ? latest : undefined;
   }
+
+  /** Returns the earlier failure of a safety file whose latest run has not failed. */
+  lastingFailureOf(job: Job): FileResult | undefined {
+    if (!job.isSafety) return undefined;
+    const records = this.#records.filter(({ label }) => label === labelOf(job));
+    const failure = records.findLast(({ failed }) => failed.length > 0);
+    if (!failure || failure === records.at(-1)) return undefined;
+    const failed = failure.failed.map((name) => `${name} (in an earlier run with these sources)`);
+    return { ...failure, passed: [], failed, skipped: [] };
+  }
 }

@@ -93,12 +93,13 @@ async function runSelection(
     limits: ciLimits(request.startedAtMs),
     onResult: (job, result) => {
       store?.add(job, result);
-      if (commit && isLab(job) && result.failed.length === 0 && result.passed.length > 0)
-        recordLab(job.file, commit);
+      if (commit && isLab(job)) recordLab(job.file, commit, result);
     },
   });
   printJobs('Omitted for lack of time', omitted);
-  return [...settled.values(), ...results];
+  // The gate must not report a success that `./ryokan release` would reject.
+  const earlier = name === 'gate' ? jobs.flatMap((job) => store?.lastingFailureOf(job) ?? []) : [];
+  return [...settled.values(), ...results, ...earlier];
 }
 
 async function prepare(jobs: readonly Job[]): Promise<void> {
@@ -109,7 +110,8 @@ async function prepare(jobs: readonly Job[]): Promise<void> {
     return;
   }
   const packages = installTestPackages(files.every((file) => quickFiles.includes(file)) ? 'quick' : 'all');
-  await Promise.all([packages, build({ packages })]);
+  // A failed build must not end the process before the new servers are disabled.
+  await Promise.all([packages, build({ packages })]).finally(() => packages);
 }
 
 /** Prints a line per job, except that a long list of unit files is only counted. */

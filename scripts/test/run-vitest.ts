@@ -68,7 +68,9 @@ export async function runVitest(
   };
   onOutput('');
   const progress = setInterval(
-    () => batch.length > 1 && printLine(`        ${reported.size} of ${batch.length} files`),
+    () =>
+      batch.length > 1 &&
+      printLine(`        ${Math.min(reported.size, batch.length)} of ${batch.length} files`),
     progressIntervalMs,
   );
   const code = await context.launchers[batch[0].system](launch, (program, args) =>

@@ -3,8 +3,15 @@ import { basename } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { inProject } from '../checkout.ts';
 import { affectedFiles, git } from './changed.ts';
-import { controllerFiles, downloadingCode, hasPrerequisites, jobOf, longJobsOf } from './jobs.ts';
-import { dueLabs, provenPaths } from './labs.ts';
+import {
+  controllerFiles,
+  downloadingCode,
+  gateCgroup2Paths,
+  hasPrerequisites,
+  jobOf,
+  longJobsOf,
+} from './jobs.ts';
+import { dueLabs, provenPaths, recordAfter } from './labs.ts';
 import { parseRequest } from './request.ts';
 import { allTestFiles, selectJobs } from './select-tests.ts';
 import { isTestFile, readSource, sourceFiles } from './source-tree.ts';
@@ -56,15 +63,20 @@ describe('the tables of tests', () => {
       expect(new RegExp(`'${basename(file, '.test.ts')}(\\.test)?'`).test(sources), file).toBe(true);
   });
 
+  test('declare paths for every lab', () => {
+    expect(new Set(provenPaths.flatMap(([labs]) => labs))).toEqual(
+      new Set(files.filter((file) => tierOf(file) === 'labs')),
+    );
+  });
+
   test('name only paths that exist', () => {
     const paths = [
       ...[quickFiles, safetyFiles, slowUnitPaths, gateLabs, explorationFiles, foundationPaths],
-      ...[controllerFiles, downloadingCode, Object.keys(longForms)],
+      ...[controllerFiles, downloadingCode, gateCgroup2Paths, Object.keys(longForms)],
       ...Object.values(areas),
       ...provenPaths.flat(),
     ].flat();
-    // A journey spans several areas, and the folder exists only while it has a test.
-    expect(paths.filter((path) => path !== 'test/journeys/' && !existsSync(inProject(path)))).toEqual([]);
+    expect(paths.filter((path) => !existsSync(inProject(path)))).toEqual([]);
   });
 });
 
@@ -94,8 +106,12 @@ test('CI always runs the unit tests and the safety files, and nothing that has p
 });
 
 test('the gate gives containers only cgroup v2, unless a test needs their limits', () => {
-  const sees = (name: string) => jobOf(`test/integration/containers/${name}.test.ts`, true).seesOnlyCgroup2;
-  expect([sees('lifecycle'), sees('limits')]).toEqual([true, false]);
+  const sees = (name: string) => jobOf(`test/integration/${name}.test.ts`, true).seesOnlyCgroup2;
+  expect(['containers/lifecycle', 'backup/containers', 'containers/limits'].map(sees)).toEqual([
+    true,
+    true,
+    false,
+  ]);
 });
 
 test('exploration uses new seeds, unless the user names one', () => {
@@ -114,10 +130,21 @@ describe('dueLabs', () => {
     async (record) => expect(await dueLabs([san], record)).toEqual([san]),
   );
 
+  test.each([
+    { passed: ['a'], failed: [], expected: [`${san} 13 new`] },
+    { passed: ['a'], failed: ['b'], expected: [] },
+    { passed: [], failed: [], expected: [`${san} 13 old`] },
+  ])(
+    'gets the record $expected after the passes $passed and the failures $failed',
+    ({ expected, ...result }) =>
+      expect(recordAfter([`${san} 13 old`], san, 'new', { ...result, skipped: [] })).toEqual(expected),
+  );
+
   test('finds a lab due only if a path that it proves has changed', async () => {
     const dueAfter = (path: string) => dueLabs([san], [`${san} 13 abc`], async () => [path]);
     expect(await dueAfter('packages/server/src/storage/san/a.ts')).toEqual([san]);
     expect(await dueAfter(san)).toEqual([san]);
+    expect(await dueAfter('test/lab/inside/san.test.ts')).toEqual([san]);
     expect(await dueAfter('packages/server/src/storage/san/a.test.ts')).toEqual([]);
     expect(await dueAfter('packages/server/src/backup/a.ts')).toEqual([]);
   });

@@ -41,10 +41,15 @@ export async function installTestPackages(set: PackageSet): Promise<void> {
     if (missing.length > 0) note(`not installed, so that some tests fail: ${missing.join(' ')}`);
     return;
   }
-  const installed = await ensurePackages(packagesOf(set));
+  const missing = await missingPackages(packagesOf(set));
+  // apt can fail after it has started some servers, which the next run would take for the user's own.
+  await ensurePackages(missing).finally(() => disableServers(missing));
+}
+
+async function disableServers(packages: readonly string[]): Promise<void> {
   if (!existsSync('/bin/systemctl')) return;
   const now = existsSync('/run/systemd/system') ? ['--now'] : [];
-  for (const unit of installed.flatMap((name) => unitsOf[name] ?? []))
+  for (const unit of packages.flatMap((name) => unitsOf[name] ?? []))
     await run('systemctl', ['disable', ...now, unit]).catch((error: unknown) =>
       note(`could not disable ${unit}, which the tests do not need: ${String(error)}`),
     );

@@ -23,6 +23,11 @@ describe('mergeRetry', () => {
     expect(merged).toMatchObject({ failed: ['x'], skipped: [], retried: [] });
   });
 
+  test('fails a required file that could not be started and then skips all its tests', () => {
+    const merged = mergeRetry(result({ failed: ['could not be run'] }), result({ file: 'a', skipped }));
+    expect(failIfSkipped([merged], ['a'])[0]?.failed).toHaveLength(1);
+  });
+
   test('reports a cleanup hook that failed only on the first try', () => {
     const merged = mergeRetry(result({ passed: ['x'], failed: ['file: busy'] }), result({ passed: ['x'] }));
     expect(merged).toMatchObject({ passed: ['x'], failed: [], retried: ['file: busy'] });

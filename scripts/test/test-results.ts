@@ -31,6 +31,8 @@ export function mergeRetry(first: FileResult, retry: FileResult): FileResult {
   const skippedFailures = retry.skipped.filter(({ name }) => first.failed.includes(name));
   const failed = [...retry.failed, ...skippedFailures.map(({ name }) => name)];
   return {
+    // A first try that could not be started names no file.
+    ...retry,
     ...first,
     passed: retry.passed,
     failed,
