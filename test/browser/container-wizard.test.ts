@@ -2,13 +2,14 @@
  * Browser tests for the container creation wizard: downloading a template from the catalog, the wizard steps,
  * validation and the phone layout.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { logInByForm } from '../support/browser/web-ui.ts';
+import { chooseSource, logInByForm } from '../support/browser/web-ui.ts';
 import { type CatalogServer, startCatalogServer } from '../support/containers/catalog-server.ts';
 import { ContainerLab } from '../support/containers/containers.ts';
 import { writeBusyboxTemplate } from '../support/images/busybox-template.ts';
@@ -56,8 +57,7 @@ async function expectSummaryVisible(on: Page): Promise<void> {
 }
 
 test('shows validation errors at their fields and stays on the step', async () => {
-  await page.getByRole('button', { name: 'Create VM or container' }).click();
-  await page.getByRole('menuitem', { name: /^Create container/ }).click();
+  await chooseSource(page, 'Create container');
   await heading('General');
   await number('VMID').fill('101');
   await waitForText('VMID 101 is already in use.');

@@ -1,10 +1,11 @@
 /** The import assistant on a real node. The sources are a stand-in for Proxmox VE, vcsim and a config.db. */
+
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { chooseInMenu, pressInDialog } from '../support/browser/web-ui.ts';
+import { chooseSource, pressInDialog } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../support/images/tiny-guest.ts';
 import { exposePort } from '../support/import/expose-port.ts';
@@ -89,7 +90,7 @@ test('rehearses, cuts over and reverts a VM of Proxmox VE', async () => {
   const { type: _type, fingerprint, 'host-key': hostKey, ...login } = pve.settings;
   for (const port of [login.port, login['ssh-port']]) onTestFinished(await exposePort(node.namespace, port));
   await logInAsRoot();
-  await chooseInMenu(page, 'Create VM or container', 'Import assistant');
+  await chooseSource(page, 'Import assistant');
   const bodies: string[] = [];
   page.on('request', (request) => bodies.push(request.url() + request.postData()));
   await button('Connect source').click();

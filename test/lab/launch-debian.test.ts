@@ -1,10 +1,11 @@
 /** From a node without a bridge or a saved key to an SSH login into Debian, through the Web UI. */
+
 import { chmod, copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser } from 'playwright-core';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { logInByForm } from '../support/browser/web-ui.ts';
+import { chooseSource, logInByForm } from '../support/browser/web-ui.ts';
 import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildDebianImage } from '../support/images/debian-image.ts';
@@ -30,8 +31,7 @@ async function launchAndLogIn(image: string, bootSeconds: number): Promise<strin
   const { page, problems } = await openPage(browser);
   page.setDefaultTimeout(60_000);
   await logInByForm(page, lab.node);
-  await page.getByRole('button', { name: 'Create VM or container' }).click();
-  await page.getByRole('menuitem', { name: /^Launch from image/ }).click();
+  await chooseSource(page, 'Launch from image');
   await page.locator('#name').fill('web');
   await page.locator('#display-name').fill('経理');
   await page.locator('#image').selectOption(image);

@@ -122,7 +122,7 @@ export const backupRoutes: Route[] = [
     (data, _, { vmid: only }) =>
       ok(
         [...data.guests.values()]
-          .filter(({ vmid }) => (only === undefined ? vmid < 140 : String(vmid) === only))
+          .filter(({ vmid }) => only === undefined || String(vmid) === only)
           .map(({ vmid, name, node }) => {
             const index = vmid - 100;
             const guest = { vmid, name, type: 'qemu', node, jobs: ['nightly'] };

@@ -109,6 +109,21 @@ export const snapshotRoutes: readonly Route[] = [
     'POST /cluster/jobs/snapshot/([^/]+)/run',
     (data, match) => ok([data.startTask('pve1', 'snapshotjob', match[1] ?? '', 2000)]),
   ],
+  [
+    'GET /cluster/guest-protection',
+    (data) =>
+      ok(
+        [...data.guests.values()].map((guest) => ({
+          vmid: guest.vmid,
+          protection: 0,
+          snapshots: [...stateOf(guest).snapshots].sort((a, b) => b.snaptime - a.snaptime),
+          scheduled: Number(guest.vmid < 102),
+          limits: [],
+          storages: ['local'],
+          'local-storages': ['local'],
+        })),
+      ),
+  ],
   ['GET /cluster/jobs/snapshot-limits', () => ok([])],
   [
     `GET ${base}/snapshot`,

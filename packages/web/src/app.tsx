@@ -17,6 +17,8 @@ const StoragePage = lazy(() => import('./pages/storage/storage-page.tsx'));
 const GuestPage = lazyPage('guests', () => import('./pages/guest/guest-page.tsx'));
 const CreateVmPage = lazyPage('guests', () => import('./forms/wizard/create-vm-page.tsx'));
 const CreateContainerPage = lazyPage('guests', () => import('./forms/wizard/create-container-page.tsx'));
+const CreatePage = lazyPage('guests', () => import('./pages/create/create-page.tsx'));
+const RestorePage = lazyPage('guests', () => import('./pages/create/restore-page.tsx'));
 const LaunchPage = lazyPage('guests', () => import('./pages/launch/launch-page.tsx'));
 const ImportPage = lazyPage('guests', () => import('./pages/import/import-page.tsx'));
 const ApiDocsPage = lazyPage('apiDocs', () => import('./pages/api-docs/api-docs-page.tsx'));
@@ -82,6 +84,8 @@ const router = createBrowserRouter([
           { path: 'storage/:node/:storage/:tab?', element: <StoragePage /> },
           { path: 'qemu/:vmid/:tab?', element: <GuestPage /> },
           { path: 'lxc/:vmid/:tab?', element: <GuestPage /> },
+          { path: 'create', element: <CreatePage /> },
+          { path: 'create/restore', element: <RestorePage /> },
           { path: 'create/launch', element: <LaunchPage /> },
           { path: 'create/qemu', element: <CreateVmPage /> },
           { path: 'create/lxc', element: <CreateContainerPage /> },

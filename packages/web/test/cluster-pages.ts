@@ -81,10 +81,10 @@ export const clusterPages: readonly PageScenario[] = [
   { name: 'backup-now', path: '/qemu/100/backups', act: add },
   { name: 'backup-files', path: '/qemu/100/backups', act: fromMenu(0, 1) },
   { name: 'backup-test', path: '/qemu/100/backups', act: fromMenu(0, 2) },
-  { name: 'backup-key', path: '/datacenter/backups?part=guests', act: add },
+  { name: 'backup-key', path: '/datacenter/protection', act: add },
   {
     name: 'backup-key-made',
-    path: '/datacenter/backups?part=guests',
+    path: '/datacenter/protection',
     act: async (page) => {
       await add(page);
       await page.locator('[role=dialog] .pf-v6-c-modal-box__footer button').first().click();

@@ -208,7 +208,7 @@ export const datacenterPages: readonly PageScenario[] = [
       await settle(page);
     },
   },
-  { name: 'datacenter-backups-guests', path: '/datacenter/backups?part=guests' },
+  { name: 'datacenter-backups-guests', path: '/datacenter/protection' },
   { name: 'datacenter-backups-retention', path: '/datacenter/backups?part=retention' },
   ...['over', 'disk', 'config'].map((mode) => ({
     name: `guest-backups-restore-${mode}`,

@@ -16,6 +16,17 @@ async function fillTemplate(page: Page): Promise<void> {
 }
 
 export const wizardPages: readonly PageScenario[] = [
+  { name: 'create', path: '/create' },
+  { name: 'create-restore', path: '/create/restore' },
+  { name: 'images', path: '/datacenter/images' },
+  {
+    name: 'protect',
+    path: '/datacenter/protection',
+    act: async (page: Page) => {
+      await page.locator('.ry-toolbar-actions .pf-m-primary').click();
+      await page.check('#protect-replica');
+    },
+  },
   { name: 'launch', path: '/create/launch?node=pve1', act: (page: Page) => page.fill('#name', 'web') },
   ...['general', 'os', 'system', 'disks', 'cpu', 'memory', 'network', 'confirm'].map((step, index) => ({
     name: `wizard-${index}-${step}`,

@@ -2,13 +2,14 @@
  * Implements the container driver interface of test/support/containers/container-clients.ts by operating the
  * Web UI.
  */
+
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 import type { ContainerCreateRequest, ContainerDriver } from '../containers/container-clients.ts';
 import type { ContainerLab } from '../containers/containers.ts';
 import { waitFor } from '../node/wait.ts';
 import { accessibilityFindings, screenshot } from './browser.ts';
-import { chooseInMenu, pressInDialog, waitForTerminalText } from './web-ui.ts';
+import { chooseInMenu, chooseSource, pressInDialog, waitForTerminalText } from './web-ui.ts';
 
 const textbox = (page: Page, name: string) => page.getByRole('textbox', { name, exact: true });
 const number = (page: Page, name: string) => page.getByRole('spinbutton', { name, exact: true });
@@ -43,8 +44,7 @@ async function createInWizard(
     Network: async () => expect(await page.locator('#net0-bridge').inputValue()).toBe('vmbr0'),
     DNS: async () => undefined,
   };
-  await page.getByRole('button', { name: 'Create VM or container' }).click();
-  await page.getByRole('menuitem', { name: /^Create container/ }).click();
+  await chooseSource(page, 'Create container');
   for (const [step, fill] of Object.entries(steps)) {
     await page.getByRole('heading', { name: step, level: 2 }).waitFor();
     await fill();

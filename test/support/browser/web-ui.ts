@@ -109,3 +109,9 @@ export async function waitForTerminalText(page: Page, pattern: RegExp, timeout: 
   );
   return text;
 }
+
+/** Opens the Create page and follows one of its links, such as "Create VM". */
+export async function chooseSource(page: Page, name: string): Promise<void> {
+  await page.getByRole('button', { name: 'Create VM or container' }).click();
+  await page.locator('.ry-sources').getByRole('link', { name, exact: true }).click();
+}

@@ -37,6 +37,7 @@ export * from './backup/missing-disks.ts';
 export * from './firewall/diagnostics.ts';
 export * from './firewall/firewall.ts';
 export * from './guests/guest-repair.ts';
+export * from './guests/guest-protection.ts';
 export * from './guests/image-build.ts';
 export * from './guests/launch.ts';
 export * from './guests/snapshot-jobs.ts';

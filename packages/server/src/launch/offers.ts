@@ -26,7 +26,7 @@ function cloudOffers(services: GuestServices, id: string): Offer[] {
       type: 'qemu',
       description: image.description ?? id,
       cached: cached || (isTiny(image) && findTiny()) ? 1 : 0,
-      ...(cached ? { ctime: cached.ctime } : {}),
+      ...(cached ? { ctime: cached.ctime, vmid: cached.vmid } : {}),
       signed: isSigned(image) ? 1 : 0,
       source: { kind: 'cloud', image },
     },

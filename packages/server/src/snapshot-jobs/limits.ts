@@ -38,7 +38,7 @@ const texts: Readonly<Record<Kind, (guests: string) => Text>> = {
 /** Storage types that have no snapshots of their own, and so depend on the image format. */
 const plainTypes: readonly string[] = ['dir', 'nfs', 'cifs', 'lvm', 'iscsi', 'iscsidirect', 'nvmeof'];
 
-function limitsOf({ store, storage }: Services, { type, vmid, file }: SnapshotGuest): Kind[] {
+export function limitsOf({ store, storage }: Services, { type, vmid, file }: SnapshotGuest): Kind[] {
   const configOf = (volid: string) => storage.config(parseVolumeId(volid).storage);
   const isLocal = ({ volid }: { readonly volid: string }) => !isShared(configOf(volid));
   try {

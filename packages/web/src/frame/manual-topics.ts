@@ -14,6 +14,8 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'create/qemu': 'vms',
   'datacenter/acme': 'certificates#order-a-certificate-with-acme',
   'datacenter/audit': 'security#the-audit-log',
+  'datacenter/images': 'launch',
+  'datacenter/protection': 'many-guests#protect-guests',
   'datacenter/backups': 'backup#jobs',
   'datacenter/ceph': 'ceph',
   'datacenter/cluster': 'cluster',

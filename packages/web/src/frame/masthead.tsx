@@ -12,7 +12,7 @@ import { DropdownMenu } from '../components/dropdown-menu.tsx';
 import { Logo } from '../components/logo.tsx';
 import { switchLanguage, useT } from '../i18n/index.ts';
 import { type Language, setPreferences, type ThemeChoice, usePreferences } from '../util/preferences.ts';
-import { CreateMenu } from './create-menu.tsx';
+import { CreateButton } from './create-button.tsx';
 import { manualUrl } from './manual-topics.ts';
 
 export function AppMasthead(props: { treeShown: boolean; onToggleTree: () => void; onSearch: () => void }) {
@@ -37,7 +37,7 @@ export function AppMasthead(props: { treeShown: boolean; onToggleTree: () => voi
         <kbd>Ctrl K</kbd>
       </button>
       <div className="ry-masthead-end">
-        <CreateMenu />
+        <CreateButton />
         <ManualLink />
         <LanguageMenu />
         <ThemeMenu />

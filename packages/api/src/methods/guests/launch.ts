@@ -166,6 +166,7 @@ const offeredImage = Type.Object({
   upload: Optional(Bit('The image is a file on a storage, and its name is the volume ID.')),
   cached: Bit('No download is needed.'),
   ctime: Optional(Type.Integer({ description: 'When the cloud image was downloaded.' })),
+  vmid: Optional(Type.Integer({ description: 'The template that holds the downloaded cloud image.' })),
   signed: Optional(Bit('The signature of the cloud image is verified.')),
   ssh: Optional(Bit('0 if the image is known to have no SSH server.')),
 });

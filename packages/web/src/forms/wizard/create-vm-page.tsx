@@ -4,7 +4,7 @@ import { useT } from '../../i18n/index.ts';
 import { useIoThreadDefault } from '../io-thread-default.ts';
 import { useFirstBridge } from './bridge-default.ts';
 import { useFirstStorage } from './storage-field.tsx';
-import type { StepKey } from './vm/draft.ts';
+import type { Draft, StepKey } from './vm/draft.ts';
 import { ConfirmStep, VmFacts } from './vm/step-confirm.tsx';
 import { CpuStep, MemoryStep } from './vm/step-cpu-memory.tsx';
 import { DisksStep } from './vm/step-disks.tsx';
@@ -35,7 +35,7 @@ export default function CreateVmPage() {
       confirm={<ConfirmStep />}
       summary={<VmFacts />}
       defaults={<Defaults />}
-      fromAddress={nodeOf}
+      fromAddress={draftFromQuery}
       links={({ node }) => (
         <Link to={`/create/import${node ? `?node=${node}` : ''}`}>{t('import.instead')}</Link>
       )}
@@ -43,10 +43,10 @@ export default function CreateVmPage() {
   );
 }
 
-/** Reads the initial node from a query string such as `?node=pve1`. */
-function nodeOf(search: URLSearchParams): { node?: string } {
-  const node = search.get('node');
-  return node ? { node } : {};
+/** Reads the initial node and ISO image from a query string such as `?node=pve1`. */
+function draftFromQuery(search: URLSearchParams): Partial<Draft> {
+  const [node, iso] = [search.get('node'), search.get('iso')];
+  return { ...(node ? { node } : {}), ...(iso ? { media: 'iso', iso } : {}) };
 }
 
 /** Fills in the default bridge, storage, ISO image and I/O thread setting once the available choices have loaded. */

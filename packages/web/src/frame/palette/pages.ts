@@ -26,12 +26,14 @@ export interface Page extends Destination {
 
 /** Terms that users search for, but that the title of the page lacks. */
 const synonyms: Readonly<Record<string, string>> = {
+  backups: 'restore リストア 復元',
   certificates: 'tls ssl https',
   disks: 'smart',
   import: 'proxmox vmware esxi vsphere v2v rehearsal cutover インポートアシスタント 移行 リハーサル 切り替え',
   pools: 'quotas self-service クォータ セルフサービス',
   realms: 'ldap active directory openid oidc sso 認証',
   shell: 'terminal ターミナル',
+  snapshots: 'rollback roll back ロールバック',
   storage: 'nfs smb cifs iscsi s3 pbs',
   updates: 'apt upgrade アップグレード 更新',
 };

@@ -32,6 +32,20 @@ describe('findEntries', () => {
     expect(titles('100')).toEqual(['100 web-1', '1000 old-web']);
     expect(titles('web')[0]).toBe('100 web-1');
   });
+  it.each([
+    ['web', 'web'],
+    ['ＷＥＢ ', 'web'],
+    ['sta', 'staging'],
+    ['start web-old', 'Start: web-old'],
+  ])('selects for "%s" the entry %s', (text, key) => {
+    const guests = ['web-old', 'web', 'staging'].map((name) => ({
+      ...entry(`VM (${name})`),
+      key: name,
+      names: [name],
+    }));
+    const start: PaletteEntry = { ...entry('Start: web-old', '', 30), kind: 'action' };
+    expect(findEntries([start, ...guests], text)[0]?.key).toBe(key);
+  });
   it('sorts by rank, then input order, when the query is empty', () => {
     const ranked = [entry('a'), entry('b', '', 5), entry('c')];
     expect(findEntries(ranked, '').map((result) => result.title)).toEqual(['b', 'a', 'c']);

@@ -1,5 +1,5 @@
 /** Search and ranking for the command palette. The module is pure so that the ordering can be unit tested. */
-import { fold, searchWords } from '../../util/search-text.ts';
+import { fold, matchesWords, searchWords } from '../../util/search-text.ts';
 
 export interface PaletteEntry {
   readonly key: string;
@@ -9,6 +9,8 @@ export interface PaletteEntry {
   readonly alias?: string | undefined;
   /** Additional search keywords, such as tags, node and status. */
   readonly words: string;
+  /** The folded names of an object. */
+  readonly names?: readonly string[];
   /** Tiebreaker between equal matches. The higher rank wins. */
   readonly rank?: number;
 }
@@ -37,6 +39,9 @@ function foldedTexts(entry: PaletteEntry): FoldedTexts {
  * 2. at the start of a word
  * 3. anywhere in the title
  * 4. in the keywords
+ *
+ * Enter runs the first entry. An object with exactly that name therefore comes first, and a part of a name never
+ * selects an action.
  */
 export function findEntries<E extends PaletteEntry>(entries: readonly E[], text: string): E[] {
   const words = searchWords(text);
@@ -46,10 +51,13 @@ export function findEntries<E extends PaletteEntry>(entries: readonly E[], text:
     const score = Math.max(scoreOf(title, keywords, words), alias ? scoreOf(alias, keywords, words) : 0);
     if (score > 0) scored.push({ entry, score: score + (entry.rank ?? 0) / 100 });
   }
-  return scored
-    .sort((a, b) => b.score - a.score)
-    .slice(0, limit)
-    .map(({ entry }) => entry);
+  const found = scored.sort((a, b) => b.score - a.score).map(({ entry }) => entry);
+  const query = fold(text).trim();
+  const mayAct = query !== '' && found[0]?.kind === 'action';
+  const named =
+    found.find(({ names }) => names?.includes(query)) ??
+    found.find(({ names }) => mayAct && names && matchesWords(names, words));
+  return (named ? [named, ...found.filter((entry) => entry !== named)] : found).slice(0, limit);
 }
 
 function scoreOf(title: string, keywords: string, words: readonly string[]): number {

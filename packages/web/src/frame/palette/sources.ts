@@ -11,14 +11,12 @@ import {
   type Resource,
   searchTextsOf,
 } from '../../api/rows.ts';
-import { hasAreaPrivilege } from '../../api/session.ts';
 import { resourceTypeLabel } from '../../components/object-icon.tsx';
 import { switchLanguage, type Translate } from '../../i18n/index.ts';
-import { powerEntries } from '../../pages/guest/actions/guest-menu.ts';
-import { powerLabels } from '../../pages/guest/actions/guest-run.ts';
+import { guestMenu } from '../../pages/guest/actions/guest-menu.ts';
+import { actionLabels } from '../../pages/guest/actions/guest-run.ts';
 import { setPreferences } from '../../util/preferences.ts';
 import { fold, matchesWords, searchWords } from '../../util/search-text.ts';
-import { createPages } from '../create-menu.tsx';
 import type { PaletteEntry } from './palette-entries.ts';
 
 export interface Entry extends PaletteEntry {
@@ -26,6 +24,11 @@ export interface Entry extends PaletteEntry {
   readonly hint: string;
   readonly run: () => void;
 }
+
+const namesOf = (row: Resource): string[] =>
+  (isGuest(row) ? [row.vmid, row.name, row['display-name'], row.ip] : [labelOf(row)]).flatMap((name) =>
+    name ? fold(String(name)) : [],
+  );
 
 export function objectEntries(
   t: Translate,
@@ -38,6 +41,7 @@ export function objectEntries(
       key: row.id,
       kind: 'object',
       title: labelOf(row),
+      names: namesOf(row),
       words: [
         row.node ?? '',
         row.ip ?? '',
@@ -52,49 +56,72 @@ export function objectEntries(
     }));
 }
 
-/** Maximum number of guests to offer actions for. More would not fit on the screen. */
-const maxActionGuests = 30;
+/** Maximum number of guests to offer actions for. More would displace the other results. */
+const maxActionGuests = 8;
+
+/** The actions that the palette offers, with other terms for them. */
+const verbs = [
+  ['start', ''],
+  ['shutdown', 'shutdown'],
+  ['reboot', 'restart'],
+  ['suspend', 'suspend'],
+  ['resume', ''],
+  ['stop', '停止'],
+  ['reset', ''],
+  ['clone', '複製'],
+  ['migrate', 'move 移動 移行'],
+  ['remove', 'delete destroy'],
+] as const;
 
 /**
- * Returns the power actions for the currently open guest. Once the user types an action name, as in
- * `stop web-1`, the actions of other guests are included too. Actions that require confirmation still show
- * the confirmation dialog.
+ * Returns the actions that the query names in either language, as in `stop web-1`. A query without a verb has
+ * none. Actions that require confirmation still show the confirmation dialog.
  */
 export function guestEntries(
-  t: Translate,
+  [t, other = t]: readonly [Translate, Translate | undefined],
   can: Can,
   rows: readonly Resource[],
   pathname: string,
   text: string,
 ): Entry[] {
-  const [, kind, id] = pathname.split('/');
-  const open = rows.find((row) => row.id === `${kind}/${id}`);
-  const entriesOf = (guest: Guest, rank: number): Entry[] =>
-    (guest.template ? [] : powerEntries(guest, { can, t }))
-      .filter((entry) => entry.reason === undefined)
-      .map((entry) => ({
-        key: `${guest.id}:${entry.key}`,
-        kind: 'action',
-        title: `${entry.label}: ${labelOf(guest)}`,
-        words: [guest.ip ?? '', ...searchTextsOf(guest)].join(' '),
-        hint: t('palette.action'),
-        rank,
-        run: entry.onClick,
-      }));
-  const here = open && isGuest(open) ? entriesOf(open, 30) : [];
-  const [verb = '', ...rest] = searchWords(text);
-  const isActionPrefix = Object.values(powerLabels).some((label) => fold(t(label)).startsWith(verb));
-  if (verb.length < 2 || !isActionPrefix) return here;
-  // Action labels such as "Shut down" can have two words. Remove the label's words from the input and match
-  // the remaining words against the guests.
-  const words = rest.filter(
-    (word) => !Object.values(powerLabels).some((label) => fold(t(label)).includes(word)),
-  );
-  const others = rows
-    .filter((row): row is Guest => isGuest(row) && row !== open)
-    .filter((row) => matchesWords([...searchTextsOf(row), row.ip], words))
-    .slice(0, maxActionGuests);
-  return [...here, ...others.flatMap((guest) => entriesOf(guest, 5))];
+  const words = searchWords(text);
+  const nodes = rows.filter(({ type }) => type === 'node').length;
+  const isOpen = ({ id }: Guest) => `${pathname}/`.startsWith(`/${id}/`);
+  return [...verbs, ['hibernate', ''] as const].flatMap(([action, synonyms]) => {
+    const label = action === 'hibernate' ? 'guest.hibernate' : actionLabels[action];
+    const rest = [...words];
+    // Each term takes one word, so that `start sta` looks for a guest such as `staging`.
+    for (const term of new Set(searchWords(`${t(label)} ${other(label)} ${synonyms}`))) {
+      const index = rest.findIndex((word) => word.length > 1 && term.startsWith(word));
+      if (index >= 0) rest.splice(index, 1);
+    }
+    if (rest.length === words.length) return [];
+    // Start and Resume ask for no confirmation, so they need a guest that is named or open.
+    const needsOpen = rest.length === 0 && (action === 'start' || action === 'resume');
+    const matching = rows
+      .filter(isGuest)
+      .filter((guest) =>
+        needsOpen ? isOpen(guest) : matchesWords([...searchTextsOf(guest), guest.ip], rest),
+      )
+      .sort((a, b) => Number(isOpen(b)) - Number(isOpen(a)));
+    const exact = matching.filter((guest) => namesOf(guest).includes(rest.join(' ')));
+    return (exact.length > 0 ? exact : matching).slice(0, maxActionGuests).flatMap((guest) =>
+      guestMenu(guest, { can, t, nodes })
+        .filter(({ key, reason }) => key === action && reason === undefined)
+        .map(
+          (entry): Entry => ({
+            key: `${guest.id}:${action}`,
+            kind: 'action',
+            title: `${entry.label}: ${labelOf(guest)}`,
+            alias: `${other(label)}: ${labelOf(guest)}`,
+            words: text,
+            hint: t('palette.action'),
+            rank: isOpen(guest) ? 30 : 5,
+            run: entry.onClick,
+          }),
+        ),
+    );
+  });
 }
 
 export function groupEntries(t: Translate, rows: readonly Resource[], onGo: (path: string) => void): Entry[] {
@@ -107,6 +134,8 @@ export function groupEntries(t: Translate, rows: readonly Resource[], onGo: (pat
           key: `${by}/${name}`,
           kind: 'object',
           title: name,
+          // The space keeps a tag such as `backup` from displacing the guest or page of that name.
+          names: [`${fold(name)} `],
           words: hint,
           hint,
           run: () => onGo(groupPath(by, name)),
@@ -126,9 +155,6 @@ export function actionEntries(t: Translate, onGo: (path: string) => void): Entry
     run: handler,
   });
   return [
-    ...(hasAreaPrivilege('vms', 'VM.Allocate')
-      ? createPages.map(({ path, title }) => action(path, t(title), () => onGo(path)))
-      : []),
     action('my-machines', t('nav.myMachines'), () => onGo('/my-machines')),
     action('api', t('apiDocs.title'), () => onGo('/api-docs')),
     ...(['en', 'ja'] as const).map((language) => {

@@ -1,4 +1,5 @@
 /** Searches all sources of the palette. The other language and the manual are loaded only when the user types. */
+
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import { useLocation } from 'react-router';
@@ -7,12 +8,14 @@ import { useCan } from '../../api/privileges.ts';
 import { currentLanguage, loadTranslator, type Translate, useT } from '../../i18n/index.ts';
 import { allParts } from '../../i18n/parts.ts';
 import { loadIndex, type Section, search } from '../../manual/search.ts';
+import { useMayCreateGuest } from '../../pages/create/may-create.ts';
 import type { Language } from '../../util/preferences.ts';
 import { searchWords } from '../../util/search-text.ts';
 import { pagesOf } from './pages.ts';
 import { findEntries } from './palette-entries.ts';
 import { settingsOf } from './settings.ts';
 import { actionEntries, type Entry, groupEntries, guestEntries, objectEntries } from './sources.ts';
+import { tasksOf } from './tasks.ts';
 
 const maxManualTopics = 6;
 const japaneseScript = /[\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Han}]/u;
@@ -57,6 +60,7 @@ export function useMatches(text: string, onGo: (path: string) => void) {
   const t = useT();
   const { rows } = useResources();
   const can = useCan();
+  const mayCreate = useMayCreateGuest();
   const { pathname } = useLocation();
   const hasQuery = text.trim() !== '';
   const texts = useInBothLanguages('palette.texts', hasQuery, (language) =>
@@ -80,12 +84,18 @@ export function useMatches(text: string, onGo: (path: string) => void) {
             run: () => onGo(path),
           }),
         ),
+        ...tasksOf(translate, can, mayCreate, rows, pathname).map(
+          ({ path, ...task }): Entry => ({ ...task, kind: 'action', run: () => onGo(path) }),
+        ),
         ...actionEntries(translate, onGo),
       ];
     };
     const commands = withAliases(translatable(t), other ? translatable(other) : []);
-    return findEntries([...guestEntries(t, can, rows, pathname, text), ...commands, ...objects], text);
-  }, [t, other, can, rows, pathname, text, objects, onGo]);
+    return findEntries(
+      [...guestEntries([t, other], can, rows, pathname, text), ...commands, ...objects],
+      text,
+    );
+  }, [t, other, can, mayCreate, rows, pathname, text, objects, onGo]);
   const topics = useMemo(() => manualEntries(t, manuals.data ?? [], text), [t, manuals.data, text]);
   return {
     found: [...found, ...topics],

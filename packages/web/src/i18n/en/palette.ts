@@ -10,4 +10,9 @@ export const palette = {
   'palette.tasks': 'Show tasks',
   'palette.themeDark': 'Switch to dark theme',
   'palette.themeLight': 'Switch to light theme',
+  'palette.privateNetwork': 'Create private network',
+  'palette.protect': 'Protect guests',
+  'palette.rebootNode': 'Reboot node',
+  'palette.shutdownNode': 'Shut down node',
+  'palette.uploadIso': 'Upload ISO image',
 } as const;

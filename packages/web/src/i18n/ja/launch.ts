@@ -39,4 +39,33 @@ export const launch = {
   'launch.waiting': 'SSH の応答を待っています…',
   'launch.console': 'コンソールを開く',
   'launch.noGuests': 'このノードには、この操作で作成された表示可能なゲストがありません。',
+  'create.title': 'ゲストの作成',
+  'create.chooseSource': '作成元を選択してください。',
+  'create.otherHost': '別のホスト',
+  'create.launchAbout':
+    '最も手軽な方法です。構築済みの Linux や自作のテンプレートを起動し、すぐに SSH で接続できます。',
+  'create.vmAbout':
+    'Windows など、任意の OS をインストールします。ウィザードで仮想マシンを細かく設定できます。',
+  'create.containerAbout':
+    'Linux システムや OCI イメージから作成します。ウィザードでコンテナを細かく設定できます。',
+  'create.restoreAbout': '削除したゲストを元に戻したり、過去の状態のコピーを作成したりします。',
+  'create.importAbout':
+    '仮想アプライアンスや、他のハイパーバイザからエクスポートしたディスクを取り込みます。',
+  'create.assistantAbout': 'Proxmox VE や VMware からゲストを移行します。事前にリハーサルもできます。',
+  'images.add': 'イメージを追加',
+  'images.addTemplate': 'カタログ、OCI、ビルド、アップロード',
+  'images.downloadTo': 'URL から {{storage}} にダウンロード',
+  'images.build': 'apt ミラーからビルド',
+  'images.buildAbout':
+    '以後、{{node}} で Debian 13 を起動するときは、ダウンロードせずにこのイメージを使います。ビルドには数分かかり、データフォルダに 2.5 GiB の空きが必要です。',
+  'images.cloud': 'VM イメージ',
+  'images.template': 'テンプレート',
+  'images.iso': 'ISO イメージ',
+  'images.vztmpl': 'コンテナテンプレート',
+  'images.import': 'ディスクイメージ / OVA',
+  'images.kind': '種類',
+  'images.place': '保存先',
+  'images.newGuest': 'ゲストの作成',
+  'images.notCached': '初回の起動時に取得',
+  'images.incomplete': '読み取れないストレージまたはカタログがあるため、この一覧は不完全な可能性があります。',
 } as const;

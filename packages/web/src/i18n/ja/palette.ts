@@ -11,4 +11,9 @@ export const palette = {
   'palette.tasks': 'タスクを表示',
   'palette.themeDark': 'ダークテーマに切り替え',
   'palette.themeLight': 'ライトテーマに切り替え',
+  'palette.privateNetwork': 'プライベートネットワークを作成',
+  'palette.protect': 'ゲストを保護',
+  'palette.rebootNode': 'ノードを再起動',
+  'palette.shutdownNode': 'ノードをシャットダウン',
+  'palette.uploadIso': 'ISO イメージをアップロード',
 } as const;

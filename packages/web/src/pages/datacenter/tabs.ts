@@ -18,7 +18,9 @@ export function datacenterTabs(t: Translate): PageTab[] {
       { key: 'search', title: t('tab.guests') },
       hasAreaPrivilege('dc', 'Sys.Modify') && { key: 'import', title: t('tab.importAssistant') },
     ]),
-    ...tabGroup(t('nav.images'), []),
+    ...tabGroup(t('nav.images'), [
+      (storage || hasAreaPrivilege('vms', 'VM.Clone')) && { key: 'images', title: t('nav.images') },
+    ]),
     ...tabGroup(t('tab.storage'), [
       storage && { key: 'storage', title: t('tab.storage') },
       storage && { key: 'reclaim', title: t('tab.reclaim') },
@@ -30,6 +32,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       audits && { key: 'firewall', title: t('tab.firewall') },
     ]),
     ...tabGroup(t('nav.group.protection'), [
+      audits && { key: 'protection', title: t('tab.protectionStatus') },
       audits && { key: 'backups', title: t('tab.backups') },
       audits && { key: 'snapshots', title: t('tab.snapshots') },
       audits && { key: 'replication', title: t('tab.replication') },

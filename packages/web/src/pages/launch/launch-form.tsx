@@ -8,6 +8,8 @@ import {
 } from '@ryokan/api/methods/guests/launch.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useEffect, useRef, useState } from 'react';
+import { useSearchParams } from 'react-router';
+import { requestOf } from '../../api/request.ts';
 import { waitForTaskSuccess } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
@@ -33,7 +35,10 @@ export function LaunchForm(props: {
 }) {
   const t = useT();
   const { options, node } = props;
-  const [imageKey, setImageKey] = useChoice(options.images.map(keyOf));
+  const [imageKey, setImageKey] = useChoice(
+    options.images.map(keyOf),
+    useSearchParams()[0].get('image') ?? undefined,
+  );
   const image = options.images.find((candidate) => keyOf(candidate) === imageKey);
   const isTemplate = image?.kind === 'template';
   const [name, setName] = useState('');
@@ -66,19 +71,20 @@ export function LaunchForm(props: {
       isOpen.current = false;
     };
   }, []);
-  const submit = async () => {
-    const upid = await api.call(launchCreate, {
-      node,
-      name,
-      refresh,
-      image: image?.image ?? '',
-      container: image?.type === 'lxc',
-      count: Number(count),
-      ...(size ? { size } : {}),
-      ...(displayName ? { 'display-name': displayName } : {}),
-      ...login.params,
-      ...place.params,
-    });
+  const request = requestOf(launchCreate, {
+    node,
+    name,
+    refresh,
+    image: image?.image ?? '',
+    container: image?.type === 'lxc',
+    count: Number(count),
+    ...(size ? { size } : {}),
+    ...(displayName ? { 'display-name': displayName } : {}),
+    ...login.params,
+    ...place.params,
+  });
+  const submit = async (send: () => Promise<string>) => {
+    const upid = await send();
     setTask(upid);
     await waitForTaskSuccess(upid).catch(async (error: unknown) => {
       // Once a guest exists, submitting the form again would create it twice.
@@ -102,6 +108,7 @@ export function LaunchForm(props: {
       checks={[...place.checks, ...login.checks, ...problems]}
       checking={props.isLoading}
       task={task}
+      request={request}
       onSubmit={submit}
       onClose={props.onClose}
     >

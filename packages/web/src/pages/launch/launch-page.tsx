@@ -5,13 +5,12 @@ import { useOnlineNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useChoice } from '../../forms/core/shown-state.ts';
-import { useT } from '../../i18n/index.ts';
+import CreatePage from '../create/create-page.tsx';
 import { keyFileOf } from './key-pair.ts';
 import { LaunchForm } from './launch-form.tsx';
 import { LaunchResult } from './launch-result.tsx';
 
 export default function LaunchPage() {
-  const t = useT();
   const navigate = useNavigate();
   const isFirstPage = useLocation().key === 'default';
   const [search, setSearch] = useSearchParams();
@@ -27,7 +26,7 @@ export default function LaunchPage() {
   );
   return (
     <>
-      <h1 className="pf-v6-screen-reader">{t('create.launch')}</h1>
+      {upid || options.data ? <CreatePage /> : null}
       {upid ? (
         <LaunchResult upid={upid} keyFile={keyFileOf(search.get('key') ?? '')} />
       ) : (

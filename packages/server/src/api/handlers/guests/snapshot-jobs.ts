@@ -1,6 +1,8 @@
 /** Handlers for snapshot jobs and the expiry of snapshots. */
+
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
+import { guestProtection } from '@ryokan/api/methods/guests/guest-protection.ts';
 import {
   nodeSnapshotExpire,
   nodeSnapshotJobRun,
@@ -24,6 +26,7 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
 import { expireSnapshot } from '../../../snapshot-jobs/expiry.ts';
+import { protectionOf } from '../../../snapshot-jobs/guest-protection.ts';
 import {
   guestsOfJob,
   retentionOf,
@@ -79,6 +82,10 @@ export function snapshotJobHandlers(table: HandlerTable, services: DaemonService
       ...limit,
       ...withTexts({ text }),
     }));
+  });
+  table.on(guestProtection, (params, call) => {
+    const guests = snapshotGuests(store).filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']));
+    return protectionOf(services, guests, params['all-snapshots'] ?? false);
   });
   changeHandlers(table, services);
 }

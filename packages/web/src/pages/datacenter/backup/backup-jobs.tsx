@@ -205,7 +205,5 @@ function UncoveredGuestsLink() {
   const count = data.filter(
     ({ reason = 'no-job' }) => reason === 'no-job' || reason === 'job-disabled',
   ).length;
-  return count === 0 ? null : (
-    <Link to="/datacenter/backups?part=guests">{t('backupJob.leftOut', { count })}</Link>
-  );
+  return count === 0 ? null : <Link to="/datacenter/protection">{t('backupJob.leftOut', { count })}</Link>;
 }

@@ -70,21 +70,22 @@ export function willBackUpAny(job: BackupJob, guests: readonly Selectable[]): bo
   return matchingGuests(selectionOf(job), guests).some(({ node }) => (job.node ?? node) === node);
 }
 
-/** Returns the update that makes a job back up the guest too, or undefined if its list of guests cannot do that. */
+/** Returns the update that makes a job back up the guests too, or undefined if its list of guests cannot do that. */
 export function changeToInclude(
   job: BackupJob,
-  { vmid, node }: Selectable,
+  ...guests: readonly Selectable[]
 ): { vmid: string } | { exclude: string } | { all: true; delete: 'exclude' } | undefined {
-  const id = String(vmid);
+  const added = new Set(guests.map(({ vmid }) => String(vmid)));
   const selection = selectionOf(job);
   const ids = idsIn(selection);
-  if (!isScheduled(job) || job['test-only'] || (job.node ?? node) !== node) return undefined;
+  if (!isScheduled(job) || job['test-only'] || guests.some(({ node }) => (job.node ?? node) !== node))
+    return undefined;
   if (selection.mode === 'some')
-    return ids.includes(id) || wordsIn(job.exclude ?? '').includes(id)
+    return [...ids, ...wordsIn(job.exclude ?? '')].some((id) => added.has(id))
       ? undefined
-      : { vmid: [...ids, id].join(',') };
-  if (selection.mode !== 'others' || !ids.includes(id)) return undefined;
-  const rest = ids.filter((other) => other !== id);
+      : { vmid: [...ids, ...added].join(',') };
+  if (selection.mode !== 'others' || ![...added].every((id) => ids.includes(id))) return undefined;
+  const rest = ids.filter((id) => !added.has(id));
   return rest.length > 0 ? { exclude: rest.join(',') } : { all: true, delete: 'exclude' };
 }
 

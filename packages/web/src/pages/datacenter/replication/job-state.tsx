@@ -29,7 +29,7 @@ export function JobState({ job, children }: { job: ReplicationJob; children?: Re
   );
 }
 
-function StateBadge({ job }: { job: ReplicationJob }) {
+export function StateBadge({ job }: { job: ReplicationJob }) {
   const t = useT();
   const isTargetOffline = useOfflineNodeNames().includes(job.target);
   if (job.remove_job) return <Badge tone="warn">{t('replication.removing')}</Badge>;

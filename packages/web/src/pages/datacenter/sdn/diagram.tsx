@@ -1,4 +1,5 @@
 /** Draws each VNet as a line with its nodes and their guests. Nested lists keep it usable with a screen reader. */
+
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { sdnTopology } from '@ryokan/api/methods/sdn/overview.ts';
@@ -13,6 +14,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { GuestName } from '../../../components/guest-name.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { PrivateNetworkDialog } from './private-dialog.tsx';
 import { polled } from './refresh.ts';
 import { ZoneStatus } from './status-dialog.tsx';
@@ -25,6 +27,7 @@ export function Diagram() {
   const answer = useCall(sdnTopology, {}, polled);
   const resources = new Map(useResources().rows.map((row) => [row.id, row]));
   const [isCreating, setCreating] = useState(false);
+  useOpenRequest(['private'], () => setCreating(true));
   const empty = (
     <Empty title={t(can('/sdn/zones', 'SDN.Audit') ? 'sdn.none' : 'sdn.noneVisible')}>
       {t('sdn.noneBody')}

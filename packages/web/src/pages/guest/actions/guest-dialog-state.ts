@@ -8,7 +8,15 @@ import { confirmText, runAction } from './guest-run.ts';
 /** Actions that have their own form. */
 export type FormAction = 'clone' | 'migrate' | 'template' | 'saveImage' | 'hibernate' | 'remove';
 
-export type BulkAction = PowerAction | 'snapshot' | 'backup' | 'tags' | 'pool';
+export type BulkAction =
+  | PowerAction
+  | 'snapshot'
+  | 'backup'
+  | 'tags'
+  | 'pool'
+  | 'rollback'
+  | 'migrate'
+  | 'remove';
 
 export type GuestDialogRequest =
   | { readonly action: PowerAction | FormAction; readonly guest: Guest }

@@ -20,6 +20,7 @@ const privileges: Readonly<Partial<Record<GuestAction, string>>> = {
   migrate: 'VM.Migrate',
   console: 'VM.Console',
   snapshot: 'VM.Snapshot',
+  rollback: 'VM.Snapshot',
 };
 
 /**
@@ -34,7 +35,8 @@ export function actionBlockingReason(
   t: Translate,
 ): string | undefined {
   if (!actionState) return undefined;
-  if (!canOnGuest(can, guest, privileges[actionState.action] ?? 'VM.PowerMgmt'))
+  const mayRollBack = actionState.action === 'rollback' && canOnGuest(can, guest, 'VM.Snapshot.Rollback');
+  if (!mayRollBack && !canOnGuest(can, guest, privileges[actionState.action] ?? 'VM.PowerMgmt'))
     return t('reason.noPermission');
   return actionState.reason ? reasonText(actionState.reason.key, state.lock, t) : undefined;
 }

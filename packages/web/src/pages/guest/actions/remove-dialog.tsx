@@ -27,7 +27,7 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
     const cancelLeave = markGuestBeingRemoved(vmid);
     try {
       const task = await send();
-      navigate(`/node/${node}`);
+      if (location.pathname.startsWith(`/${guest.id}/`)) navigate(`/node/${node}`);
       return task;
     } catch (error) {
       cancelLeave();

@@ -11,7 +11,7 @@ import { RadioOptions } from '../../../forms/core/radio-options.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { useMayCreateGuest } from './restore-access.ts';
+import { useMayCreateGuest } from '../../create/may-create.ts';
 import { configForm, useDiskForm, useNewGuestForm, useOverwriteForm } from './restore-forms.tsx';
 
 /** Returns why the server would refuse to replace the guest or its config. */

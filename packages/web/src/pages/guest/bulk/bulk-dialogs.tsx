@@ -1,4 +1,5 @@
 /** The dialogs that ask for the settings of a bulk action. */
+
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { useState } from 'react';
 import { guestGroups } from '../../../api/guest-groups.ts';
@@ -12,6 +13,7 @@ import { useShownState } from '../../../forms/core/shown-state.ts';
 import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
@@ -21,6 +23,7 @@ import { ExpiryField } from '../snapshots/expiry-field.tsx';
 import { useSnapshotLimits } from '../snapshots/snapshot-limits.ts';
 import { nameProblem, proposedName } from '../snapshots/snapshot-tree.ts';
 import { type BulkOperation, BulkRun } from './bulk-run.ts';
+import { RemoveDialog, RollbackDialog } from './destructive-dialogs.tsx';
 import {
   backupOperation,
   hasMemoryState,
@@ -29,6 +32,8 @@ import {
   snapshotOperation,
   tagOperation,
 } from './operations.ts';
+
+const MigrateDialog = lazyPage('system', () => import('../../node/system/migrate-all-dialog.tsx'));
 
 interface Props {
   readonly guests: readonly Guest[];
@@ -45,6 +50,12 @@ export function BulkDialog({ action, ...props }: Props & { action: BulkAction })
       return <TagDialog {...props} />;
     case 'pool':
       return <PoolDialog {...props} />;
+    case 'rollback':
+      return <RollbackDialog {...props} />;
+    case 'migrate':
+      return <MigrateDialog {...props} />;
+    case 'remove':
+      return <RemoveDialog {...props} />;
     default:
       return <PowerDialog {...props} action={action} />;
   }

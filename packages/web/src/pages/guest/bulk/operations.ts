@@ -52,7 +52,7 @@ function unlessNodeIsLost(guest: Guest, result: Promise<Result>): Promise<Result
   return Promise.race([result.catch(unknown), lost]).finally(unsubscribe);
 }
 
-const defaults: Pick<BulkOperation, 'concurrency' | 'follow'> = {
+export const defaults: Pick<BulkOperation, 'concurrency' | 'follow'> = {
   concurrency: 4,
   follow: (guest, upid) => unlessNodeIsLost(guest, taskResult(guest, upid)),
 };
@@ -116,8 +116,8 @@ export const poolOperation = (poolid: string): BulkOperation => ({
   },
 });
 
-function memoized<T>(compute: (key: string) => T): (key: string) => T {
-  const results = new Map<string, T>();
+export function memoized<K, T>(compute: (key: K) => T): (key: K) => T {
+  const results = new Map<K, T>();
   return (key) => {
     const result = results.get(key) ?? compute(key);
     results.set(key, result);
@@ -136,11 +136,11 @@ export function backupOperation(guests: readonly Guest[], options: BackupOptions
   const permitted = guests
     .map((guest) => cachedGuest(guest.vmid) ?? guest)
     .filter((guest) => canOnGuest(can, guest, 'VM.Backup'));
-  const startOn = memoized((node) => {
+  const startOn = memoized((node: string) => {
     const vmid = permitted.flatMap((guest) => (guest.node === node ? guest.vmid : [])).join(',');
     return api.call(backupRun, { ...options, node, vmid });
   });
-  const endOf = memoized(async (upid) => {
+  const endOf = memoized(async (upid: string) => {
     const exit = await waitForTaskExit(upid);
     const node = parseUpid(upid)?.node ?? '';
     return { exit, lines: await api.call(taskLog, { node, upid, start: 0, limit: 0, texts: true }) };

@@ -1,5 +1,7 @@
 /** The checkboxes and bulk action buttons of guest tables. */
+
 import { Button } from '@patternfly/react-core';
+import { useIsSingleNode } from '../../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { type Guest, isGuest, labelOf, type Resource } from '../../../api/rows.ts';
 import type { Selection } from '../../../components/tables/data-table.tsx';
@@ -15,14 +17,16 @@ interface Offer {
   readonly forTemplates?: true;
 }
 
-const offers: readonly Offer[] = [
+const allOffers: readonly Offer[] = [
   ...(['start', 'shutdown', 'reboot', 'stop'] as const).map((action) => ({
     action,
     label: actionLabels[action],
     privileges: ['VM.PowerMgmt'],
   })),
   { action: 'snapshot', label: 'bulk.snapshot', privileges: ['VM.Snapshot'] },
+  { action: 'rollback', label: 'guest.rollback', privileges: ['VM.Snapshot', 'VM.Snapshot.Rollback'] },
   { action: 'backup', label: 'bulk.backup', privileges: ['VM.Backup'], forTemplates: true },
+  { action: 'migrate', label: 'guest.migrate', privileges: ['VM.Migrate'], forTemplates: true },
   { action: 'tags', label: 'guest.tags', privileges: ['VM.Config.Options'], forTemplates: true },
   {
     action: 'pool',
@@ -30,11 +34,16 @@ const offers: readonly Offer[] = [
     privileges: ['VM.Allocate', 'Permissions.Modify'],
     forTemplates: true,
   },
+  { action: 'remove', label: 'guest.remove', privileges: ['VM.Allocate'], forTemplates: true },
 ];
 
-export function useBulkSelection(): Selection<Resource> {
+export function useBulkSelection(only?: readonly BulkAction[]): Selection<Resource> {
   const t = useT();
   const can = useCan();
+  const isSingleNode = useIsSingleNode();
+  const offers = allOffers.filter(
+    ({ action }) => only?.includes(action) ?? !(isSingleNode && action === 'migrate'),
+  );
   const applies = (offer: Offer, guest: Guest) => offer.forTemplates || !guest.template;
   const isPossible = (offer: Offer, guest: Guest) =>
     applies(offer, guest) && offer.privileges.some((privilege) => canOnGuest(can, guest, privilege));
@@ -52,6 +61,8 @@ export function useBulkSelection(): Selection<Resource> {
           <Button
             key={offer.action}
             variant="secondary"
+            size="sm"
+            isDanger={offer.action === 'remove'}
             isDisabled={!guests.some((guest) => isPossible(offer, guest))}
             onClick={() => setGuestDialog({ action: offer.action, guests })}
           >

@@ -1,4 +1,4 @@
-import { nodeMigrateall } from '@ryokan/api/methods/guests/bulk-action.ts';
+import { bulkMigrate, nodeMigrateall } from '@ryokan/api/methods/guests/bulk-action.ts';
 import { lxcMigratePrecondition } from '@ryokan/api/methods/migration/lxc-migration.ts';
 import type { MigrationOutlook } from '@ryokan/api/methods/migration/outlook.ts';
 import { migrationOutlook } from '@ryokan/api/methods/migration/outlook.ts';
@@ -7,6 +7,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
+import { useNodesInMaintenance } from '../../../api/maintenance.ts';
+import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { requestOf } from '../../../api/request.ts';
 import type { Guest, Resource } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
@@ -29,7 +31,7 @@ async function preflight({ type, node, vmid }: Guest, signal: AbortSignal): Prom
 }
 
 /** Returns the results by VMID. A guest whose check has failed has no entry. */
-function usePreflights(node: string, guests: readonly Guest[]) {
+function usePreflights(node: string | undefined, guests: readonly Guest[]) {
   return useQuery({
     queryKey: ['migrate-all-preflight', node],
     gcTime: 0,
@@ -49,21 +51,22 @@ function usePreflights(node: string, guests: readonly Guest[]) {
 export const isActive = (guest: Guest): boolean => guest.status !== 'stopped';
 const freeMemory = ({ maxmem = 0, mem = 0 }: Resource) => maxmem - mem;
 
-export function MigrateAllDialog(props: {
-  node: string;
-  /** The guests of the node that the user may migrate. */
+/** Migrates the guests of `node`, or a selection of guests from any nodes. */
+export default function MigrateAllDialog(props: {
+  node?: string;
   guests: readonly Guest[];
-  /** Nodes in maintenance mode, which are not offered as targets. */
-  inMaintenance: readonly string[];
   onClose: () => void;
 }) {
   const { node } = props;
   const t = useT();
   const unseenGuests = useUnseen('guests');
   const format = useFormat();
+  const can = useCan();
+  const inMaintenance = useNodesInMaintenance();
   const targets = useResources()
     .rows.filter((row) => row.type === 'node' && row.status === 'online' && row.node !== node)
-    .filter((row) => !props.inMaintenance.includes(row.node ?? ''));
+    .filter((row) => !inMaintenance.includes(row.node ?? ''))
+    .filter((row) => node || props.guests.some((guest) => guest.node !== row.node));
   // Chosen once, so that the target does not change with the usage while the dialog is open.
   const [roomiest] = useState(() => [...targets].sort((a, b) => freeMemory(b) - freeMemory(a))[0]?.node);
   const [target, setTarget] = useChoice(
@@ -71,11 +74,15 @@ export function MigrateAllDialog(props: {
     roomiest,
   );
   const [{ withStopped }, bind] = useFields({ withStopped: true });
-  const guests = props.guests.filter((guest) => withStopped || isActive(guest));
+  const guests = props.guests.filter((guest) => guest.node !== target && (withStopped || isActive(guest)));
   const found = usePreflights(node, props.guests);
 
   const blocked = guests.filter(
-    (guest) => guest.lock || found?.[guest.vmid]?.targets.includes(target) === false,
+    (guest) =>
+      guest.lock ||
+      guest.status === 'unknown' ||
+      !canOnGuest(can, guest, 'VM.Migrate') ||
+      found?.[guest.vmid]?.targets.includes(target) === false,
   );
   const moving = guests.filter((guest) => !blocked.includes(guest));
   const needed = moving.filter(isActive).reduce((sum, guest) => sum + (guest.memhost ?? guest.mem ?? 0), 0);
@@ -111,19 +118,25 @@ export function MigrateAllDialog(props: {
   }
   return (
     <FormDialog
-      title={t('system.migrateTitle', { node })}
+      title={
+        node ? t('system.migrateTitle', { node }) : t('system.migrateSubmit', { count: props.guests.length })
+      }
       submit={t('system.migrateSubmit', { count: moving.length })}
       ready={target !== ''}
       checks={checks}
       checking={found === undefined}
       failed=""
       onClose={props.onClose}
-      request={requestOf(nodeMigrateall, {
-        node,
-        target,
-        vms: moving.map(({ vmid }) => vmid).join(','),
-        'with-local-disks': true,
-      })}
+      request={
+        node === undefined
+          ? requestOf(bulkMigrate, { target, vms: moving.map(({ vmid }) => vmid), 'with-local-disks': true })
+          : requestOf(nodeMigrateall, {
+              node,
+              target,
+              vms: moving.map(({ vmid }) => vmid).join(','),
+              'with-local-disks': true,
+            })
+      }
     >
       <SelectField
         id="target"

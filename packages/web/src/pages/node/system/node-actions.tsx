@@ -1,4 +1,5 @@
 /** The actions in the header of a node's page. */
+
 import { Button, Divider, DropdownItem, DropdownList } from '@patternfly/react-core';
 import { haStatus, haWhatIf, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
 import { nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
@@ -21,7 +22,8 @@ import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { type Check, FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import { isActive, MigrateAllDialog } from './migrate-all-dialog.tsx';
+import { useOpenRequest } from '../../../util/use-open-request.ts';
+import MigrateAllDialog, { isActive } from './migrate-all-dialog.tsx';
 
 const calls = {
   reboot: (node: string) => requestOf(nodePower, { node, command: 'reboot' }),
@@ -79,6 +81,7 @@ export default function NodeActions({ node, isOnline }: { node: string; isOnline
   const inMaintenance = useNodesInMaintenance();
   const [asked, setAsked] = useState<Action | 'migrate'>();
   const mayPower = can(`/nodes/${node}`, 'Sys.PowerMgmt');
+  useOpenRequest(mayPower ? (['reboot', 'shutdown'] as const) : [], setAsked);
   const isCluster = rows.some((row) => row.type === 'node' && row.node !== node);
   const guests = rows.filter(isGuest).filter((guest) => guest.node === node);
   const movable = isCluster ? guests.filter((guest) => canOnGuest(can, guest, 'VM.Migrate')) : [];
@@ -99,7 +102,7 @@ export default function NodeActions({ node, isOnline }: { node: string; isOnline
         : null}
       {mayPower ? <PowerMenu onChoose={setAsked} /> : null}
       {asked === 'migrate' ? (
-        <MigrateAllDialog node={node} guests={movable} inMaintenance={inMaintenance} onClose={close} />
+        <MigrateAllDialog node={node} guests={movable} onClose={close} />
       ) : asked ? (
         <ActionDialog
           node={node}

@@ -1,0 +1,26 @@
+import { type Guest, guestDisplayName } from '../../../api/rows.ts';
+import type { Check } from '../../../forms/form-dialog.tsx';
+import { translate } from '../../../i18n/index.ts';
+
+const maxNamed = 3;
+
+/** Returns the guests without an obstacle, and one note for each reason why the others are skipped. */
+export function partition<G extends Guest>(
+  guests: readonly G[],
+  obstacleOf: (guest: G) => string | undefined,
+) {
+  const reasons = guests.map(obstacleOf);
+  const having = (reason?: string) => guests.filter((_, index) => reasons[index] === reason);
+  const eligible = having(undefined);
+  const skipped = [...new Set(reasons.flatMap((reason) => reason ?? []))].map((reason): Check => {
+    const group = having(reason);
+    const more =
+      group.length > maxNamed ? ` ${translate('bulk.more', { count: group.length - maxNamed })}` : '';
+    const names = group.slice(0, maxNamed).map(guestDisplayName).join(', ') + more;
+    return {
+      state: eligible.length > 0 ? 'warning' : 'error',
+      text: translate('bulk.skipped', { names, reason }),
+    };
+  });
+  return { eligible, skipped };
+}

@@ -1,0 +1,109 @@
+import { Button } from '@patternfly/react-core';
+import { recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { Suspense, useEffect, useState } from 'react';
+import { onTaskEnd } from '../../api/live.ts';
+import { useCan } from '../../api/privileges.ts';
+import { useCall } from '../../api/query.ts';
+import { searchTextsOf } from '../../api/rows.ts';
+import { Empty } from '../../components/feedback/empty.tsx';
+import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
+import { Loading } from '../../components/feedback/loading.tsx';
+import { RootButton, useIsRoot } from '../../components/root-button.tsx';
+import { DataTable } from '../../components/tables/data-table.tsx';
+import { useT } from '../../i18n/index.ts';
+import { lazyPage } from '../../i18n/lazy-page.ts';
+import { useFormat } from '../../util/use-format.ts';
+import { useBulkSelection } from '../guest/bulk/selection.tsx';
+import { protectionColumns } from './columns.tsx';
+import { type GuestRow, refreshProtection, useProtectionRows } from './protection-rows.ts';
+
+const RecoveryKeyDialog = lazyPage('storages', () => import('../datacenter/backup/recovery-key-dialog.tsx'));
+const ProtectDialog = lazyPage('cluster', () => import('./protect-dialog.tsx'));
+
+/** Lists each guest with its last backup, boot test, snapshot, replica and HA state. */
+export default function ProtectionPage() {
+  const t = useT();
+  const mayProtect = useCan()('/', 'Sys.Modify');
+  const { rows, isLoading, error } = useProtectionRows();
+  const bulk = useBulkSelection(['backup', 'snapshot']);
+  const [chosen, setChosen] = useState<ReadonlySet<number>>();
+  useEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    // A bulk action ends many tasks in a row.
+    return onTaskEnd(() => {
+      clearTimeout(timer);
+      timer = setTimeout(refreshProtection, 1000);
+    });
+  }, []);
+  if (isLoading) return <Loading />;
+  const protect = (guests: readonly GuestRow[], label: string) =>
+    mayProtect &&
+    guests.length > 0 && (
+      <Button onClick={() => setChosen(new Set(guests.map(({ vmid }) => vmid)))}>{label}</Button>
+    );
+  return (
+    <>
+      {error ? <ErrorNotice error={error} onRetry={refreshProtection} /> : null}
+      <DataTable<GuestRow>
+        wraps
+        label={t('protection.title')}
+        rows={rows}
+        rowKey={({ id }) => id}
+        filterBy={(row) => [...searchTextsOf(row), row.node]}
+        initialSort={{ key: 'backup', descending: true }}
+        columns={protectionColumns(t)}
+        selection={{
+          ...bulk,
+          actions: (guests) => (
+            <>
+              {protect(guests, t('protect.submit'))}
+              {bulk.actions(guests)}
+            </>
+          ),
+        }}
+        actions={
+          <>
+            <RecoveryKey />
+            {protect(rows, t('protect.all'))}
+          </>
+        }
+        empty={
+          <Empty of="guests" title={t('coverage.none')}>
+            {t('coverage.noneBody')}
+          </Empty>
+        }
+      />
+      <Suspense fallback={null}>
+        {chosen ? <ProtectDialog vmids={chosen} onClose={() => setChosen(undefined)} /> : null}
+      </Suspense>
+    </>
+  );
+}
+
+/** Shows whether a recovery key exists. Without a recovery key, the node's own config is not backed up. */
+function RecoveryKey() {
+  const t = useT();
+  const format = useFormat();
+  const isRoot = useIsRoot();
+  const { data } = useCall(recoveryKeyInfo, {});
+  const [open, setOpen] = useState(false);
+  if (!data) return null;
+  const { created } = data;
+  return (
+    <>
+      <span className="ry-subtle">
+        {created === undefined
+          ? t('coverage.noRecoveryKey')
+          : t('recoveryKey.created', { date: format.dateTime(created) })}
+      </span>
+      {isRoot || created === undefined ? (
+        <RootButton variant="secondary" onClick={() => setOpen(true)}>
+          {t(created === undefined ? 'recoveryKey.create' : 'recoveryKey.renew')}
+        </RootButton>
+      ) : null}
+      <Suspense fallback={null}>
+        {open ? <RecoveryKeyDialog renews={created !== undefined} onClose={() => setOpen(false)} /> : null}
+      </Suspense>
+    </>
+  );
+}
