@@ -26,7 +26,9 @@ import { type BulkOperation, BulkRun } from './bulk-run.ts';
 import { RemoveDialog, RollbackDialog } from './destructive-dialogs.tsx';
 import {
   backupOperation,
+  backupRequest,
   hasMemoryState,
+  type operationOf,
   poolOperation,
   powerOperation,
   snapshotOperation,
@@ -67,6 +69,11 @@ async function runAndShow(guests: readonly Guest[], operation: BulkOperation): P
   return stayOpen;
 }
 
+const submitProps = (guests: readonly Guest[], operation: ReturnType<typeof operationOf>) => ({
+  request: guests.map(operation.requestFor),
+  onSubmit: () => runAndShow(guests, operation),
+});
+
 const maxListedGuests = 12;
 
 function GuestList({ guests }: Pick<Props, 'guests'>) {
@@ -94,6 +101,7 @@ function PowerDialog({ guests, action, onClose }: Props & { action: PowerAction 
       confirm={t(actionLabels[action])}
       danger={action === 'stop'}
       onClose={onClose}
+      request={guests.map(powerOperation(action).requestFor)}
       run={async () => {
         const run = new BulkRun(guests, powerOperation(action));
         const progress = toast({ ...run.summary(), link: run.link() });
@@ -124,7 +132,7 @@ function SnapshotDialog({ guests, onClose }: Props) {
       ready={snapname !== ''}
       checks={limits}
       onClose={onClose}
-      onSubmit={() => runAndShow(guests, snapshotOperation(params, ram))}
+      {...submitProps(guests, snapshotOperation(params, ram))}
     >
       <TextField
         id="snapname"
@@ -165,6 +173,9 @@ function BackupDialog({ guests, onClose }: Props) {
       guests={guests}
       isRunning={guests.some(({ status }) => status !== 'stopped')}
       onClose={onClose}
+      request={(options) =>
+        [...new Set(guests.map(({ node }) => node))].map((node) => backupRequest(node, guests, options))
+      }
       onSubmit={(options) => runAndShow(guests, backupOperation(guests, options, can))}
     >
       <GuestList guests={guests} />
@@ -190,7 +201,7 @@ function TagDialog({ guests, onClose }: Props) {
       submit={t('action.save')}
       ready={typedTags(`${added};${removed}`).length > 0}
       onClose={onClose}
-      onSubmit={() => runAndShow(guests, tagOperation(typedTags(added), typedTags(removed)))}
+      {...submitProps(guests, tagOperation(typedTags(added), typedTags(removed)))}
     >
       <TextField
         id="added-tags"
@@ -228,7 +239,7 @@ function PoolDialog({ guests, onClose }: Props) {
       submit={t('action.save')}
       ready={pool !== ''}
       onClose={onClose}
-      onSubmit={() => runAndShow(guests, poolOperation(pool === noPool ? '' : pool))}
+      {...submitProps(guests, poolOperation(pool === noPool ? '' : pool))}
     >
       <SelectField
         id="pool"

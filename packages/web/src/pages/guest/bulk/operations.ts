@@ -1,4 +1,5 @@
 /** The operations that a bulk action can apply to each guest. */
+
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { poolUpdate } from '@ryokan/api/methods/access/pools.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
@@ -11,13 +12,14 @@ import { followHaRequest, isHaRequest } from '../../../api/ha-requests.ts';
 import type { Config } from '../../../api/hooks.ts';
 import { type Can, canOnGuest } from '../../../api/privileges.ts';
 import { queryClient } from '../../../api/query.ts';
+import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
 import { type Guest, tagsOf } from '../../../api/rows.ts';
 import { waitForTaskExit } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { translate } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { copyCalls } from '../actions/copy-calls.ts';
-import { actionLabels, startAction } from '../actions/guest-run.ts';
+import { actionLabels, actionRequest } from '../actions/guest-run.ts';
 import { backupOutcome } from './backup-log.ts';
 import type { BulkOperation, Result } from './bulk-run.ts';
 
@@ -57,13 +59,24 @@ export const defaults: Pick<BulkOperation, 'concurrency' | 'follow'> = {
   follow: (guest, upid) => unlessNodeIsLost(guest, taskResult(guest, upid)),
 };
 
-export const powerOperation = (action: PowerAction): BulkOperation => ({
+/** An operation with at most one request for each guest. Its dialog can show those requests. */
+export const operationOf = (
+  name: string,
+  requestFor: (guest: Guest) => ApiRequest | undefined,
+  options: Partial<BulkOperation> = {},
+) => ({
   ...defaults,
-  name: translate(actionLabels[action]),
-  // The server refuses to start a running guest, but the guest is in the requested state.
-  start: async (guest) =>
-    action === 'start' && guest.status === 'running' ? null : startAction(guest, action),
+  name,
+  requestFor,
+  start: async (guest: Guest) => sendRequests(requestFor(guest)),
+  ...options,
 });
+
+export const powerOperation = (action: PowerAction) =>
+  operationOf(translate(actionLabels[action]), (guest) =>
+    // The server refuses to start a running guest, but the guest is in the requested state.
+    action === 'start' && guest.status === 'running' ? undefined : actionRequest(guest, action),
+  );
 
 export const hasMemoryState = ({ type, status }: Guest): boolean =>
   type === 'qemu' && (status === 'running' || status === 'paused');
@@ -71,50 +84,46 @@ export const hasMemoryState = ({ type, status }: Guest): boolean =>
 export const snapshotOperation = (
   params: { snapname: string; description?: string; expire?: string },
   vmstate: boolean,
-): BulkOperation => ({
-  ...defaults,
-  name: translate('bulk.snapshot'),
-  limitsTasks: true,
-  start: (guest) =>
-    api.call(copyCalls(guest).take, {
-      node: guest.node,
-      vmid: guest.vmid,
-      ...params,
-      ...(hasMemoryState(guest) ? { vmstate } : {}),
-    }),
-});
+) =>
+  operationOf(
+    translate('bulk.snapshot'),
+    (guest) =>
+      requestOf(copyCalls(guest).take, {
+        node: guest.node,
+        vmid: guest.vmid,
+        ...params,
+        ...(hasMemoryState(guest) ? { vmstate } : {}),
+      }),
+    { limitsTasks: true },
+  );
 
-export const tagOperation = (added: readonly string[], removed: readonly string[]): BulkOperation => ({
-  ...defaults,
-  name: translate('bulk.tagChange'),
-  async start(guest) {
+export function tagOperation(added: readonly string[], removed: readonly string[]) {
+  const requestFor = (guest: Guest, config?: Config) => {
     const { node, vmid } = guest;
-    // The digest keeps this change from overwriting a tag that another user adds meanwhile.
-    const config = (await api.call(kindOf(guest).config, { node, vmid })) as Config;
-    const before = tagsOf({ tags: String(config.tags ?? '').toLowerCase() });
+    const before = tagsOf({ tags: String((config ?? guest).tags ?? '').toLowerCase() });
     const tags = [...new Set([...before.filter((tag) => !removed.includes(tag)), ...added])].join(';');
-    if (tags === before.join(';')) return null;
-    return api.call(kindOf(guest).setConfig, {
-      node,
-      vmid,
-      digest: config.digest,
-      ...(tags ? { tags } : { delete: 'tags' }),
-    });
-  },
-});
+    if (tags === before.join(';')) return undefined;
+    const change = tags ? { tags } : { delete: 'tags' };
+    return requestOf(kindOf(guest).setConfig, { node, vmid, digest: config?.digest, ...change });
+  };
+  return operationOf(translate('bulk.tagChange'), (guest) => requestFor(guest), {
+    async start(guest) {
+      // The digest keeps this change from overwriting a tag that another user adds meanwhile.
+      const config = await api.call(kindOf(guest).config, { node: guest.node, vmid: guest.vmid });
+      return sendRequests(requestFor(guest, config as Config));
+    },
+  });
+}
 
 /** With the pool '', the guests leave their pools. */
-export const poolOperation = (poolid: string): BulkOperation => ({
-  ...defaults,
-  name: translate('bulk.poolChange'),
-  // All requests change the same document.
-  concurrency: 1,
-  async start({ vmid, pool = '' }) {
-    if (pool === poolid) return null;
+export function poolOperation(poolid: string) {
+  const requestFor = ({ vmid, pool = '' }: Guest) => {
     const change = poolid ? { poolid, 'allow-move': true } : { poolid: pool, delete: true };
-    return api.call(poolUpdate, { vms: String(vmid), ...change });
-  },
-});
+    return pool === poolid ? undefined : requestOf(poolUpdate, { vms: String(vmid), ...change });
+  };
+  // All requests change the same document.
+  return operationOf(translate('bulk.poolChange'), requestFor, { concurrency: 1 });
+}
 
 export function memoized<K, T>(compute: (key: K) => T): (key: K) => T {
   const results = new Map<K, T>();
@@ -130,16 +139,18 @@ export type BackupOptions = Pick<
   'storage' | 'mode' | 'protected' | 'remove' | 'notes-template'
 >;
 
+export function backupRequest(node: string, guests: readonly Guest[], options: BackupOptions) {
+  const vmid = guests.flatMap((guest) => (guest.node === node ? guest.vmid : [])).join(',');
+  return requestOf(backupRun, { ...options, node, vmid });
+}
+
 /** Starts one task on each node, so that the backups, which can take hours, do not depend on the browser. */
 export function backupOperation(guests: readonly Guest[], options: BackupOptions, can: Can): BulkOperation {
   // A node refuses the whole request if one of its guests is not permitted.
   const permitted = guests
     .map((guest) => cachedGuest(guest.vmid) ?? guest)
     .filter((guest) => canOnGuest(can, guest, 'VM.Backup'));
-  const startOn = memoized((node: string) => {
-    const vmid = permitted.flatMap((guest) => (guest.node === node ? guest.vmid : [])).join(',');
-    return api.call(backupRun, { ...options, node, vmid });
-  });
+  const startOn = memoized((node: string) => sendRequests(backupRequest(node, permitted, options)));
   const endOf = memoized(async (upid: string) => {
     const exit = await waitForTaskExit(upid);
     const node = parseUpid(upid)?.node ?? '';
