@@ -2,7 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { accessibilityFindings, openBrowser, openPage, screenshot } from '../support/browser/browser.ts';
-import { chooseSource, logInByForm } from '../support/browser/web-ui.ts';
+import { chooseInMenu, chooseSource, logInByForm } from '../support/browser/web-ui.ts';
 import { ensureTiny } from '../support/images/built-in-image.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
@@ -99,13 +99,13 @@ test('rolls a selection back to its snapshot', { timeout }, async () => {
   await choose('Snapshot');
   await submit('finished for 2 guests');
   await admin.call('PUT', vm(100, 'config'), { cores: 2 });
-  await choose('Roll back');
+  await chooseInMenu(page, 'More actions', 'Roll back');
   await submit('finished for 2 guests');
   expect(await admin.get(vm(100, 'config'))).toMatchObject({ cores: 1 });
 });
 
 test('removes a selection, except for the guest that is protected from removal', { timeout }, async () => {
-  await choose('Remove');
+  await chooseInMenu(page, 'More actions', 'Remove');
   await dialog()
     .getByText(/Skipped: VM 101/)
     .waitFor();

@@ -123,7 +123,8 @@ test('a selection migrates in one task, and its own node is not offered', async 
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/search');
     await select(page, 100);
-    await press(page, 'Migrate');
+    await press(page, 'More actions');
+    await page.getByRole('menuitem', { name: 'Migrate' }).click();
     expect(await page.textContent('#target')).not.toContain('pve1');
     const [sent] = await Promise.all([
       page.waitForRequest(/bulk-action\/guest\/migrate/),

@@ -1,20 +1,21 @@
 import { Button } from '@patternfly/react-core';
 import { useNavigate } from 'react-router';
-import { hasAreaPrivilege } from '../../api/session.ts';
 import { useT } from '../../i18n/index.ts';
+import { useMayCreateGuest } from '../../pages/create/may-create.ts';
 import { Empty } from './empty.tsx';
 
 /** Empty state for a node or datacenter without guests, with buttons to create the first one. */
 export function NoGuests({ node }: { node?: string }) {
   const t = useT();
   const navigate = useNavigate();
+  const mayCreate = useMayCreateGuest();
   const query = node ? `?${new URLSearchParams({ node })}` : '';
   return (
     <Empty
       of="guests"
       title={t('summary.noGuests')}
       action={
-        hasAreaPrivilege('vms', 'VM.Allocate') ? (
+        mayCreate ? (
           <>
             <Button onClick={() => navigate(`/create/launch?image=qemu/tiny${query.replace('?', '&')}`)}>
               {t('summary.launchTiny')}

@@ -121,4 +121,5 @@ export const guest = {
   'connect.windows': 'Use the console, or enable Remote Desktop in Windows.',
   'connect.ready': 'SSH is ready.',
   'portForward.title': 'Port forwarding',
+  'bulk.moreActions': 'More actions',
 } as const;

@@ -122,4 +122,5 @@ export const guest = {
   'connect.windows': 'コンソールを使うか、Windows でリモートデスクトップを有効にしてください。',
   'connect.ready': 'SSH で接続できます。',
   'portForward.title': 'ポート転送',
+  'bulk.moreActions': 'その他の操作',
 } as const;

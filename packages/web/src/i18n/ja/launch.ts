@@ -50,7 +50,7 @@ export const launch = {
     'Linux システムや OCI イメージから作成します。ウィザードでコンテナを細かく設定できます。',
   'create.restoreAbout': '削除したゲストを元に戻したり、過去の状態のコピーを作成したりします。',
   'create.importAbout':
-    '仮想アプライアンスや、他のハイパーバイザからエクスポートしたディスクを取り込みます。',
+    '仮想アプライアンスや、ほかのハイパーバイザからエクスポートしたディスクを取り込みます。',
   'create.assistantAbout': 'Proxmox VE や VMware からゲストを移行します。事前にリハーサルもできます。',
   'images.add': 'イメージを追加',
   'images.addTemplate': 'カタログ、OCI、ビルド、アップロード',

@@ -9,12 +9,12 @@ import { Loading } from '../../components/feedback/loading.tsx';
 import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/** Table of all resources in the datacenter. The filters for type, pool and tag are stored in the URL. */
+/** Table of the guests, or of other resources. The filters for type, pool and tag are stored in the URL. */
 export default function SearchPage() {
   const t = useT();
   const { rows, loaded } = useResources();
   const [search, setSearch] = useSearchParams();
-  const kind = search.get('kind') ?? 'all';
+  const kind = search.get('kind') ?? 'guest';
   const shown = useMemo(
     () =>
       rows.filter((row) => {
@@ -52,7 +52,7 @@ export default function SearchPage() {
             onChange={(_, value) =>
               setSearch((before) => {
                 const next = new URLSearchParams(before);
-                if (value === 'all') next.delete('kind');
+                if (value === 'guest') next.delete('kind');
                 else next.set('kind', value);
                 return next;
               })

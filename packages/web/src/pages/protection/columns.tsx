@@ -22,7 +22,7 @@ const backupCell: Cell = ({ backup }, t) => {
   const time = backup['last-backup']?.volume ? backup['last-backup'].time : backup['last-good'];
   const findings = backup.findings.filter((finding) => !finding.includes('test'));
   return (
-    <>
+    <span className="ry-badge-list">
       {time ? (
         <Badge tone={backup['up-to-date'] ? 'good' : 'quiet'}>
           <Time at={time} />
@@ -33,7 +33,7 @@ const backupCell: Cell = ({ backup }, t) => {
       {findings.map((finding) => (
         <FindingBadge key={finding} finding={finding} state={backup} />
       ))}
-    </>
+    </span>
   );
 };
 
@@ -68,6 +68,7 @@ const haCell: Cell = ({ ha }, t) => {
   const row = ha?.[0];
   if (!row) return ha && <Note>{t('protection.haOff')}</Note>;
   if (verdictOf(row) === 'protected') return <Badge tone="good">{t('failover.protected')}</Badge>;
+  if (verdictOf(row) === 'stranded') return <Badge tone="bad">{t('failover.noNode')}</Badge>;
   if (verdictOf(row) !== 'cannot') return <HaState state={row.state ?? ''} />;
   return (
     <Badge tone="warn" title={localized(textIn(row, 'unprotected-reason') ?? '')}>
@@ -91,6 +92,7 @@ export function protectionColumns(t: Translate): Column<GuestRow>[] {
     },
     {
       key: 'backup',
+      width: 'min(17rem, 44vw)',
       title: t('coverage.lastBackup'),
       sort: ({ backup }) => backup && findingsSeverity(backup),
       render: (row) => backupCell(row, t) ?? unknown,
@@ -99,7 +101,7 @@ export function protectionColumns(t: Translate): Column<GuestRow>[] {
     detail(t('bulk.snapshot'), '8.5rem', snapshotCell, ({ facts }) => facts?.snapshots[0]?.snaptime),
     ...[
       detail(t('protection.replica'), '8rem', replicaCell, ({ replicas }) => replicas?.[0]?.last_sync),
-      detail('HA', '9rem', haCell, ({ ha }) => ha?.[0] && urgencyOf(ha[0])),
+      detail('HA', '12rem', haCell, ({ ha }) => ha?.[0] && urgencyOf(ha[0])),
     ].map((column) => ({ ...column, clusterOnly: true })),
   ];
 }

@@ -48,21 +48,24 @@ export function useBackupMeasure(
       ({ storage, isAvailable }) => isAvailable && can(`/storage/${storage}`, 'Datastore.AllocateSpace'),
     )
     .filter(({ nodes }) => gaps.some(({ node }) => nodes.includes(node)));
+  // A job in another mode would interrupt the guests that are added to it.
+  const liveJobs = jobs.filter(({ mode = 'snapshot' }) => mode === 'snapshot');
   const choices = storages.flatMap((place) =>
-    [...jobs.filter((job) => job.storage === place.storage && changeToInclude(job, ...gaps)), undefined].map(
-      (job) => ({
-        value: job?.id ?? `+${place.storage}`,
-        label: [
-          job ? job.comment : t('backupJob.new'),
-          inWords(job ? job.schedule : backupSchedule),
-          place.storage,
-        ]
-          .filter(Boolean)
-          .join(' · '),
-        job,
-        place,
-      }),
-    ),
+    [
+      ...liveJobs.filter((job) => job.storage === place.storage && changeToInclude(job, ...gaps)),
+      undefined,
+    ].map((job) => ({
+      value: job?.id ?? `+${place.storage}`,
+      label: [
+        job ? job.comment : t('backupJob.new'),
+        inWords(job ? job.schedule : backupSchedule),
+        place.storage,
+      ]
+        .filter(Boolean)
+        .join(' · '),
+      job,
+      place,
+    })),
   );
   const [choice, setChoice] = useChoice(choices.map(({ value }) => value));
   const { job, place } = choices.find(({ value }) => value === choice) ?? {};
@@ -125,7 +128,7 @@ export function useTestMeasure(
   const can = useCan();
   const tested = new Set(
     jobs
-      .filter((job) => isScheduled(job) && (job['boot-test'] ?? 'off') !== 'off')
+      .filter((job) => isScheduled(job) && job['boot-test'] === 'all')
       .flatMap((job) =>
         matchingGuests(selectionOf(job), rows).filter(({ node }) => node === (job.node ?? node)),
       ),

@@ -51,7 +51,7 @@ export function useMeasure(
         value={isOn}
         onChange={setWanted}
       />
-      {isOn ? fields : null}
+      {isOn && fields ? <div className="ry-form-rows ry-protect-fields">{fields}</div> : null}
     </div>
   );
   return { guests: isOn ? eligible : [], viewWith };

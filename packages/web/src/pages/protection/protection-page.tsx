@@ -16,6 +16,7 @@ import { useFormat } from '../../util/use-format.ts';
 import { useBulkSelection } from '../guest/bulk/selection.tsx';
 import { protectionColumns } from './columns.tsx';
 import { type GuestRow, refreshProtection, useProtectionRows } from './protection-rows.ts';
+import './protection-page.css';
 
 const RecoveryKeyDialog = lazyPage('storages', () => import('../datacenter/backup/recovery-key-dialog.tsx'));
 const ProtectDialog = lazyPage('cluster', () => import('./protect-dialog.tsx'));

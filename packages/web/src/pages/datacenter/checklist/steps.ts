@@ -65,7 +65,7 @@ export function stepsOf({ rows, report, hasBackupJob, hasDelivered, hasRecoveryK
     },
     {
       texts: ['checklist.key', 'checklist.keyAbout', 'checklist.keyAction'],
-      path: '/datacenter/backups?part=guests',
+      path: '/datacenter/protection',
       isDone: hasRecoveryKey,
     },
   ];

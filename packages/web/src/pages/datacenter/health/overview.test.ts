@@ -71,7 +71,7 @@ test('selects the findings about a node, its guests and its storages', () => {
 
 test.each([
   [[overdue(100)], '/lxc/100/backups'],
-  [[overdue(100), overdue(101)], '/datacenter/backups?part=guests'],
+  [[overdue(100), overdue(101)], '/datacenter/protection'],
   [[found('backups', 'backups-no-job')], '/datacenter/backups'],
   [[found('ha-guests', 'ha-error-100', { subject: 'guest/100' })], '/datacenter/ha'],
   [[found('guest-configs', 'guest-100', { subject: 'guest/100' })], '/lxc/100'],

@@ -9,7 +9,7 @@ export type RemedyPage = readonly [label: PlainKey, path: string];
 const members: RemedyPage = ['remedy.cluster', '/datacenter/cluster'];
 const ha: RemedyPage = ['remedy.ha', '/datacenter/ha'];
 const updates: RemedyPage = ['remedy.updates', '/datacenter/updates'];
-const guestBackups: RemedyPage = ['remedy.backups', '/datacenter/backups?part=guests'];
+const guestBackups: RemedyPage = ['remedy.backups', '/datacenter/protection'];
 const pools: RemedyPage = ['remedy.disks', 'disks?part=pools'];
 const storages: RemedyPage = ['remedy.storage', '/datacenter/storage'];
 

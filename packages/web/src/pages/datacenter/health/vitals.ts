@@ -57,7 +57,7 @@ export function vitalsOf(sources: VitalSources, t: Translate): Vital[] {
   const backups = vital(
     'vitals.backups',
     guests.length === 0 ? unused : from(['backups'], (findings) => backupsAnswer(findings, t)),
-    '/datacenter/backups?part=guests',
+    '/datacenter/protection',
   );
   if (nodes.length < 2) return [...basics, backups];
 

@@ -4,7 +4,9 @@ import { Button } from '@patternfly/react-core';
 import { useIsSingleNode } from '../../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { type Guest, isGuest, labelOf, type Resource } from '../../../api/rows.ts';
+import { DropdownMenu } from '../../../components/dropdown-menu.tsx';
 import type { Selection } from '../../../components/tables/data-table.tsx';
+import { MenuEntries } from '../../../components/tables/row-menu.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
 import { actionLabels } from '../actions/guest-run.ts';
@@ -37,6 +39,9 @@ const allOffers: readonly Offer[] = [
   { action: 'remove', label: 'guest.remove', privileges: ['VM.Allocate'], forTemplates: true },
 ];
 
+/** More buttons would wrap, and move the rows while the user is selecting them. */
+const inMenu: readonly BulkAction[] = ['rollback', 'migrate', 'remove'];
+
 export function useBulkSelection(only?: readonly BulkAction[]): Selection<Resource> {
   const t = useT();
   const can = useCan();
@@ -50,25 +55,42 @@ export function useBulkSelection(only?: readonly BulkAction[]): Selection<Resour
   return {
     labelOf,
     isSelectable: (row) => isGuest(row) && offers.some((offer) => isPossible(offer, row)),
-    actions: (rows) =>
-      offers.map((offer) => {
+    actions(rows) {
+      const entries = offers.map((offer) => {
         // A guest for which the user lacks the privilege stays in the list, so that its result says so.
         const guests = rows
           .filter(isGuest)
           .filter((guest) => applies(offer, guest))
           .sort((a, b) => a.vmid - b.vmid);
-        return (
-          <Button
-            key={offer.action}
-            variant="secondary"
-            size="sm"
-            isDanger={offer.action === 'remove'}
-            isDisabled={!guests.some((guest) => isPossible(offer, guest))}
-            onClick={() => setGuestDialog({ action: offer.action, guests })}
-          >
-            {t(offer.label)}
-          </Button>
-        );
-      }),
+        const refusal = t(guests.length > 0 ? 'reason.noPermission' : 'reason.template');
+        return {
+          key: offer.action,
+          label: t(offer.label),
+          danger: offer.action === 'remove',
+          reason: guests.some((guest) => isPossible(offer, guest)) ? undefined : refusal,
+          onClick: () => setGuestDialog({ action: offer.action, guests }),
+        };
+      });
+      const more = entries.filter(({ key }) => inMenu.includes(key));
+      return (
+        <>
+          {entries
+            .filter((entry) => !more.includes(entry))
+            .map(({ key, label, reason, onClick }) => (
+              <Button key={key} variant="secondary" isDisabled={reason !== undefined} onClick={onClick}>
+                {label}
+              </Button>
+            ))}
+          {more.length > 0 ? (
+            <DropdownMenu
+              popperProps={{ preventOverflow: true }}
+              toggle={{ children: t('bulk.moreActions') }}
+            >
+              {(close) => <MenuEntries entries={more} onChosen={close} />}
+            </DropdownMenu>
+          ) : null}
+        </>
+      );
+    },
   };
 }
