@@ -105,6 +105,18 @@ describe.each([
     for (const volid of volumes) await expectContent(volid, 0, 4);
   });
 
+  test('uses another storage of the replica if a thick storage has no unallocated space', async () => {
+    const driver = await services.storage.driver('small');
+    Object.assign(driver, { capabilities: { ...driver.capabilities, thin: false, linkedClone: [] } });
+    vi.spyOn(driver, 'status').mockResolvedValue({ ...(await driver.status()), available: 0 });
+    await stage(4);
+    expect(stagedOn('small')).toEqual([]);
+    await merge();
+    await expectContent(volumes[0], 7, 4);
+    await expectContent(volumes[1], 7, 1);
+    expect(stagedOn('other')).toEqual([]);
+  });
+
   test('hides and protects a committed increment until its interrupted merge is finished', async () => {
     const last = (await stage(12)).at(-1) ?? '';
     disk.fill();

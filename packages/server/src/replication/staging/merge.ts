@@ -28,14 +28,14 @@ export async function applyPendingIncrement(
     );
     return apply('isRollback' in pending ? readLoggedRecords(input) : readRecords(input), volids);
   }
+  const volumesOn = (id: string) => volids.filter((volid) => parseVolumeId(volid).storage === id);
   const unmark = locks.mark?.(stagingMark(job));
   try {
     for (const [index, segment] of segments.entries()) {
-      const own = volids.filter(
-        (volid) => parseVolumeId(volid).storage === parseVolumeId(segment.volid).storage,
-      );
+      const holder = parseVolumeId(segment.volid).storage;
+      const own = volumesOn(segment.forStorage ?? holder);
       // If the volumes are missing too, the storage may only be unmounted. The segment must not count as lost then.
-      for (const volid of own) await storage.info(volid);
+      for (const volid of volumesOn(holder)) await storage.info(volid);
       if (own.length > 0) await withSegmentParts(services, segment, task, (parts) => apply(parts, own));
       await commitIncrement(paths, job, { ...pending, segments: segments.slice(index + 1) });
       await removeUncommittedData(services, job);

@@ -1,4 +1,4 @@
-/** A segment is a temporary volume with a part of an increment, for the replica's volumes on the same storage. */
+/** A segment is a temporary volume with a part of an increment, for the replica's volumes on one storage, usually its own. */
 import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -20,6 +20,8 @@ export type StagingTask = Pick<TaskContext, 'signal' | 'undo'>;
 
 export interface Segment {
   readonly volid: string;
+  /** The storage whose volumes the changes belong to. Defaults to that of `volid`. */
+  readonly forStorage?: string;
   /** See frames.ts. */
   readonly key: string;
   /** Length of the frames at the time of the commit. A rollback log may have grown since. */

@@ -27,8 +27,11 @@ export class StagedIncrement {
   ) {
     const { job, vmid, volids } = replica;
     services.locks.mark?.(stagingMark(job));
-    for (const storageId of new Set(volids.map((volid) => parseVolumeId(volid).storage)))
-      this.stages.set(storageId, new StorageStage(services, { job, vmid, storageId }, task));
+    const all = [...new Set(volids.map((volid) => parseVolumeId(volid).storage))];
+    for (const storageId of all) {
+      const others = all.filter((id) => id !== storageId);
+      this.stages.set(storageId, new StorageStage(services, { job, vmid, storageId }, others, task));
+    }
   }
 
   get segments(): Segment[] {

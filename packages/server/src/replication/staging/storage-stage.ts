@@ -14,16 +14,18 @@ export class StorageStage {
   private readonly writers: SegmentWriter[] = [];
   private readonly payload = Buffer.allocUnsafe(maxPayloadBytes);
   private payloadBytes = 0;
-  private reserveBytes: number | undefined;
+  /** The bytes to leave free, by storage. */
+  private readonly reserves = new Map<string, number>();
 
   constructor(
     private readonly services: GuestServices,
     private readonly place: { readonly job: string; readonly vmid: number; readonly storageId: string },
+    private readonly otherStorages: readonly string[],
     private readonly task: StagingTask,
   ) {}
 
   get segments(): Segment[] {
-    return this.writers.map(({ segment }) => segment);
+    return this.writers.map(({ segment }) => ({ ...segment, forStorage: this.place.storageId }));
   }
 
   /** Copies a part with at most `maxRecordBytes` of data. */
@@ -46,15 +48,25 @@ export class StorageStage {
     await this.writers.at(-1)?.close();
   }
 
+  /** The replica may take up all of a thick storage, where its merge needs no space. Its other storages then help out. */
   async addSegment(): Promise<SegmentWriter> {
     await this.close();
-    const status = await (await this.driver()).status();
-    this.reserveBytes ??= stagingReserve(status);
-    const { size, neededBytes } = planSegment(this.stagedBytes, this.reserveBytes);
-    if (status.available < neededBytes) throw this.noSpace(neededBytes);
-    const writer = await SegmentWriter.create(this.services, { ...this.place, size }, this.task);
-    this.writers.push(writer);
-    return writer;
+    const others = (await this.mergesInPlace()) ? this.otherStorages : [];
+    let refusal: RyokanError | undefined;
+    for (const storageId of [this.place.storageId, ...others]) {
+      const status = await (await this.services.storage.driver(storageId)).status();
+      const reserveBytes = this.reserves.get(storageId) ?? stagingReserve(status);
+      this.reserves.set(storageId, reserveBytes);
+      const { size, neededBytes } = planSegment(this.stagedBytes, reserveBytes);
+      if (status.available < neededBytes) {
+        refusal ??= this.noSpace(neededBytes);
+        continue;
+      }
+      const writer = await SegmentWriter.create(this.services, { ...this.place, storageId, size }, this.task);
+      this.writers.push(writer);
+      return writer;
+    }
+    throw refusal;
   }
 
   /** Checks the space again, because others write to the storage too. `extraBytes` is what the merge allocates. */
@@ -64,7 +76,8 @@ export class StorageStage {
     // A merge that paused on a nearly full pool would block a failover.
     const usable = await usableBytes(this.services.storage, this.place.storageId, status);
     const largest = Math.max(...this.segments.map(({ bytes }) => bytes));
-    const neededBytes = largest + extraBytes + (this.reserveBytes ?? 0) / 4;
+    const growthBytes = largest + (this.reserves.get(this.place.storageId) ?? 0) / 4;
+    const neededBytes = extraBytes + ((await this.mergesInPlace()) ? 0 : growthBytes);
     if (usable < neededBytes) throw this.noSpace(neededBytes + status.available - usable);
   }
 
@@ -78,6 +91,12 @@ export class StorageStage {
 
   private get stagedBytes(): number {
     return this.segments.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** A linked clone grows even on a thick storage. */
+  private async mergesInPlace(): Promise<boolean> {
+    const { thin, linkedClone } = (await this.driver()).capabilities;
+    return !thin && linkedClone.length === 0;
   }
 
   private driver() {
