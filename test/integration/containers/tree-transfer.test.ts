@@ -83,6 +83,7 @@ describe('updating a tree in a small volume', () => {
       'mv d x; mv e d; mv x e',
       'ln f d/link',
       'cp -p linked x; mv x linked',
+      'cp -p linked x; mv x linked; chmod 600 linked',
       'echo more >> linked',
       'chmod 700 d; chown 5:6 f',
       'ln -sfn e symlink',

@@ -47,8 +47,15 @@ export class TreeSender {
   private async sendChanges(since: number): Promise<void> {
     const { tree, options } = this;
     const requested = options.isExactCopy ? this.request('summary') : undefined;
-    const { files, large, entries, directories } = await findChanges(tree, since, requested, options.signal);
+    const { files, large, entries, directories, unlinked } = await findChanges(
+      tree,
+      since,
+      requested,
+      options.signal,
+    );
     const summary = await requested;
+    if (unlinked.length > 0 && !(await this.remove(unlinked)))
+      throw (await this.receiverError(options.signal)) ?? new Error('the other node closed the connection');
     const theirs = summary?.large ?? (large.length > 0 ? await this.request('large-files') : undefined);
     const updated = await this.updateInPlace(large, theirs ?? [], true);
     for (const path of updated) files.delete(path);
@@ -97,12 +104,18 @@ export class TreeSender {
       if (!(error instanceof RyokanError) || error.code !== 'no-space') throw error;
       const outdated: string[] = [];
       await this.send({ ...pass, onOutdated: (path) => outdated.push(path) });
-      do {
-        const paths = JSON.stringify(outdated.splice(0, maxPathsPerRequest));
-        if (!(await this.request('remove', [paths]))) throw error;
-      } while (outdated.length > 0);
+      if (!(await this.remove(outdated))) throw error;
       return 'removed';
     }
+  }
+
+  /** Empties `paths`. Returns false if the target has not removed them. */
+  private async remove(paths: string[]): Promise<boolean> {
+    do {
+      if (!(await this.request('remove', [JSON.stringify(paths.splice(0, maxPathsPerRequest))])))
+        return false;
+    } while (paths.length > 0);
+    return true;
   }
 
   private async send(pass: SyncPass): Promise<void> {

@@ -14,6 +14,7 @@ export interface TreeEntry {
   /** True if the ctime is after the time given to the walk. */
   readonly isChanged: boolean;
   readonly fingerprint: number;
+  readonly pathHash: number;
   /** Set if the entry has other hard links. */
   readonly inode: string | undefined;
   /** Set for a file above 8 MiB without other hard links. */
@@ -91,10 +92,11 @@ class RecordParser {
       if (type === 'd') this.open.push({ prefix: parent ? `${path}/` : path, names: pathHash });
       const isChanged = text[start] === 'C';
       const local = text.slice(start + Number(isChanged), colon);
-      const inode = local[0] === 'i' ? local : undefined;
+      const inode = local[0] === 'i' ? local.slice(1) : undefined;
       const large = local[0] === 's' ? parseSizes(local) : undefined;
       this.visitor.entry({
         path,
+        pathHash,
         type,
         isChanged,
         inode,
