@@ -6,8 +6,11 @@
 import { mkdir, mkdtemp, open, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { registerGuest } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { testTask } from '../../../packages/server/src/node/testing/services.ts';
+import { promoteReplica } from '../../../packages/server/src/replication/target/promote.ts';
 import { createBtrfsDriver } from '../../../packages/server/src/storage/drivers/btrfs/btrfs.ts';
 import { snapshotStreamChecks } from '../../../packages/server/src/storage/testing/conformance-streams.ts';
 import {
@@ -16,6 +19,8 @@ import {
   imageChecks,
 } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { createSubvolume, deleteSubvolume } from '../../../packages/server/src/storage/tools/btrfs.ts';
+import { checkStreamedRuns, ReplicatedTrees } from '../../support/storage/replica-trees.ts';
+import { servicesWithStorages } from '../../support/storage/storage-services.ts';
 
 let folder: string;
 let mounted: string;
@@ -97,4 +102,62 @@ it('removes the staging subvolume of a killed rollback together with the contain
   await createSubvolume(join(staged, 'new'));
   await driver.remove(volume);
   expect(await readdir(dirname(folder))).toEqual([]);
+});
+
+describe('container replication', () => {
+  const site = async () => {
+    const path = join(mounted, String(++subjects));
+    await createSubvolume(path);
+    return servicesWithStorages(
+      `btrfs: pool\n\tpath ${path}\n\tcontent rootdir\n`,
+      join(folder, `${subjects}`),
+    );
+  };
+  const create = async () => new ReplicatedTrees(await site(), await site());
+
+  it('sends streams and survives an interruption', async () => checkStreamedRuns(await create()));
+
+  it('does not apply the default ACL of the root directory to other files', async () => {
+    const trees = await create();
+    const volid = await trees.addVolume();
+    await trees.shell(volid, 'mkdir private');
+    await trees.replicate();
+    await trees.shell(volid, 'setfacl -d -m u:1234:rwx .; echo secret > private/one');
+    await trees.takeSnapshot('early');
+    await trees.shell(volid, 'setfacl -k .');
+    await trees.replicate();
+    await trees.expectEqual('early');
+  });
+
+  it('copies files with the present quota if the root directory has a default ACL', async () => {
+    const trees = await create();
+    const volid = await trees.addVolume();
+    await trees.takeSnapshot('early');
+    await trees.source.storage.resize(volid, 32 * 1024 ** 2);
+    await trees.shell(volid, 'echo secret > file; setfacl -d -m u:1234:rwx .');
+    expect(await trees.replicate()).toEqual(['copied', 'copied']);
+    await trees.expectEqual();
+  });
+
+  it('raises the quota at a failover if the volume was enlarged after the last run', async () => {
+    const trees = await create();
+    const volid = await trees.addVolume();
+    await trees.replicate();
+    const { store, storage } = trees.target;
+    await registerGuest(store, 'lxc', 'test', 100, `rootfs: ${volid},size=32M\n`, 'test');
+    await promoteReplica(trees.target, 100, testTask());
+    expect((await storage.info(volid)).size).toBe(32 * 1024 ** 2);
+  });
+
+  it('keeps the newer files of an interrupted first copy out of a snapshot', async () => {
+    const trees = await create();
+    const volid = await trees.addVolume();
+    await trees.shell(volid, 'echo old > file; touch -d @1 file');
+    await trees.takeSnapshot('early');
+    await trees.shell(volid, 'echo new > file; touch -d @1 file');
+    await expect(trees.replicate(2)).rejects.toThrow('interrupted');
+    await trees.shell(volid, 'btrfs subvolume create nested');
+    expect(await trees.replicate()).toEqual(['copied', 'copied']);
+    await trees.expectEqual('early');
+  });
 });

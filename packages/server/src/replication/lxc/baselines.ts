@@ -17,6 +17,8 @@ export class Baselines {
       ReplicationState,
       'lastSync' | 'volumes' | 'removedVolumes' | 'wasRolledBack'
     >,
+    /** See `ReplicaDescription.partial`. */
+    private readonly partial: readonly string[] = [],
   ) {}
 
   /** Returns the baseline for sending `snapshot`, or else the current state, whose parent snapshot is `parent`. */
@@ -24,6 +26,8 @@ export class Baselines {
     const last = this.sent.get(volid);
     if (snapshot) this.sent.set(volid, snapshot);
     if (last) return last.name === parent && last.time > 0 ? last.time : 'unrelated';
+    // The interrupted copy may have reached a later state than this snapshot.
+    if (snapshot && this.partial.includes(volid)) return 'unrelated';
     const { lastSync, volumes, removedVolumes, wasRolledBack } = this.previous;
     if (removedVolumes?.includes(volid)) return 'unrelated';
     if (!volumes.includes(volid)) return lastSync;

@@ -16,6 +16,8 @@ export interface ReplicaDescription {
   readonly moment: string | undefined;
   /** IDs of the volumes that match that point in time. */
   readonly complete: readonly string[];
+  /** IDs of the volumes that may have files from an interrupted first copy. */
+  readonly partial?: readonly string[];
   /** The volumes that can receive streams, by ID. */
   readonly receivers: Readonly<Record<string, StreamReceiver>>;
 }

@@ -72,14 +72,16 @@ async function assertCheckpointSupported(services: GuestServices, volid: string)
   );
 }
 
-/** Creates a file system on a new volume, or grows an existing volume that has become too small. */
+/** Grows a volume that is too small, and creates a file system on a new one. */
 async function prepareTree(
   { storage }: GuestServices,
   { volid, format, size }: ReplicaVolume,
   isFresh: boolean,
   task: TaskContext,
 ): Promise<void> {
-  const isLarger = !isFresh && size > 0 && (await storage.info(volid)).size < size;
+  const present = size > 0 ? (await storage.info(volid)).size : 0;
+  // A new volume has the size of its oldest snapshot, or none on a storage without quotas.
+  const isLarger = present < size && (!isFresh || present > 0);
   if (isLarger) await storage.resize(volid, size);
   if (format !== 'raw') return;
   if (isFresh) await initEmptyVolume({ storage }, volid, 'raw', []);

@@ -95,7 +95,7 @@ async function sendStates(
   const { services, guest, previous, task } = outgoing;
   const volumes = outgoing.volumes.filter((volume) => !streams.has(volume));
   const writable = outgoing.writable.filter((volume) => !streams.has(volume));
-  const baselines = new Baselines(previous);
+  const baselines = new Baselines(previous, replica?.partial);
   const exactCopies = new Set(previous.moment && replica?.moment === previous.moment ? replica.complete : []);
   const send = (sent: readonly ReplicaVolume[], name?: string, snapshot?: ReplicaSnapshot) => {
     const section = snapshot ? guest.config.snapshots[snapshot.name] : guest.config.properties;

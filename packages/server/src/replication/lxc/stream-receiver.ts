@@ -15,6 +15,7 @@ export async function describeReplica({
   services,
   offer,
   replica,
+  fresh,
 }: IncomingReplica): Promise<ReplicaDescription> {
   const receivers: Record<string, StreamReceiver> = {};
   for (const { volid } of offer.volumes) {
@@ -28,7 +29,10 @@ export async function describeReplica({
     };
   }
   const complete = replica.volumes.filter((volid) => isReplicaVolumeComplete(replica, volid));
-  return { moment: replica.moments[0], complete, receivers };
+  const partial = offer.volumes
+    .filter(({ key, volid }) => !fresh.includes(key) && !complete.includes(volid))
+    .map(({ volid }) => volid);
+  return { moment: replica.moments[0], complete, partial, receivers };
 }
 
 /** Applies the stream that follows `header`, and responds to the source. */

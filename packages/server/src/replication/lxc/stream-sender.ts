@@ -92,6 +92,7 @@ export class StreamSender {
     const { format, isLinear } = streams;
     const chain = planStreams({ job: job.id, volid, format, isLinear, snapshots, wanted }, replica);
     if (!chain || !(await streams.canSend(own.name))) return undefined;
+    for (const snapshot of chain.missing) if (!(await streams.canSend(own.name, snapshot))) return undefined;
     if (chain.base !== undefined) return { ...volume, ...own, ...chain };
     // Without quotas, btrfs reports no usage for a subvolume.
     const driver = await services.storage.driver(parseVolumeId(volid).storage);
@@ -132,6 +133,9 @@ export class StreamSender {
 
   async sendPoints(control: ControlConnection): Promise<void> {
     for (const volume of this.planned) {
+      // The container has kept running since the plan was made.
+      if (!(await volume.streams.canSend(volume.name, this.point)))
+        throw new StreamRefusedError(volume.volid, 'a stream would not reproduce its files');
       const base = volume.missing.at(-1) ?? volume.base;
       await this.send(control, volume, { snapshot: this.point, base, size: volume.size });
     }
@@ -141,8 +145,7 @@ export class StreamSender {
     const { task } = this.outgoing;
     const { volid, streams } = volume;
     const header: StreamHeader = { volid, step, isCurrent: step.snapshot === this.point };
-    control.socket.write(`${JSON.stringify(header)}
-`);
+    control.socket.write(`${JSON.stringify(header)}\n`);
     // A refusal can arrive at any time. The caller then closes the connection, which ends the sending tool.
     const confirmed = control.readResponse().then((line) => {
       const { refusal } = JSON.parse(line) as StreamResponse;

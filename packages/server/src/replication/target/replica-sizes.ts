@@ -22,7 +22,11 @@ export async function correctReplicaSizes(
     const configured = parseSize(/(?:^|,)size=([^,]+)/.exec(text)?.[1] ?? '') ?? 0;
     const { size, format } = await services.storage.info(volid);
     // The size of a subvolume is a quota, which its storage may not support.
-    if (format === 'subvol' || size === 0 || size >= configured) continue;
+    if (size === 0 || size >= configured) continue;
+    if (format === 'subvol') {
+      await services.storage.resize(volid, configured);
+      continue;
+    }
     await updateGuestConfigFile(services, vmid, 'replication', (file) => ({
       ...file,
       properties: { ...file.properties, [key]: config.withVolume(key, text, volid, formatSize(size)) },

@@ -31,8 +31,8 @@ export interface SnapshotStreams {
   readonly isLinear: boolean;
   /** Returns all snapshots, including hidden ones, oldest first. */
   list(name: string): Promise<IdentifiedSnapshot[]>;
-  /** Returns false if a stream would omit a part of the volume's tree. */
-  canSend(name: string): Promise<boolean>;
+  /** Returns false if a stream would not reproduce the snapshot, or else the volume's current tree. */
+  canSend(name: string, snapshot?: string): Promise<boolean>;
   createPoint(name: string, point: string): Promise<void>;
   removePoint(name: string, point: string): Promise<void>;
   /** Atomically resets the volume's content to a sync point. */

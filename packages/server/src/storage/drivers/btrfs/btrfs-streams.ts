@@ -3,6 +3,7 @@ import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { syncFolder } from '../../../host/files.ts';
+import { mayHaveDefaultAcl } from '../../../host/native/default-acl.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { SnapshotStreams } from '../../streams/snapshot-streams.ts';
 import {
@@ -31,8 +32,13 @@ export const btrfsSnapshotStreams = (
       .filter(({ name }) => name.startsWith(prefix))
       .map(({ name, id }) => ({ name: name.slice(prefix.length), id }));
   },
-  // A stream omits even the directory of a nested subvolume.
-  canSend: async (name) => (await nestedSubvolumes(locate(name).subvolume)).length === 0,
+  async canSend(name, snapshot) {
+    const image = locate(name);
+    // A stream creates each file in the root directory and then moves it, so every file would inherit that ACL.
+    if (await mayHaveDefaultAcl(snapshot ? snapshotPath(image, snapshot) : image.subvolume)) return false;
+    // A stream omits even the directory of a nested subvolume.
+    return snapshot !== undefined || (await nestedSubvolumes(image.subvolume)).length === 0;
+  },
   createPoint: (name, point) => volumes.snapshotCreate(locate(name), point),
   removePoint: (name, point) => volumes.snapshotDelete(locate(name), point),
   restorePoint: (name, point) => volumes.snapshotRollback(locate(name), point),
