@@ -126,6 +126,16 @@ describe('updating a tree in a small volume', () => {
     expect(statSync(copy('db')).nlink).toBe(2);
   });
 
+  test('replaces a directory with a hard link', async () => {
+    write('a', 1);
+    mkdirSync(source('b'));
+    await sync();
+    rmSync(source('b'), { recursive: true });
+    linkSync(source('a'), source('b'));
+    await sync(2);
+    expect(statSync(copy('b')).nlink).toBe(2);
+  });
+
   test('frees the space of files that have shrunk or moved', async () => {
     mkdirSync(source('z'));
     write('z/log', 4);

@@ -5,7 +5,7 @@
  */
 import { addAbortSignal, type Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import { isNoSpaceOutput } from './copy-tree.ts';
@@ -118,7 +118,15 @@ export class TreeSender {
     return true;
   }
 
+  /** After rsync has replaced a directory with a hard link, it fails to read that directory's default ACL. */
   private async send(pass: SyncPass): Promise<void> {
+    await this.sendOnce(pass).catch((error: unknown) => {
+      if (!messageOf(error).includes('ACL_TYPE_DEFAULT): Permission denied')) throw error;
+      return this.sendOnce(pass);
+    });
+  }
+
+  private async sendOnce(pass: SyncPass): Promise<void> {
     const { tree, options } = this;
     const connection = await this.connect(options.signal);
     try {
