@@ -15,14 +15,18 @@ import {
   runDriverTests,
 } from '../support/storage/driver-lab.ts';
 
-test(
-  'storage type zfspool passes the conformance suite',
-  async () => {
+test.each([
+  ['passes the conformance suite', 'storage driver zfspool (?!.*replicates)|copies between ZFS'],
+  ['replicates guests', 'storage driver zfspool .*replicates'],
+])(
+  'storage type zfspool %s',
+  async (_title, only) => {
     const lab = await KernelLab.boot(testCacheDir(), driverDisks);
     try {
       await lab.addZfs(testCacheDir());
       await bundleInside('driver-process');
-      const only = 'storage driver zfspool |copies between ZFS';
+      // The lab has the same Debian release as the host.
+      await lab.run('cp /host/usr/bin/rsync /host/usr/bin/bwrap /usr/bin');
       expect(await lab.runTests('storage-drivers', { only, timeout: guestTimeoutSeconds })).toMatch(
         allPassed,
       );

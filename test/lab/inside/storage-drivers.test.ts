@@ -3,7 +3,7 @@
  * (see test/lab).
  */
 
-import { mkdir, realpath, rm } from 'node:fs/promises';
+import { mkdir, realpath, rm, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
@@ -28,6 +28,7 @@ import {
 import { waitFor } from '../../support/node/wait.ts';
 import { killChecks } from '../../support/storage/driver-kills.ts';
 import { checkReplicaStaging } from '../../support/storage/replica-staging.ts';
+import { checkStreamedRuns, ReplicatedTrees } from '../../support/storage/replica-trees.ts';
 import { copyBetweenAllStorages } from '../../support/storage/storage-pairs.ts';
 import { servicesWithStorages } from '../../support/storage/storage-services.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
@@ -133,6 +134,27 @@ describe('zfs', () => {
     (bench) => snapshotStreamChecks(bench, async () => (await make()).subject.driver),
   ]);
   killChecks('zfspool', make);
+
+  const site = async (options: readonly string[] = []) => {
+    const pool = `tank/test${++count}`;
+    await run('zfs', ['create', ...options, pool]);
+    return servicesWithStorages(`zfspool: pool\n\tpool ${pool}\n\tcontent images,rootdir\n`, `/srv/${pool}`);
+  };
+
+  it('storage driver zfspool replicates a container and survives an interruption', async () =>
+    checkStreamedRuns(new ReplicatedTrees(await site(), await site())));
+
+  it('storage driver zfspool replicates VM changes through staged volumes', async () =>
+    checkReplicaStaging(await site(), 'pool'));
+
+  it('storage driver zfspool replicates to an encrypted dataset with rsync', async () => {
+    await writeFile('/run/zfs-key', 'k'.repeat(32));
+    const properties = ['encryption=on', 'keyformat=raw', 'keylocation=file:///run/zfs-key'];
+    const trees = new ReplicatedTrees(await site(), await site(properties.flatMap((text) => ['-o', text])));
+    await trees.shell(await trees.addVolume(), 'echo one > file');
+    expect(await trees.replicate()).toEqual(['streamFailed', 'copied']);
+    await trees.expectEqual();
+  });
 });
 
 describe('file servers', () => {
@@ -320,8 +342,4 @@ it('copies between ZFS and other storage types', async () => {
   await makeVolumeGroup('data');
   await makePool();
   await copyPairs({ 'lvmthin: thin': 'vgname data, thinpool pool', 'zfspool: tank': 'pool tank, sparse' });
-  await checkReplicaStaging(
-    await servicesWithStorages('zfspool: tank\n\tpool tank\n', '/srv/staging'),
-    'tank',
-  );
 });

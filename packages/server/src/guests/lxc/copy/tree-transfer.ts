@@ -29,6 +29,19 @@ export function updateMountedTree(
 }
 
 /**
+ * ZFS mounts a dataset on demand. Unless the host's mounts are shared, an existing namespace would see the empty
+ * directory below it instead.
+ */
+async function mountSubvolumes(
+  storage: GuestServices['storage'],
+  volumes: readonly TreeVolume[],
+  snapshot?: string,
+): Promise<void> {
+  for (const { volid } of volumes.filter(({ format }) => format === 'subvol'))
+    await (snapshot === undefined ? storage.path(volid) : storage.imageSource(volid, snapshot));
+}
+
+/**
  * Mounts the volumes one at a time and calls `send` for each. The container must not be using the volumes,
  * unless they are read from `snapshot`.
  */
@@ -39,6 +52,7 @@ export async function forEachMountedTree<V extends TreeVolume>(
   send: (tree: SentTree, volume: V) => Promise<void>,
 ): Promise<void> {
   if (volumes.length === 0) return;
+  await mountSubvolumes(storage, volumes, snapshot);
   const namespace = await MountNamespace.open([], paths.lxcRun);
   try {
     for (const volume of volumes) {
@@ -95,6 +109,7 @@ async function withMountedTrees<T>(
   trees: readonly TreeVolume[],
   work: (placeOf: (key: string) => TreePlace) => Promise<T>,
 ): Promise<T> {
+  await mountSubvolumes(services.storage, trees);
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
   const places = new Map<string, TreePlace>();
   try {
