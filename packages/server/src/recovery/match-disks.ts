@@ -4,6 +4,7 @@
  */
 import { backupStrategies } from '../backup/strategies.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
+import { parseSize } from '../guests/core/config/disk-size.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import { attachedVolumesIn } from '../guests/core/owned-volumes.ts';
@@ -11,7 +12,7 @@ import { attachedVolumesIn } from '../guests/core/owned-volumes.ts';
 /** The disks in the backup, by their present keys. */
 type Matches = ReadonlyMap<string, GuestDisk>;
 
-const sizeIn = (text = '') => /(?:^|,)size=([^,]+)/.exec(text)?.[1];
+const sizeIn = (text = '') => parseSize(/(?:^|,)size=([^,]+)/.exec(text)?.[1] ?? '0') ?? 0;
 
 /** Matches all disks by key and by volume ID, and returns the better fit. `uncertain` has the keys that a tie affects. */
 export function matchDisks(
@@ -34,18 +35,18 @@ export function matchDisks(
     if (sameVolume) byVolume.set(key, sameVolume);
     else if (sameKey && !attached.some((disk) => disk.volid === sameKey.volid)) byVolume.set(key, sameKey);
   }
-  const scoreOf = (matches: Matches) =>
-    [...matches].reduce(
-      (sum, [key, old]) =>
-        sum + 1 + Number(fits(key, old)) + Number(sizeIn(present[key]) === sizeIn(saved[old.key])),
-      0,
-    );
-  const lead = scoreOf(byKey) - scoreOf(byVolume);
+  const leadOfKeys = (score: (key: string, old: GuestDisk) => number) => {
+    const total = (matches: Matches) => [...matches].reduce((sum, [key, old]) => sum + score(key, old), 0);
+    return total(byKey) - total(byVolume);
+  };
+  const growth = (key: string, old: GuestDisk) => sizeIn(present[key]) - sizeIn(saved[old.key]);
+  // A disk can grow to the size that another one had, so an equal size only breaks a tie.
+  const lead = leadOfKeys((key, old) => 1 + Number(fits(key, old)) + Number(growth(key, old) >= 0));
   if (lead !== 0) return { matches: lead > 0 ? byKey : byVolume, uncertain: [] };
   const keysOf = (disks: readonly GuestDisk[]) => disks.map(({ key }) => key).sort();
   const hasSameKeys = keysOf(attached).join() === keysOf(attachedVolumesIn(saved, driver.config)).join();
   return {
-    matches: hasSameKeys ? byKey : byVolume,
+    matches: hasSameKeys || leadOfKeys((key, old) => Number(growth(key, old) === 0)) > 0 ? byKey : byVolume,
     uncertain: keysOf(attached).filter((key) => byKey.get(key) !== byVolume.get(key)),
   };
 }
