@@ -116,7 +116,7 @@ test('restores the missing disks of all guests after restore-node, and continues
   const countInDump = async (pattern: RegExp) =>
     (await readdir(join(nas, 'dump'))).filter((name) => pattern.test(name)).length;
   expect(await cli('vzdump 101 --storage nas --compress zstd')).toContain('pvesm adopt-backups nas 101');
-  expect([await countInDump(/lxc-101.*zst$/), await countInDump(/\.before-.*sealed$/)]).toEqual([2, 1]);
+  expect([await countInDump(/lxc-101.*zst$/), await countInDump(/\.restored-.*sealed$/)]).toEqual([2, 1]);
   await cli('pvesm adopt-backups nas 101');
   await cli('pvesm prune-backups nas --vmid 101');
   expect(await countInDump(/lxc-101.*zst$/)).toBe(1);

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline/promises';
 import {
   hasHadGuests,
   isNodeFolder,
+  newerCopies,
   restoreNodeCopy,
 } from '@ryokan/server/backup/keep/node-config/restore-copy.ts';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
@@ -32,6 +33,8 @@ export async function restoreNode(args: string[]): Promise<number> {
   const paths = pathsOf(values.data);
   const { root } = paths;
   assertReplaceable(paths, values.force === true);
+  for (const name of newerCopies(copy))
+    note(`${name} is newer. Unless it is from a drill, press Ctrl+C and restore that file instead.`);
   note('enter the node recovery key:');
   // Read the key from stdin, because arguments are visible in the process list.
   const input = createInterface({ input: process.stdin });

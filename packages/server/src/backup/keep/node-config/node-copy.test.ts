@@ -7,11 +7,13 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { markNodeRestored } from '../../../config-store/backup-files.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
 import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
 import type { ObjectStore } from '../../../storage/datastore/s3/client.ts';
-import { createRecoveryKey, storeNodeCopy } from './node-copy.ts';
+import { createRecoveryKey, savedMountPoints, storeNodeCopy } from './node-copy.ts';
+import { newerCopies, restoreNodeCopy } from './restore-copy.ts';
 import { unsealFile } from './sealed-file.ts';
 
 // Each copy syncs several files, which is slow on a busy disk.
@@ -32,34 +34,47 @@ const drivers = {
   },
 };
 
-test.each(['folder', 'bucket'] as const)('keeps the last copy of each recovery key in a %s', async (kind) => {
-  const root = await mkdtemp(join(tmpdir(), 'ryokan-node-copy-'));
-  onTestFinished(() => rm(root, { recursive: true }));
-  const folder = join(root, 'dump');
-  await mkdir(folder);
-  await writeFile(join(root, 'node.json'), '{}');
-  const warnings: string[] = [];
-  const warn = (line: unknown) => warnings.push(String(line));
-  const task = testTask({ warn });
-  const install = async () => {
-    const store = new MemoryStore();
-    const services = testServices({
-      store,
-      paths: { root, configDb: join(root, 'config.db') },
-      storage: { driver: async () => drivers[kind](folder) },
-    });
-    const key = await createRecoveryKey(store, 'test');
-    return { key, backUp: () => storeNodeCopy(services, 'backup', task) };
-  };
-  const [lost, reinstalled] = [await install(), await install()];
-  for (const node of [lost, lost, reinstalled, reinstalled]) await node.backUp();
+test.each(['folder', 'bucket'] as const)(
+  'keeps the last copy of each key and restore in a %s',
+  async (kind) => {
+    const root = await mkdtemp(join(tmpdir(), 'ryokan-node-copy-'));
+    onTestFinished(() => rm(root, { recursive: true }));
+    const folder = join(root, 'dump');
+    await mkdir(folder);
+    await writeFile(join(root, 'node.json'), '{}');
+    const warnings: string[] = [];
+    const warn = (line: unknown) => warnings.push(String(line));
+    const task = testTask({ warn });
+    const install = async () => {
+      const store = new MemoryStore();
+      const services = testServices({
+        store,
+        paths: { root, configDb: join(root, 'config.db') },
+        storage: { driver: async () => drivers[kind](folder) },
+      });
+      const key = await createRecoveryKey(store, 'test');
+      return { key, backUp: () => storeNodeCopy(services, 'backup', task) };
+    };
+    const [lost, reinstalled] = [await install(), await install()];
+    for (const node of [lost, lost, reinstalled, reinstalled]) await node.backUp();
 
-  expect(warnings).toEqual([]);
-  const names = (await readdir(folder)).sort();
-  expect(names).toEqual([
-    expect.stringMatching(/^ryokan-node-pve1\.[0-9a-f]{8}\.sealed$/),
-    'ryokan-node-pve1.sealed',
-  ]);
-  await unsealFile(join(folder, names[0] ?? ''), join(root, 'lost'), lost.key);
-  await unsealFile(join(folder, names[1] ?? ''), join(root, 'reinstalled'), reinstalled.key);
-});
+    expect(warnings).toEqual([]);
+    const names = (await readdir(folder)).sort();
+    expect(names).toEqual([
+      expect.stringMatching(/^ryokan-node-pve1\.[0-9a-f]{8}\.sealed$/),
+      'ryokan-node-pve1.sealed',
+    ]);
+    await unsealFile(join(folder, names[0] ?? ''), join(root, 'lost'), lost.key);
+    await unsealFile(join(folder, names[1] ?? ''), join(root, 'reinstalled'), reinstalled.key);
+
+    const original = join(folder, 'ryokan-node-pve1.sealed');
+    const before = await readFile(original);
+    await markNodeRestored(root);
+    await reinstalled.backUp();
+    expect(await readFile(original)).toEqual(before);
+    const newer = newerCopies(original);
+    expect(newer).toEqual([expect.stringMatching(/^ryokan-node-pve1\.restored-\d{8}T\d{6}Z\.sealed$/)]);
+    await restoreNodeCopy(join(folder, ...newer), reinstalled.key, join(root, 'next'));
+    expect(await readFile(join(root, 'next', savedMountPoints), 'utf8')).toContain('/proc\n');
+  },
+);

@@ -3,7 +3,7 @@
  * rebuild the node. The copy can only be decrypted with the recovery key, which the node does not have.
  */
 
-import { access, copyFile, mkdir, readFile, rename, rm } from 'node:fs/promises';
+import { access, copyFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,6 +12,7 @@ import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { update } from '../../../config-store/store.ts';
 import { syncFolder, writeFileAtomic } from '../../../host/files.ts';
+import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import { openSqlite } from '../../../host/sqlite.ts';
 import { backupFolder } from '../../../storage/backup-folder.ts';
@@ -31,12 +32,20 @@ export const knownKey = catalog.recoveryKey.read;
 export const hasRecoveryKey = (store: Pick<ConfigStore, 'get'>): boolean =>
   store.get(catalog.recoveryKey.path()) !== undefined;
 
-export const copyName = (node: string): string => `ryokan-node-${node}.sealed`;
+/** A restored node has a name of its own, because it may be a drill while the original still writes its copies. */
+export function copyName(node: string, restoredAtMs?: number): string {
+  if (restoredAtMs === undefined) return `ryokan-node-${node}.sealed`;
+  const time = new Date(restoredAtMs).toISOString().replace(/[-:]|\.\d+/g, '');
+  return `ryokan-node-${node}.restored-${time}.sealed`;
+}
 
 /** Files and directories in the data directory that are backed up in addition to `config.db`. */
 const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
 /** Host files that are included for reference only and are not meant to be restored. */
 const machineFiles = ['/etc/network/interfaces', '/etc/network/interfaces.d/sdn', '/etc/hosts', '/etc/fstab'];
+/** Paths in the copy, and in the data directory of a restored node. */
+export const savedFstab = 'machine/_etc_fstab';
+export const savedMountPoints = 'machine/mount-points';
 
 /**
  * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are
@@ -59,7 +68,7 @@ export async function storeNodeCopy(
     }
     const driver = await services.storage.driver(storage);
     const folder = backupFolder(driver);
-    const name = copyName(services.settings.node);
+    const name = copyName(services.settings.node, nodeRestoredAt(services.paths.root));
     if (folder !== undefined) await writeCopy(services, join(folder, name), key.publicKey, task);
     else if (driver.datastore?.keepFile)
       await sendCopy(services, driver.datastore, name, key.publicKey, task);
@@ -88,16 +97,9 @@ async function sendCopy(
   try {
     await writeCopy(services, path, publicKey, task);
     const sealed = await readFile(path);
-    const restoredAtMs = nodeRestoredAt(services.paths.root);
-    const other = await copyToPreserve(
-      name,
-      async (file) => datastore.keptFile?.(file),
-      sealed,
-      restoredAtMs,
-    );
+    const other = await copyToPreserve(name, async (file) => datastore.keptFile?.(file), sealed);
     if (other) await datastore.keepFile?.(other.name, other.data, recoveryKeyIdOf(other.data));
-    // A backup server prunes within a series, so a restored node starts its own.
-    await datastore.keepFile?.(name, sealed, `${recoveryKeyIdOf(sealed)}${restoredAtMs ?? ''}`);
+    await datastore.keepFile?.(name, sealed, recoveryKeyIdOf(sealed));
   } finally {
     await rm(path, { force: true });
   }
@@ -123,6 +125,8 @@ async function writeCopy(
     }
     for (const file of machineFiles)
       await copyFile(file, join(scratch, 'node/machine', file.replaceAll('/', '_'))).catch(() => {});
+    const mountPoints = (await readMounts()).map(({ point }) => `${point}\n`);
+    await writeFile(join(scratch, 'node', savedMountPoints), mountPoints.join(''));
     const present: string[] = [];
     for (const part of parts) if (await exists(join(paths.root, part))) present.push(part);
     const archive = join(scratch, 'node.tar.gz');
@@ -137,7 +141,7 @@ async function writeCopy(
     ]);
     await sealFile(archive, staged, publicKey);
     const read = (file: string) => readFile(file).catch(ignoreMissing);
-    const other = await copyToPreserve(target, read, await readFile(staged), nodeRestoredAt(paths.root));
+    const other = await copyToPreserve(target, read, await readFile(staged));
     if (other) await writeFileAtomic(other.name, other.data, { mode: 0o600 });
     await rename(staged, target);
     await syncFolder(dirname(target));
@@ -149,23 +153,16 @@ async function writeCopy(
 
 /**
  * Returns the present copy with a new name if it was sealed for another recovery key. It may be from a lost node
- * with the same name, and hold the only copy of the keys to that node's backups. A restored node also preserves
- * the first copy that it replaces, because it may be only a drill.
+ * with the same name, and hold the only copy of the keys to that node's backups.
  */
 async function copyToPreserve(
   name: string,
   read: (name: string) => Promise<Buffer | undefined>,
   sealed: Buffer,
-  restoredAtMs: number | undefined,
 ): Promise<{ readonly name: string; readonly data: Buffer } | undefined> {
   const data = await read(name);
-  if (!data) return undefined;
-  const nameWith = (part: string) => name.replace(/\.sealed$/, `.${part}.sealed`);
-  if (recoveryKeyIdOf(data) !== recoveryKeyIdOf(sealed))
-    return { name: nameWith(recoveryKeyIdOf(data)), data };
-  if (restoredAtMs === undefined) return undefined;
-  const original = nameWith(`before-${new Date(restoredAtMs).toISOString().replace(/[-:]|\.\d+/g, '')}`);
-  return (await read(original)) ? undefined : { name: original, data };
+  if (!data || recoveryKeyIdOf(data) === recoveryKeyIdOf(sealed)) return undefined;
+  return { name: name.replace(/\.sealed$/, `.${recoveryKeyIdOf(data)}.sealed`), data };
 }
 
 const exists = (path: string): Promise<boolean> =>

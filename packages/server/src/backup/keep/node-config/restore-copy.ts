@@ -3,11 +3,12 @@
  * `./ryokan restore-node` runs before a node is started.
  */
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { markNodeRestored, markRestored } from '../../../config-store/backup-files.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
+import { readDirOrEmpty } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -27,6 +28,16 @@ export const hasHadGuests = ({ configDb }: DataPaths): boolean =>
   [configDb, `${configDb}-wal`].some(
     (file) => existsSync(file) && readFileSync(file).includes(catalog.guestClaim.prefix),
   );
+
+/** Returns the names of the copies next to `copy` that are of the same node and were written later. */
+export function newerCopies(copy: string): string[] {
+  const prefix = `${basename(copy).split('.', 1)[0]}.`;
+  const timeOf = (name: string) =>
+    statSync(join(dirname(copy), name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  return readDirOrEmpty(dirname(copy)).filter(
+    (name) => name.startsWith(prefix) && name.endsWith('.sealed') && timeOf(name) > timeOf(basename(copy)),
+  );
+}
 
 /**
  * Recreates a node's data directory from a copy. Rejects without a change if the key is wrong. Otherwise it calls
