@@ -41,8 +41,8 @@ export async function readMounts(process: number | 'self' = 'self'): Promise<Mou
   });
 }
 
-/** Decodes the octal escapes that mountinfo uses for spaces, tabs, newlines and backslashes. */
-function unescapeField(field: string): string {
+/** Decodes the octal escapes that mountinfo and fstab use for spaces, tabs, newlines and backslashes. */
+export function unescapeField(field: string): string {
   return field.replace(/\\([0-7]{3})/g, (_, digits: string) =>
     String.fromCharCode(Number.parseInt(digits, 8)),
   );

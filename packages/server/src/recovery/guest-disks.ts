@@ -1,7 +1,7 @@
 /** Restores the missing disks of one guest into its present config. */
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { restoreRecords, updateBackupState } from '../backup/core/guest-state.ts';
 import { withBackup } from '../backup/core/source.ts';
@@ -24,6 +24,7 @@ import { reuseFreedMemory } from '../host/native/allocator.ts';
 import { ExecError } from '../host/process/exec.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { RateLimit } from '../util/rate-limit.ts';
+import { findAbsentMount } from './absent-mounts.ts';
 import { assertIdle, type DiskRestore, type LocalGuest, missingDisks } from './plan.ts';
 
 export interface DiskRestoreRequest extends DiskRestore {
@@ -86,7 +87,9 @@ async function restoreAndCommit(
   const created = attachedVolumesIn(restored.config.properties, driver.config);
   for (const { key, savedKey, volid: lost } of request.disks) {
     const volid = created.find((disk) => disk.key === savedKey)?.volid;
-    if (volid === undefined || !(savedKey in restored.backedUp))
+    if (restored.emptyMountPoints?.includes(savedKey))
+      task.log(msg('diskRecovery.emptyMountPoint')`${key}: the mount point has no files in the backup`);
+    else if (volid === undefined || !(savedKey in restored.backedUp))
       task.warn(msg('diskRecovery.noData')`${key}: the backup has no data of this disk`);
     if (volid === undefined) continue;
     const { size } = await storage.info(volid);
@@ -119,10 +122,10 @@ async function restoreAndCommit(
 async function assertStillMissing(
   services: GuestServices,
   guest: LocalGuest,
-  { disks }: DiskRestore,
+  { disks, targetStorage }: DiskRestoreRequest,
 ): Promise<void> {
   assertIdle(services, guest);
-  const missing = await missingDisks(services, guest);
+  const missing = await missingDisks(services, guest, { targetStorage, warn() {} });
   if (disks.every((disk) => missing.some(({ key, volid }) => key === disk.key && volid === disk.volid)))
     return;
   throw new RyokanError(
@@ -130,6 +133,9 @@ async function assertStillMissing(
     msg('diskRecovery.changed')`The disks of the guest have changed since the plan. Run the restore again.`,
   );
 }
+
+const isKnownLost = async (services: GuestServices, volid: string): Promise<boolean> =>
+  (await isLost(services, volid)) && !(await findAbsentMount(services, parseVolumeId(volid).storage));
 
 /** Drops lost unused disks, the snapshots of which nothing is left, and saved memory, which fits only the lost disks. */
 async function withoutLostVolumes(
@@ -147,11 +153,11 @@ async function withoutLostVolumes(
   } = present.properties;
   let file = present.properties.lock === 'suspended' ? { ...present, properties: awake } : present;
   for (const { key, volid } of volumesIn(file.properties, config))
-    if (config.unusedKeys.includes(key) && (await isLost(services, volid)))
+    if (config.unusedKeys.includes(key) && (await isKnownLost(services, volid)))
       file = dropVolume(config, file, volid);
   for (const [name, section] of Object.entries(present.snapshots)) {
     const lost = await Promise.all(
-      attachedVolumesIn(section, config).map(({ volid }) => isLost(services, volid)),
+      attachedVolumesIn(section, config).map(({ volid }) => isKnownLost(services, volid)),
     );
     if (!lost.includes(true)) continue;
     if (lost.includes(false))

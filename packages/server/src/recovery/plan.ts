@@ -21,6 +21,7 @@ import {
 } from '../guests/core/guest-store.ts';
 import { attachedVolumesIn, volumeExists } from '../guests/core/owned-volumes.ts';
 import { parseStartup, warnOfAbsentGuests } from '../guests/startup-order.ts';
+import { findAbsentMount } from './absent-mounts.ts';
 import { listBackups, type SearchContext, type UsableBackup, usableBackups } from './backups.ts';
 import { matchDisks } from './match-disks.ts';
 
@@ -64,7 +65,7 @@ export async function planRecovery(context: RecoveryContext): Promise<PlannedGue
   for (const guest of guestsInOrder(context)) {
     signal.throwIfAborted();
     try {
-      const missing = await missingDisks(services, guest);
+      const missing = await missingDisks(services, guest, context);
       if (missing.length === 0) continue;
       assertIdle(services, guest);
       backups ??= listBackups(context);
@@ -99,10 +100,14 @@ function guestsInOrder({
     .sort((a, b) => rank(a) - rank(b) || a.vmid - b.vmid);
 }
 
-/** Throws if a storage does not respond, because its disks may be intact and newer than any backup. */
+/**
+ * Throws if a storage does not respond or is not mounted, because its disks may be intact and newer than any backup.
+ * With a target storage, the disks of an unmounted storage count as missing.
+ */
 export async function missingDisks(
   services: GuestServices,
   { type, properties }: LocalGuest,
+  { targetStorage, warn }: Pick<RecoveryContext, 'targetStorage' | 'warn'>,
 ): Promise<GuestDisk[]> {
   const missing: GuestDisk[] = [];
   for (const disk of attachedVolumesIn(properties, backupStrategies[type].driver.config)) {
@@ -115,6 +120,17 @@ export async function missingDisks(
         { cause },
       );
     });
+    const absentMount = exists
+      ? undefined
+      : await findAbsentMount(services, parseVolumeId(disk.volid).storage);
+    if (absentMount && targetStorage === undefined)
+      throw new RyokanError(
+        'state',
+        msg(
+          'diskRecovery.diskNotMounted',
+        )`It is unknown whether '${disk.volid}' exists. ${absentMount} Mount it, or choose a target storage (--target-storage) if it is lost.`,
+      );
+    if (absentMount) warn(absentMount);
     if (exists) await assertBaseExists(services, disk.volid);
     else missing.push(disk);
   }
@@ -180,7 +196,7 @@ async function planGuest(
       storage: context.targetStorage ?? parseVolumeId(saved.volid).storage,
     };
   });
-  for (const { storage } of disks) assertTarget(context.services, guest.type, storage);
+  for (const { storage } of disks) await assertTarget(context, guest.type, storage);
   const keys = missing.flatMap(({ key }) => (disks.some((disk) => disk.key === key) ? [] : key)).join(', ');
   return {
     ...guest,
@@ -194,9 +210,15 @@ async function planGuest(
   };
 }
 
-function assertTarget({ storage: storages }: GuestServices, type: GuestType, storage: string): void {
+async function assertTarget(
+  { services, targetStorage }: RecoveryContext,
+  type: GuestType,
+  storage: string,
+): Promise<void> {
   try {
-    storages.assertContentAllowed(storage, backupStrategies[type].driver.volumes.content);
+    services.storage.assertContentAllowed(storage, backupStrategies[type].driver.volumes.content);
+    const absentMount = targetStorage === undefined && (await findAbsentMount(services, storage));
+    if (absentMount) throw new RyokanError('state', absentMount);
   } catch (cause) {
     throw new RyokanError(
       'state',

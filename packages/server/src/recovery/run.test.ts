@@ -1,5 +1,6 @@
 /** Tests the recovery of renamed disks, templates and linked clones on a real folder. */
-import { readFile, rm } from 'node:fs/promises';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
@@ -8,6 +9,7 @@ import { testTask } from '../node/testing/services.ts';
 import { addChunk } from '../storage/datastore/datastore.ts';
 import { FixedIndex } from '../storage/datastore/index-file.ts';
 import { UndoTable, undoRecords } from '../tasks/undo.ts';
+import { findAbsentMount } from './absent-mounts.ts';
 import { runRecovery } from './run.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -19,8 +21,8 @@ beforeEach(async () => {
 });
 afterEach(() => bed.cleanup());
 
-function recover(task = testTask()): Promise<void> {
-  const request = { vmids: undefined, targetStorage: undefined, start: false };
+function recover(task = testTask(), targetStorage?: string): Promise<void> {
+  const request = { vmids: undefined, targetStorage, start: false };
   return runRecovery(
     { ...task, ...request, services: bed.services, mayRestore: () => true, limitFor: () => undefined },
     task,
@@ -51,6 +53,8 @@ test.each([
     'efidisk0:1:1 sata0:0:1',
     'efidisk0 sata0',
   ],
+  ['a renumbering and a resize', 'scsi0:1:1 scsi1:0:2', 'scsi0:0:2 scsi1:1:3', 'scsi0 scsi1'],
+  ['a removal and a renumbering', 'scsi0:0:1 scsi1:1:2', 'scsi1:0:2', 'scsi1'],
   ['the user has exchanged their keys', 'scsi0:0:1 scsi1:1:2', 'scsi0:1:2 scsi1:0:1', 'scsi1 scsi0'],
   ['the user has shifted their keys', 'scsi0:0:1 scsi1:1:1', 'scsi1:0:1 scsi2:1:1', 'scsi0 scsi1'],
 ])('gives each disk its own data after %s', async (_change, saved, present, expected) => {
@@ -104,4 +108,43 @@ test('converts the disks of a template if the task ends right after it has resto
   expect(await storage.list('local', { content: 'images' })).toMatchObject([
     { volid: expect.stringContaining('base-900') },
   ]);
+});
+
+/** Adds the storage `data` below an empty mount point, which replaces `POINT` in the file. */
+async function addUnmountedStorage(file: string, content: string): Promise<void> {
+  const { store } = bed.services;
+  const point = join(bed.root, 'storage/disk');
+  for (const folder of [join(point, 'data'), dirname(join(bed.root, file))])
+    await mkdir(folder, { recursive: true });
+  await writeFile(join(bed.root, file), content.replace('POINT', point));
+  const text = `${store.get('storage.cfg')?.text}\ndir: data\n\tpath ${point}/data\n\tcontent images\n`;
+  await store.commit([], [{ path: 'storage.cfg', text }]);
+}
+
+test.each([
+  ['etc/fstab', 'UUID=1 POINT/ ext4 nofail 0 2', true],
+  ['etc/fstab', '#UUID=1 POINT ext4 nofail 0 2', false],
+  ['etc/systemd/system/disk.mount', 'Where=POINT', true],
+  ['machine/_etc_fstab', 'UUID=1 POINT ext4 nofail 0 2', true],
+  ['machine/mount-points', 'POINT/../..', false],
+])('takes %s with "%s" as evidence of an absent mount: %s', async (file, content, isAbsent) => {
+  await addUnmountedStorage(file, content);
+  expect((await findAbsentMount(bed.services, 'data', bed.root)) !== undefined).toBe(isAbsent);
+});
+
+test('restores the disk of an unmounted storage only to a target storage, and keeps its unused disks', async () => {
+  const { store } = bed.services;
+  await addUnmountedStorage('machine/mount-points', '/\nPOINT\n');
+  const config = 'meta: uid=a\nscsi0: data:100/vm-100-disk-0.raw,size=1M\n';
+  const unused0 = 'data:100/vm-100-disk-1.raw';
+  await backUp(100, config, ['scsi0']);
+  await registerGuest(store, 'qemu', 'pve1', 100, `${config}unused0: ${unused0}\n`, 'test');
+  const log = vi.fn();
+  await expect(recover(testTask({ log }))).rejects.toThrow('still lack disks: 100');
+  expect(log.mock.calls.join()).toMatch(/It is unknown.*nothing is mounted.*--target-storage/);
+  await recover(testTask(), 'local');
+  expect(readGuest(store, 'qemu', 'pve1', 100).file.properties).toMatchObject({
+    scsi0: expect.stringMatching(/^local:/),
+    unused0,
+  });
 });
