@@ -20,6 +20,7 @@
  *     backup-runs/            scheduled backups in progress, so that a crash can be reported
  *     before-join/            the files that a join has merged or replaced
  *     before-restore/         the node that `restore-node` has replaced
+ *     inherited-volumes/      marks of the volumes that the original node had before `restore-node`
  *     bitmaps/                dirty bitmaps of stopped VMs; see guests/qemu/saved-bitmaps/
  *     drivers/                external storage drivers
  *     health/                 open findings of the health checks, and their history

@@ -6,6 +6,7 @@ import { inspectState } from '../backup/core/guest-state.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
 import { type DiskActivity, isRecentWrite, readDiskActivity } from '../storage/deletion/disk-activity.ts';
+import { mayBelongToOriginal } from '../storage/deletion/guest-volumes.ts';
 import { isLeftoverId, isRecentOnShared, listKeptLeftovers } from '../storage/deletion/kept-leftovers.ts';
 import { indexLocalHolders } from '../storage/deletion/local-holders.ts';
 import { indexVolumeUsers, isAttached } from '../storage/deletion/volume-users.ts';
@@ -45,7 +46,7 @@ export async function reclaimableDisks(
 }
 
 async function checkActivity(
-  { storage }: GuestServices,
+  services: GuestServices,
   candidates: readonly ReclaimableItem[],
 ): Promise<ReclaimReport[]> {
   const holdersOf = await indexLocalHolders();
@@ -54,8 +55,18 @@ async function checkActivity(
     const item = candidates[index];
     if (!item) return;
     try {
-      const activity = isLeftoverId(item.name) ? {} : await readDiskActivity(storage, item.name, holdersOf);
-      reports[index] = classify(item, activity);
+      const activity = isLeftoverId(item.name)
+        ? {}
+        : await readDiskActivity(services.storage, item.name, holdersOf);
+      const isInherited = item.kind !== 'unknown-disk' && (await mayBelongToOriginal(services, item.name));
+      reports[index] = isInherited
+        ? withheld(
+            item,
+            msg(
+              'reclaim.inherited',
+            )`This node was restored with restore-node, and the original node may still use the disk.`,
+          )
+        : classify(item, activity);
     } catch (error) {
       reports[index] = withheld(item, textOf(error));
     }

@@ -5,26 +5,32 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, utimesSync } from 'node:fs';
 import { appendFile, mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { removeOldVolumes } from '../backup/restore/replaced-guest.ts';
 import { ClusterClient } from '../cluster/rpc/cluster-client.ts';
 import { markNodeRestored } from '../config-store/backup-files.ts';
+import { moveVolume } from '../guests/core/copy/move.ts';
+import type { CopyPlan } from '../guests/core/copy/volume-copy.ts';
 import { destroyGuest } from '../guests/core/destroy.ts';
 import { registerGuest, removeGuest } from '../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../guests/core/removal.ts';
 import { setAsideVolume } from '../guests/core/set-aside.ts';
 import { guestDrivers } from '../guests/drivers.ts';
+import { removeState } from '../guests/qemu/saved-state/volume.ts';
 import { assertAdoptable } from '../import/adopt/disk-checks.ts';
 import { testTask } from '../node/testing/services.ts';
 import { assertDiskIdle } from '../storage/deletion/disk-activity.ts';
+import { InheritedVolumes } from '../storage/deletion/inherited-volumes.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import { assertReclaimable } from './remove.ts';
 
 vi.setConfig({ testTimeout: 60_000 });
@@ -39,7 +45,7 @@ beforeEach(async () => {
   image = join(path, 'images/200/vm-200-disk-0.raw');
   await mkdir(join(path, 'images/200'), { recursive: true });
   await writeFile(image, Buffer.alloc(4096));
-  const text = `dir: nas\n\tpath ${path}\n\tshared 1\n\tcontent images,backup\n`;
+  const text = `${bed.services.store.get('storage.cfg')?.text}\ndir: nas\n\tpath ${path}\n\tshared 1\n\tcontent images,backup\n`;
   await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
 });
 afterEach(() => bed.cleanup());
@@ -113,22 +119,74 @@ test('watches a recently written disk, and objects only if it changes', async ()
   await check(async () => {});
 });
 
-test('after restore-node, watches a recently written disk before it destroys or replaces it', async () => {
-  const { services } = bed;
-  await registerGuest(services.store, 'qemu', 'pve1', 200, `scsi0: ${volid}\n`, 'test');
-  await markNodeRestored(services.paths.root);
-  // The task is aborted as soon as it announces the watch.
-  const newTask = () => {
-    const abort = new AbortController();
-    return testTask({ signal: abort.signal, log: (line) => /watching/.test(String(line)) && abort.abort() });
-  };
-  const destroy = () => destroyGuest(services, guestDrivers.qemu, 200, { unreferenced: false }, newTask());
-  await expect(destroy()).rejects.toThrow('aborted');
-  await removeOldVolumes(services, 200, [volid], newTask());
-  expect(existsSync(image)).toBe(true);
+async function restoreNodeWith(config: string): Promise<void> {
+  const { store, paths } = bed.services;
+  await registerGuest(store, 'qemu', 'pve1', 200, config, 'test');
+  await markNodeRestored(paths.root);
+  await new InheritedVolumes(paths).markAll(store);
+}
+
+const destroy = (task = testTask()) =>
+  destroyGuest(bed.services, guestDrivers.qemu, 200, { unreferenced: true }, task);
+const removals = Object.entries<(task: TaskContext) => Promise<void>>({
+  'a destroy': destroy,
+  'a forced restore': (task) => removeOldVolumes(bed.services, 200, [volid], task),
+  'a config change': (task) => removeDroppedVolumes(bed.services, 200, [volid], task),
+  'a resume': (task) => removeState(bed.services, volid, task),
+  'a move': (task) => {
+    const plan = async () => partial<CopyPlan>({ source: { volid }, storage: 'local' });
+    const request = { vmid: 200, disk: 'scsi0', storage: 'local', delete: true };
+    return moveVolume(
+      bed.services,
+      guestDrivers.qemu,
+      request,
+      { plan, async move() {}, limitFor: () => undefined },
+      task,
+    );
+  },
+});
+
+test.each(removals)(
+  'after restore-node, %s keeps an idle shared disk of the original',
+  async (_name, remove) => {
+    await age();
+    await restoreNodeWith(`unused0: ${volid}\n`);
+    const warn = vi.fn();
+    await remove(testTask({ warn }));
+    expect(warn.mock.calls.join()).toContain(`pvesm free ${volid}`);
+    expect([existsSync(image), (await candidates()).items]).toEqual([true, []]);
+  },
+);
+
+test.each(removals)('%s removes a shared disk that this cluster has just written', async (_name, remove) => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, `unused0: ${volid}\n`, 'test');
+  await remove(testTask());
+  expect(existsSync(image)).toBe(false);
+});
+
+test('after restore-node, a destroy keeps a disk that the original has added since', async () => {
+  await restoreNodeWith('memory: 32\n');
   await age();
   await destroy();
+  expect((await candidates()).unknown).toMatchObject([{ name: volid }]);
+});
+
+test('a restored node removes local disks, a freed disk, and a new disk with its name', async () => {
+  const { storage } = bed.services;
+  const request = { vmid: 200, format: 'raw', size: 4096 } as const;
+  await age();
+  await restoreNodeWith(`scsi0: ${volid}\nscsi1: ${await storage.allocate('local', request)}\n`);
+  await destroy();
+  expect([await storage.list('local', { content: 'images' }), await free()]).toEqual([[], 'OK']);
+  expect(await storage.allocate('nas', request)).toBe(volid);
+  await removeDroppedVolumes(bed.services, 200, [volid], testTask());
   expect(existsSync(image)).toBe(false);
+});
+
+test('refuses to destroy a guest while another host keeps writing to its disk', async () => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, `scsi0: ${volid}\n`, 'test');
+  const writer = setInterval(() => utimesSync(image, new Date(), new Date()), 1);
+  await expect(destroy().finally(() => clearInterval(writer))).rejects.toThrow('has just written');
 });
 
 test('does not count an older shared disk as an unreferenced disk of a guest', async () => {

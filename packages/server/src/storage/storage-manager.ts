@@ -23,6 +23,7 @@ import { DriverCache } from './activation/driver-cache.ts';
 import { StatusQueries } from './activation/status-queries.ts';
 import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
 import { FailedVerifications } from './datastore/failed-verifications.ts';
+import { InheritedVolumes } from './deletion/inherited-volumes.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from './deletion/staged-volumes.ts';
@@ -199,6 +200,7 @@ class Manager implements StorageManager {
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
     );
+    await new InheritedVolumes(this.paths).forget(volid);
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
       await formatLuks(image, await keyFile(this, request.vmid), join(this.paths.root, 'run'));
@@ -213,6 +215,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
+      await new InheritedVolumes(this.paths).forget(volid);
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
       await this.failedVerifications(storage).noteRemoval(name);
@@ -281,7 +284,9 @@ class Manager implements StorageManager {
   async makeBase(volid: string): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
-    return formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
+    const base = formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
+    await new InheritedVolumes(this.paths).noteRename(volid, base);
+    return base;
   }
 
   async linkedClone(volid: string, vmid: number, options: LinkedCloneOptions = {}): Promise<string> {
@@ -324,6 +329,7 @@ class Manager implements StorageManager {
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced, reserved })),
     );
+    await new InheritedVolumes(this.paths).noteRename(volid, renamed);
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
     return renamed;

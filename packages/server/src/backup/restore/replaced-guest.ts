@@ -4,7 +4,6 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { addUnused, dropVolume } from '../../guests/core/copy/volume-switch.ts';
-import { assertIdleOnOriginalNode } from '../../guests/core/destroy.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
@@ -14,7 +13,11 @@ import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
-import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
+import {
+  checkRemovals,
+  mayBelongToOriginal,
+  removeGuestVolume,
+} from '../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
 import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
@@ -171,13 +174,13 @@ export async function removeExpired(
         await updateBackupState(store, vmid, { liveRestore: undefined, replaced: [] });
       const { waiting, due } = sort(log);
       for (const { volume } of due) {
-        await assertNoForeignUser(services, [volume]);
+        const [removal] = await checkRemovals(services, [volume], log);
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),
         );
         if (withoutForeignReferences(services, vmid, [volume], log).length === 0) continue;
-        await services.storage.remove(volume, 'requested');
-        log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
+        if (await removal?.remove())
+          log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }
       await updateBackupState(store, vmid, { replaced: waiting });
     };
@@ -198,13 +201,9 @@ export async function removeOldVolumes(
 ): Promise<void> {
   for (const volid of withoutForeignReferences(services, vmid, volids, task)) {
     try {
-      await assertNoForeignUser(services, [volid]);
-      await assertIdleOnOriginalNode(services, vmid, [volid], task);
-      await services.storage.remove(volid, 'requested');
-      task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
+      if (await removeGuestVolume(services, volid, task))
+        task.log(msg('backup.replacedRemoved')`removed the replaced volume '${volid}'`);
     } catch (error) {
-      // The loss of this volume may be the reason for the restore.
-      if (error instanceof RyokanError && error.code === 'not-found') continue;
       task.warn(
         msg(
           'backup.replacedNotRemoved',
@@ -216,7 +215,7 @@ export async function removeOldVolumes(
 
 /**
  * Removes the replaced guest's snapshots from the volumes that stay attached. They would otherwise block new snapshots
- * of the same name. Volumes that become unused disks keep theirs.
+ * of the same name. Volumes that become unused disks keep theirs, as do those that the original node may use.
  */
 export async function removeOldSnapshots(
   services: GuestServices,
@@ -231,6 +230,7 @@ export async function removeOldSnapshots(
   for (const [snapshot, section] of Object.entries(before.snapshots))
     for (const { volid } of volumesIn(driver, section).filter((disk) => attached.has(disk.volid))) {
       try {
+        if (await mayBelongToOriginal(services, volid)) continue;
         const { driver: storageDriver, name } = await driverOf(services, volid);
         const { format } = await storageDriver.info(name);
         if (!storageDriver.capabilities.snapshot.includes(format)) continue;

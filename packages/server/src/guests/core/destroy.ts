@@ -6,17 +6,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { nodeRestoredAt } from '../../config-store/backup-files.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
+import { keptForOriginal, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
-import {
-  findOtherHolder,
-  reasonToKeep,
-  volumeExists,
-  volumesOfGuest,
-  withoutForeignReferences,
-} from './owned-volumes.ts';
+import { findOtherHolder, reasonToKeep, volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
 import { removeWithVolumes } from './removal.ts';
 
 /** Destroys a local guest. The caller must hold the guest lock. */
@@ -40,7 +35,6 @@ export async function destroyGuest(
   const volumes = await volumesToRemove(services, driver, { vmid, file }, options, task, (volid) =>
     assertDiskIdle(services.storage, volid, task),
   );
-  await assertIdleOnOriginalNode(services, vmid, driver.config.ownedVolumes(vmid, file), task);
   task.signal.throwIfAborted();
   await removeWithVolumes(services, driver, vmid, volumes, task);
 }
@@ -58,7 +52,7 @@ export async function planDestroy(
   const silent = { warn: () => {} };
   const volumes = await volumesToRemove(services, driver, guest, options, silent);
   for (const volid of withoutForeignReferences(services, vmid, volumes, silent))
-    skipInDryRun(`removes the volume '${volid}'`);
+    if (!(await mayBelongToOriginal(services, volid))) skipInDryRun(`removes the volume '${volid}'`);
   await removeGuest(store, driver.type, settings.node, vmid, author);
 }
 
@@ -73,11 +67,14 @@ async function volumesToRemove(
   const volumes = new Set(driver.config.ownedVolumes(vmid, file));
   if (!unreferenced) return volumes;
   const createdMs = (await claimedSince(services.store, vmid)) ?? 0;
+  // The original node may have added disks to the guest after it saved its config.
+  const isInherited = createdMs <= (nodeRestoredAt(services.paths.root) ?? -1);
   for (const { volid, ctime = Infinity } of await volumesOfGuest(services, driver, vmid, task)) {
     if (volumes.has(volid)) continue;
     const other = findOtherHolder(services, vmid, volid);
     const config = services.storage.config(parseVolumeId(volid).storage);
     if (other) task.warn(reasonToKeep(volid, other));
+    else if (isInherited && (await mayHaveOtherHosts(config))) task.warn(keptForOriginal(volid));
     else if ((ctime + 1) * 1000 <= createdMs && (await mayHaveOtherHosts(config)))
       task.warn(
         msg(
@@ -91,25 +88,4 @@ async function volumesToRemove(
       );
   }
   return volumes;
-}
-
-/**
- * Throws 'state' if another host writes to a shared disk of a guest from before `restore-node`. In a drill, the original
- * node still runs that guest, and a container takes no locks.
- */
-export async function assertIdleOnOriginalNode(
-  services: GuestServices,
-  vmid: number,
-  volids: Iterable<string>,
-  task: Pick<TaskContext, 'log' | 'signal'>,
-): Promise<void> {
-  const { store, storage, paths } = services;
-  const restoredAtMs = nodeRestoredAt(paths.root);
-  if (restoredAtMs === undefined || ((await claimedSince(store, vmid)) ?? 0) > restoredAtMs) return;
-  const shared: string[] = [];
-  for (const volid of volids) {
-    const exists = await volumeExists(services, volid);
-    if (exists && (await mayHaveOtherHosts(storage.config(parseVolumeId(volid).storage)))) shared.push(volid);
-  }
-  await Promise.all(shared.map((volid) => assertDiskIdle(storage, volid, task)));
 }

@@ -4,9 +4,13 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
-import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
-import type { VolumeDeletionGround } from '../../storage/deletion/rule.ts';
+import {
+  type CheckedRemoval,
+  checkRemovals,
+  mayBelongToOriginal,
+} from '../../storage/deletion/guest-volumes.ts';
+import type { AutomaticGround } from '../../storage/deletion/rule.ts';
 import {
   findVolumeUsers,
   isAttached,
@@ -78,11 +82,11 @@ export async function volumeExists(
   }
 }
 
-/** Removes a volume. Returns false if it did not exist. */
+/** Removes a volume. Returns false if it did not exist. For a requested removal, use `removeGuestVolume`. */
 export async function removeVolumeIfExists(
   services: Pick<GuestServices, 'storage'>,
   volid: string,
-  ground: VolumeDeletionGround,
+  ground: AutomaticGround,
 ): Promise<boolean> {
   try {
     await services.storage.remove(volid, ground);
@@ -160,7 +164,7 @@ export async function removeDroppedVolumes(
   volids: Iterable<string>,
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
 ): Promise<void> {
-  const own: string[] = [];
+  const own: CheckedRemoval[] = [];
   const candidates = new Set([...volids].filter((volid) => !isForeignVolume(volid, vmid)));
   // The guest's own config counts too, because it may still have the volume under another name.
   for (const volid of withoutForeignReferences(services, undefined, candidates, context)) {
@@ -170,15 +174,16 @@ export async function removeDroppedVolumes(
         isGone ? msg('storage.volumeGone')`volume '${volid}' no longer exists` : notRemoved(volid, error),
       );
     });
-    if (volume?.vmid !== vmid || skipInDryRun(`removes the volume '${volid}'`)) continue;
-    await assertNoForeignUser(services, [volid]).then(
-      () => own.push(volid),
+    if (volume?.vmid !== vmid) continue;
+    if (!(await mayBelongToOriginal(services, volid)) && skipInDryRun(`removes the volume '${volid}'`))
+      continue;
+    await checkRemovals(services, [volid], context).then(
+      (removals) => own.push(...removals),
       (error: unknown) => context.warn(textOf(error)),
     );
   }
-  for (const volid of own) context.undo(settleCopyUndo, { vmid, volid });
-  for (const volid of own) {
-    await services.storage.remove(volid, 'requested');
-    context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+  for (const { volid } of own) context.undo(settleCopyUndo, { vmid, volid });
+  for (const { volid, remove } of own) {
+    if (await remove()) context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
   }
 }

@@ -6,8 +6,8 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { assertNoForeignUser } from '../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
+import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
 import { assertNoLinkedClones } from '../../storage/volumes.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
@@ -16,7 +16,7 @@ import { dropVolume } from './copy/volume-switch.ts';
 import type { GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import { guestOwner, removeGuest, tryReadGuest, writeGuest } from './guest-store.ts';
-import { removeVolumeIfExists, volumeExists, withoutForeignReferences } from './owned-volumes.ts';
+import { volumeExists, withoutForeignReferences } from './owned-volumes.ts';
 import { driverOf } from './snapshots/operations.ts';
 import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
 
@@ -39,17 +39,17 @@ export async function removeWithVolumes(
   options: { readonly isTemporary?: boolean } = {},
 ): Promise<void> {
   const own = [...volumes].filter((volid) => !isForeignVolume(volid, vmid));
-  const removable = withoutForeignReferences(services, vmid, own, context);
+  const unshared = withoutForeignReferences(services, vmid, own, context);
+  const removals = await checkRemovals(services, unshared, context);
+  const removable = removals.map(({ volid }) => volid);
   // Check all base images first, so that a refused removal leaves the template whole.
   for (const volid of removable.filter(isBaseVolume)) {
     const { driver: storageDriver, name } = await driverOf(services, volid);
     await assertNoLinkedClones(storageDriver, name);
   }
-  await assertNoForeignUser(services, removable);
   context.undo(settleRemovalUndo, { vmid, volumes: removable.join('\n') });
-  for (const volid of removable) {
-    if (await removeVolumeIfExists(services, volid, 'requested'))
-      context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
+  for (const { volid, remove } of removals) {
+    if (await remove()) context.log(msg('storage.volumeRemoved')`removed volume '${volid}'`);
     else context.warn(msg('storage.volumeGone')`volume '${volid}' no longer exists`);
   }
   await services.beforeConfigRemoval(vmid, context.user);

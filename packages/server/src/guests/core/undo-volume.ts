@@ -3,6 +3,7 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { wasRestoredAfter } from '../../config-store/documents/restore-time.ts';
+import { keptForOriginal, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { isShared } from '../../storage/storage-config.ts';
 import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
@@ -48,6 +49,7 @@ export async function assertUnused(
   const shared = isShared(services.storage.config(parseVolumeId(volid).storage));
   const reference = findReference(services, volid, shared, discarded);
   if (reference) throw new UndoSkipped(reference);
+  if (await mayBelongToOriginal(services, volid)) throw new UndoSkipped(keptForOriginal(volid));
   const reason =
     findLaterRestore(services, volid, context) ??
     (shared && vmid !== undefined ? findRemoteOwner(services, volid, vmid, context) : undefined);

@@ -14,6 +14,7 @@ import { removeUnusedVolume } from '../../guests/core/undo-volume.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { expiredSnapshots } from '../../snapshot-jobs/expiry.ts';
+import { InheritedVolumes } from '../../storage/deletion/inherited-volumes.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { reviseRestoredDocuments } from './documents.ts';
 
@@ -66,6 +67,7 @@ test.each(['restore-config', 'restore-node'])(
       ...(command === 'restore-node' ? takenOver : {}),
       'restore-time': expect.any(String),
     });
+    expect(new InheritedVolumes(paths).has(disk)).toBe(command === 'restore-node');
     await writePending(paths.configDb);
     expect(await start()).toMatchObject(pending);
   },

@@ -13,12 +13,14 @@ import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { usedVmids } from '../../guests/core/guest-store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import { InheritedVolumes } from '../../storage/deletion/inherited-volumes.ts';
 
 /** Must run before the daemon opens the store, and after a store that was restored for the cluster is detached. */
 export async function reviseRestoredDocuments(paths: DataPaths, log: Pick<Logger, 'warn'>): Promise<void> {
   if (!isRestored(paths.root)) return;
   const store = openSqliteStore(paths.configDb);
   try {
+    if (nodeRestoredAt(paths.root) !== undefined) await new InheritedVolumes(paths).markAll(store);
     // A replica is replaced with the present config of its cluster, and nothing is deleted without a quorum.
     if (!store.replica.state()) {
       const author = 'restore-config';

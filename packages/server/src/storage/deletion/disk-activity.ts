@@ -183,8 +183,21 @@ export async function assertDiskIdle(
     msg('storage.watchingDisk')`watching '${volid}' for ${watchSeconds} seconds for writes of other hosts`,
   );
   await watch();
-  if ((await stamp()) !== before)
-    throw inUseError(volid, msg('storage.userWriter')`a host or program that has just written to it`);
+  if ((await stamp()) !== before) throw inUseError(volid, recentWriter());
+}
+
+const recentWriter = () => msg('storage.userWriter')`a host or program that has just written to it`;
+
+/** Looks for a lock, and for writes during that search. Only a file that has changed causes a wait. */
+async function findRemoteUser(path: string): Promise<AnyText | undefined> {
+  const stamp = () => writeStamp(path, new AbortController().signal);
+  const before = await stamp();
+  const lock = await findLock(path);
+  const after = await stamp();
+  if (lock || after === before) return lock;
+  // The change may have been the last write of the guest that has just stopped here.
+  await sleep(briefUse.timeoutMs);
+  return (await stamp()) === after ? undefined : recentWriter();
 }
 
 /**
@@ -209,7 +222,9 @@ export async function assertNoForeignUser(
     holdersOf ??= await indexLocalHolders();
     const writers = (await holdersOf(local.path)).filter(({ isWriter }) => isWriter);
     const isLockTelling = writers.length === 0 && (await mayHaveOtherHosts(storages.config(storage)));
-    const user = isLockTelling ? await findLock(local.path) : writers.find((writer) => !isOwn(writer))?.name;
+    const user = isLockTelling
+      ? await findRemoteUser(local.path)
+      : writers.find((writer) => !isOwn(writer))?.name;
     if (user) throw inUseError(volid, user);
   }
 }

@@ -26,7 +26,7 @@ export const deletionGrounds = [
 export type VolumeDeletionGround = Exclude<(typeof deletionGrounds)[number], 'complete-scan'>;
 
 /** A request covers any volume. Only protection and immutability, which the drivers enforce, take precedence. */
-type AutomaticGround = Exclude<VolumeDeletionGround, 'requested'>;
+export type AutomaticGround = Exclude<VolumeDeletionGround, 'requested'>;
 
 /** Throws 'state' if the ground does not cover the volume. */
 export function assertDeletable(volume: Volume, ground: AutomaticGround): void {

@@ -3,8 +3,8 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { assertNoForeignUser } from '../../../storage/deletion/disk-activity.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
+import { checkRemovals } from '../../../storage/deletion/guest-volumes.ts';
 import type { VolumeUser } from '../../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../config/disk-size.ts';
@@ -115,13 +115,13 @@ export async function moveVolume(
       await writeGuest(services.store, moved, dropVolume(driver.config, moved.file, source), task.user);
     }
     if (!request.delete || withoutForeignReferences(services, undefined, [source], task).length === 0) return;
-    await assertNoForeignUser(services, [source]);
+    const [removal] = await checkRemovals(services, [source], task);
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
-    await services.storage.remove(source, 'requested');
-    stale = findUnusedEntries(services, source).filter((user) => user.vmid !== vmid);
+    await removal?.remove();
+    if (removal) stale = findUnusedEntries(services, source).filter((user) => user.vmid !== vmid);
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, source), task.user);
-    task.log(msg('storage.volumeRemoved')`removed volume '${source}'`);
+    if (removal) task.log(msg('storage.volumeRemoved')`removed volume '${source}'`);
   });
   for (const user of stale) await dropStaleEntry(services, user, task);
 }

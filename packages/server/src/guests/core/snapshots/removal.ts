@@ -2,13 +2,14 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { removeGuestVolume } from '../../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
-import { attachedVolumesIn, removeVolumeIfExists, volumeExists } from '../owned-volumes.ts';
+import { attachedVolumesIn, volumeExists } from '../owned-volumes.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
@@ -81,11 +82,7 @@ export async function removeSnapshot(
       }
     });
     const { vmstate } = sectionOf(file, name);
-    if (
-      vmstate !== undefined &&
-      isOwnPart(vmstate) &&
-      (await removeVolumeIfExists(services, vmstate, 'requested'))
-    ) {
+    if (vmstate !== undefined && isOwnPart(vmstate) && (await removeGuestVolume(services, vmstate, task))) {
       task.log(msg('snapshot.memoryRemoved')`removed the memory state '${vmstate}'`);
     }
     await updateGuestConfigFile(services, vmid, task.user, (now) =>

@@ -3,11 +3,11 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { removeGuestVolume } from '../../../storage/deletion/guest-volumes.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { assertStorageFreeSpace } from '../../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
-import { removeVolumeIfExists } from '../../core/owned-volumes.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import { requireQemuConfig } from '../config.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../drive-value.ts';
@@ -136,8 +136,8 @@ async function allocateWithUniqueName(
 export async function removeState(
   services: GuestServices,
   volid: string,
-  context: Pick<ChangeContext, 'log'>,
+  context: Pick<ChangeContext, 'log' | 'warn'>,
 ): Promise<void> {
-  if (await removeVolumeIfExists(services, volid, 'requested'))
+  if (await removeGuestVolume(services, volid, context))
     context.log(msg('qemu.memoryVolumeRemoved')`removed volume '${volid}' with the memory`);
 }

@@ -33,6 +33,10 @@ export const reclaim = {
   'reclaim.unfinishedRestore': 'ゲスト {0} のリストアが完了していません。',
   'reclaim.unusedDisk': 'ゲストが「{0}」として保持しています。バックアップには含まれません。',
   'adopt.diskHasWriter': '「{0}」は {1} が使用中です。先に旧ホストでゲストを停止してください。',
+  'reclaim.inherited':
+    'このノードは restore-node でリストアされたため、元のノードがこのディスクをまだ使用している可能性があります。',
+  'storage.keptForOriginal':
+    'このノードは restore-node でリストアされており、元のノードがまだ使用している可能性があるため、「{0}」を残しました。使用していない場合は次を実行してください: pvesm free {1}',
   'guest.olderSharedVolume':
     '「{0}」はゲストより古く、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
   'storage.diskHasUser':
