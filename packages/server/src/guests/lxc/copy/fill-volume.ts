@@ -44,12 +44,13 @@ export async function fillVolume(
   const to = await storage.path(target.volid);
   // The root directory gets its owner and mode from the source.
   if (plan.format === 'raw') await initEmptyVolume(services, target.volid, 'raw', []);
+  // This can mount a ZFS dataset, which an existing namespace sees only if the host's mounts are shared.
+  const [from, into] = [await sourceMount(services, plan), await mountOf(plan.format, to, 'rw')];
   // A private namespace hides the mounts from other processes and removes them when this process exits, even
   // after a crash.
   const namespace = await MountNamespace.open([], services.paths.lxcRun);
   try {
     const [source, copy] = [namespace.folder('source'), namespace.folder('copy')];
-    const [from, into] = [await sourceMount(services, plan), await mountOf(plan.format, to, 'rw')];
     await withMount(namespace, from, source, () =>
       withMount(namespace, into, copy, async () => {
         await copyTree(
