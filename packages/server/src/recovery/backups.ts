@@ -83,7 +83,7 @@ export async function* usableBackups(
     const identity = identityOf(properties);
     if (!isSameGuest(identity, identityOf(guest.properties))) continue;
     const backup = { volid, time: ctime, properties };
-    // The site that the guest was restored from may have gone on with its own copy.
+    // The site that the guest was restored from may still run its own copy.
     const isOrigin =
       origins.includes(instanceOf(identity)) &&
       (instanceOf(identity) === sinceMs || !hasOwnBackup || ctime * 1000 <= sinceMs);

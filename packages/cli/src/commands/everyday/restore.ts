@@ -183,7 +183,7 @@ function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): v
     );
 }
 
-/** Of the nodes that share the backup, prefers one with the guest's storages, and then one with its bridges too. */
+/** Prefers a node that has the guest's storages, and among those one that has its bridges too. */
 async function chooseNode(
   session: Session,
   { node, nodes, config }: IdentifiedBackup,
