@@ -19,8 +19,8 @@ export function shellWord(word: string): string {
 /** A URL with credentials, or a private key that was pasted instead of a public one. */
 const embeddedSecret = /:\/\/[^/\s]+@|PRIVATE(?: |%20)KEY/;
 
-/** The URL or header of a webhook or heartbeat is often its only credential. */
-const credentialParams = /\.(?:webhook\.\w+|heartbeatEnable) (?:url|header)$/;
+/** The URL or header of a webhook or heartbeat is often its only credential. Containers get passwords in `env`. */
+const credentialParams = /\.(?:webhook\.\w+|heartbeatEnable) (?:url|header)$| env$/;
 
 export function isSecret(method: Method, name: string, value: string): boolean {
   if (value === '' || (name === 'encryption-key' && value === 'autogen')) return false;
@@ -31,10 +31,12 @@ export function isSecret(method: Method, name: string, value: string): boolean {
 /**
  * Returns one line per request, each of which runs only if the previous one succeeds. Secrets are replaced by
  * shell `variables`. The shell refuses a command while its variable is unset, so a placeholder never becomes a
- * password.
+ * password. The text is empty if a value contains NUL, because Bash would silently cut the value off there.
  */
 export function pveshCommand(requests: readonly { readonly method: Method; readonly params: object }[]) {
   const variables: string[] = [];
+  const values = requests.flatMap(({ params }) => [...encodeParams(params as Params).values()]);
+  if (values.some((value) => value.includes('\0'))) return { text: '', variables };
   const placeholder = (name: string) => {
     // Without the prefix, a variable of the user's environment could be sent by accident.
     const base = `SECRET_${name.replace(/\W/g, '_').toUpperCase()}`;

@@ -100,6 +100,14 @@ it.each(['cluster.health.heartbeatEnable', 'cluster.notifications.webhook.create
   },
 );
 
+it('hides the environment of a container, and offers no command that would drop variables', () => {
+  const method = allMethods().find(
+    ({ verb, path }) => verb === 'PUT' && path.endsWith('lxc/{vmid}/config'),
+  ) as Method;
+  expect(pveshCommand([{ method, params: { env: 'A=1' } }]).variables).toEqual(['SECRET_ENV']);
+  expect(pveshCommand([{ method, params: { env: 'A=1\0B=2' } }]).text).toBe('');
+});
+
 it('does not run while a secret is unset', () => {
   const { text } = pveshCommand([{ method: userCreate, params: { userid: 'a@pve', password: secret } }]);
   expect(() => throughBash(text, [])).toThrow('SECRET_PASSWORD');

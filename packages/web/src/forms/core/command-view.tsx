@@ -7,6 +7,7 @@ import { useT } from '../../i18n/index.ts';
 export function CommandView({ requests }: { requests: readonly ApiRequest[] }) {
   const t = useT();
   const { text, variables } = pveshCommand(requests);
+  if (text === '') return <p className="ry-command ry-subtle">{t('form.commandImpossible')}</p>;
   return (
     <div className="ry-command">
       <CodeBlock title={t('form.command')} text={text} />

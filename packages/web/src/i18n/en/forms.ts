@@ -29,6 +29,7 @@ export const forms = {
   'check.noStorage': 'No storage on {{node}} accepts this type of file.',
   'check.useStorage': 'Use {{storage}}',
   'form.command': 'Run as root on a node',
+  'form.commandImpossible': 'A shell cannot pass these values. Use this dialog or the API.',
   'form.commandIncomplete': 'The command appears when the form is complete.',
   'form.commandSecrets':
     'Secrets are not shown. Set these shell variables first, for example with read -rs: {{names}}',

@@ -29,6 +29,7 @@ export const forms = {
   'check.noStorage': '{{node}} には、この種類のファイルを保存できるストレージがありません。',
   'check.useStorage': '{{storage}} を使用',
   'form.command': 'ノードで root として実行',
+  'form.commandImpossible': 'この値はシェルから渡せません。このダイアログまたは API を使用してください。',
   'form.commandIncomplete': '入力が完了すると、コマンドが表示されます。',
   'form.commandSecrets':
     '機密情報は表示されません。先に read -rs などで次のシェル変数を設定してください: {{names}}',
