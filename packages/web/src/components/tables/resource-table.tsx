@@ -153,7 +153,8 @@ export function ResourceTable(props: {
     <DataTable<Resource>
       label={props.label}
       rows={props.rows}
-      rowKey={(row) => row.id}
+      // A new guest must not inherit the selection of a removed guest with the same VMID.
+      rowKey={({ id, uid }) => `${id} ${uid}`}
       filterBy={filter}
       initialSort={{ key: 'id' }}
       columns={useColumns(props.hideNode ?? false)}

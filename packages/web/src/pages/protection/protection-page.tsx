@@ -49,7 +49,7 @@ export default function ProtectionPage() {
         wraps
         label={t('protection.title')}
         rows={rows}
-        rowKey={({ id }) => id}
+        rowKey={({ id, uid }) => `${id} ${uid}`}
         filterBy={(row) => [...searchTextsOf(row), row.node]}
         initialSort={{ key: 'backup', descending: true }}
         columns={protectionColumns(t)}
