@@ -30,6 +30,7 @@ test('the palette leads from a task in either language to its form, and changes 
       復元: /Restore from backup/,
       プライベートネットワーク: /private network/,
       'ノード 再起動 pve2': /Reboot .*pve2/,
+      overview: /^Overview$/,
       'upload iso': /Upload file/,
       '100 クローン': /Clone VM 100/,
     })) {

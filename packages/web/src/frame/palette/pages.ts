@@ -29,7 +29,11 @@ const synonyms: Readonly<Record<string, string>> = {
   backups: 'restore リストア 復元',
   certificates: 'tls ssl https',
   disks: 'smart',
+  'disks?part=multipath': 'san lun wwid',
+  'disks?part=pools': 'zfs lvm raid',
   import: 'proxmox vmware esxi vsphere v2v rehearsal cutover インポートアシスタント 移行 リハーサル 切り替え',
+  logs: 'syslog journal',
+  permissions: 'acl',
   pools: 'quotas self-service クォータ セルフサービス',
   realms: 'ldap active directory openid oidc sso 認証',
   shell: 'terminal ターミナル',
@@ -72,7 +76,7 @@ export function pagesOf(
 ): Page[] {
   const open = rows.find((row) => `${pathname}/`.startsWith(`/${row.id}/`));
   const unused = unusedClusterTabs(rows);
-  const page = ({ key, title }: PageTab, rank: number, row?: Resource): Page => {
+  const page = ({ key, title, group = '' }: PageTab, rank: number, row?: Resource): Page => {
     const path = `${row ? pathOf(row) : '/datacenter'}/${key}`;
     const hint = row ? labelOf(row) : t('nav.datacenter');
     return {
@@ -81,15 +85,23 @@ export function pagesOf(
       title,
       hint,
       rank,
-      words: `${key} ${synonyms[key] ?? ''} ${row?.name ?? ''}`,
+      words: `${key} ${group} ${synonyms[key] ?? ''} ${row?.name ?? ''}`,
       topic: `${row?.type ?? 'datacenter'}/${key}`,
     };
   };
+  const tabs = datacenterTabs(t);
+  // A section opens its first view. It needs an entry of its own only if that view has another name.
+  const sections = tabs.flatMap(({ key, title, group }, index) =>
+    group && group !== tabs[index - 1]?.group && !title.startsWith(group)
+      ? { ...page({ key, title: group }, 9), key: `section:${key}`, words: '', topic: '' }
+      : [],
+  );
   return [
+    ...(words.length > 0 ? sections : []),
     ...searchedObjects(rows, open, words).flatMap((row) =>
       tabsOf(t, row).map((tab) => page(tab, row === open ? 20 : 8, row)),
     ),
-    ...datacenterTabs(t)
+    ...tabs
       .filter(({ key }) => words.length > 0 || !unused.includes(key))
       .map((tab) => page(tab, unused.includes(tab.key) ? 6 : 10)),
   ];

@@ -46,6 +46,10 @@ describe('findEntries', () => {
     const start: PaletteEntry = { ...entry('Start: web-old', '', 30), kind: 'action' };
     expect(findEntries([start, ...guests], text)[0]?.key).toBe(key);
   });
+  it('prefers the beginning of a name to a word inside the title of a page', () => {
+    const guest = { ...entry('VM 100 (web-1)'), names: ['web-1'] };
+    expect(findEntries([entry('Security keys (WebAuthn)', '', 7), guest], 'web')[0]).toBe(guest);
+  });
   it('sorts by rank, then input order, when the query is empty', () => {
     const ranked = [entry('a'), entry('b', '', 5), entry('c')];
     expect(findEntries(ranked, '').map((result) => result.title)).toEqual(['b', 'a', 'c']);

@@ -45,14 +45,17 @@ function foldedTexts(entry: PaletteEntry): FoldedTexts {
  */
 export function findEntries<E extends PaletteEntry>(entries: readonly E[], text: string): E[] {
   const words = searchWords(text);
+  const query = fold(text).trim();
   const scored: { entry: E; score: number }[] = [];
   for (const entry of entries) {
     const { title, alias, keywords } = foldedTexts(entry);
     const score = Math.max(scoreOf(title, keywords, words), alias ? scoreOf(alias, keywords, words) : 0);
-    if (score > 0) scored.push({ entry, score: score + (entry.rank ?? 0) / 100 });
+    // The title of a guest begins with its ID, so its name would lose against any page with a similar word.
+    const bonus =
+      query && !title.startsWith(query) && entry.names?.some((name) => name.startsWith(query)) ? 1 : 0;
+    if (score > 0) scored.push({ entry, score: score + bonus + (entry.rank ?? 0) / 100 });
   }
   const found = scored.sort((a, b) => b.score - a.score).map(({ entry }) => entry);
-  const query = fold(text).trim();
   const mayAct = query !== '' && found[0]?.kind === 'action';
   const named =
     found.find(({ names }) => names?.includes(query)) ??

@@ -61,23 +61,9 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
     },
     { label: 'notification.matchers', query: 'part=matchers' },
   ],
-  'datacenter/permissions': [{ label: 'access.roles', query: 'part=roles', words: 'acl' }],
   'datacenter/realms': [{ label: 'realms.jobs', query: 'part=jobs' }],
   'datacenter/storage': [
     { label: 'storage.connectSan', query: 'open=san', words: 'nvme lun fibre channel ファイバチャネル' },
-  ],
-  'datacenter/users': [
-    { label: 'access.tokens', query: 'part=tokens' },
-    { label: 'access.groups', query: 'part=groups' },
-  ],
-  'node/disks': [
-    { label: 'disks.pools', query: 'part=pools', words: 'zfs lvm raid' },
-    { label: 'san.multipath', query: 'part=multipath', words: 'san lun wwid' },
-  ],
-  'node/logs': [
-    { label: 'logs.system', query: 'part=system', words: 'syslog journal' },
-    { label: 'logs.access', query: 'part=access' },
-    { label: 'logs.report', query: 'part=report' },
   ],
   'node/network': [
     { label: 'network.interfaces', words: 'bridge bond vlan mtu gateway ブリッジ ボンド ゲートウェイ' },
