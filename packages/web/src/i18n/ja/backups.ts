@@ -108,7 +108,7 @@ export const backups = {
   'coverage.lastBackup': '前回のバックアップ',
   'coverage.neverTested': '未テスト',
   'coverage.noBackup': 'バックアップなし',
-  'coverage.noJob': 'バックアップジョブなし',
+  'coverage.noJob': 'ジョブなし',
   'coverage.none': 'ゲストがありません',
   'coverage.noneBody': '先にゲストを作成してください。',
   'coverage.proven': 'バックアップ・テスト済み',

@@ -33,12 +33,12 @@ export interface ImageRow {
 export const storageOf = ({ volid }: Volume): string => volid.split(':')[0] ?? '';
 
 function useFiles(node: string, kind: FileKind) {
-  const { volumes, isError } = useVolumes(node, kind);
+  const { volumes, loaded, isError } = useVolumes(node, kind);
   const { storages, inactive } = useStorages(node, kind);
   // The "files" of an ESXi storage are the VMs of that host.
   const names = storages.filter(isWritableStorage).map(({ storage }) => storage);
   const files = volumes.filter((volume) => names.includes(storageOf(volume)));
-  return { kind, storages: names, files, isIncomplete: isError || inactive.length > 0 };
+  return { kind, storages: names, files, loaded, isIncomplete: isError || inactive.length > 0 };
 }
 
 export function useImages(node: string) {

@@ -121,6 +121,9 @@ export default function ImagesPage() {
         menu={{ nameOf: ({ name }) => name, entries }}
         actions={
           <>
+            {stores.every(({ loaded }) => loaded) || options.error ? null : (
+              <span className="ry-subtle">{t('page.loading')}</span>
+            )}
             {nodeSelect}
             <AddImage node={node} stores={stores} />
           </>

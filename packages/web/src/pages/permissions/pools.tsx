@@ -3,7 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { poolCreate, poolDelete, poolList } from '@ryokan/api/methods/access/pools.ts';
 import { type ReactNode, useState } from 'react';
-import { useCan } from '../../api/privileges.ts';
+import { useCan, usePathsWith } from '../../api/privileges.ts';
 import { useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
@@ -37,6 +37,9 @@ export default function Pools() {
   const close = () => setQuotaDialog(undefined);
   const format = useFormat();
   const can = useCan();
+  const mayAdd =
+    usePathsWith('Pool.Allocate').some((path) => path.startsWith('/pool/')) ||
+    can('/pool/*', 'Pool.Allocate');
   const quotas = useQuotas();
   const quotaOf = (pool: string) => quotas.data?.find(({ poolid }) => poolid === pool);
   const provision = (saved?: Quota) => setQuotaDialog(<ProvisionDialog saved={saved} onClose={close} />);
@@ -66,6 +69,7 @@ export default function Pools() {
       key: 'remove',
       label: t('action.remove'),
       danger: true,
+      reason: can(`/pool/${pool}`, 'Pool.Allocate') ? undefined : t('reason.noPermission'),
       onClick: () => setOpen({ kind: 'remove', pool }),
     },
   ];
@@ -115,14 +119,16 @@ export default function Pools() {
               </Empty>
             }
             actions={
-              <>
-                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
-                  {t('rights.poolAdd')}
-                </Button>
-                <Button size="sm" variant="secondary" onClick={() => provision()}>
-                  {t('quotas.provision')}
-                </Button>
-              </>
+              mayAdd && (
+                <>
+                  <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
+                    {t('rights.poolAdd')}
+                  </Button>
+                  <Button size="sm" variant="secondary" onClick={() => provision()}>
+                    {t('quotas.provision')}
+                  </Button>
+                </>
+              )
             }
           />
         )}

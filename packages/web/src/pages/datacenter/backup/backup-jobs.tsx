@@ -165,6 +165,9 @@ export default function BackupJobs() {
         actions={
           <>
             <UncoveredGuestsLink />
+            {hasAreaPrivilege('vms', 'VM.Backup') ? (
+              <Link to="/create/restore">{t('create.restore')}</Link>
+            ) : null}
             {canModify ? (
               <Button icon={<PlusIcon />} onClick={() => setOpen({ dialog: 'add' })}>
                 {t('backupJob.add')}
