@@ -134,3 +134,14 @@ test('a selection migrates in one task, and its own node is not offered', async 
     expect(sent.postData()).toMatch(/vms\W+100/);
   });
 });
+
+test('a guest that takes over the VMID of a selected guest is not selected', async () => {
+  await withServer(3, async (server) => {
+    const { page } = await open(server, '/datacenter/search');
+    await select(page, 100);
+    await expect.poll(() => server.data.listeners()).toBeGreaterThan(0);
+    const guest = { id: 'qemu/100', type: 'qemu', vmid: 100, node: 'pve1', status: 'stopped' };
+    server.data.emit('resource', { ...guest, name: 'other', uid: 'other' });
+    expect(await page.getByRole('checkbox', { name: 'Select VM 100 (other)' }).isChecked()).toBe(false);
+  });
+});
