@@ -187,7 +187,7 @@ async function failOver(): Promise<void> {
   await text('1 at risk').waitFor(slow);
   await inspect('07-node-down');
   await openSection(page, 'Cluster');
-  await openView(page, 'High availability');
+  await openView(page, 'High availability (HA)');
   const row = page.getByRole('row').filter({ hasText: 'web' });
   // The two remaining nodes would lose their quorum in another failure.
   await row.getByText('Cannot fail over').waitFor(slow);

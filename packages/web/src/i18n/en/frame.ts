@@ -60,7 +60,7 @@ export const frame = {
   'tab.audit': 'Audit log',
   'tab.agent': 'Guest agent',
   'tab.cluster': 'Cluster',
-  'tab.ha': 'High availability',
+  'tab.ha': 'High availability (HA)',
   'tab.health': 'Health',
   'tab.backups': 'Backups',
   'tab.cloudinit': 'Cloud-init',
