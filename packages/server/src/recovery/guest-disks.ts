@@ -87,9 +87,7 @@ async function restoreAndCommit(
   const created = attachedVolumesIn(restored.config.properties, driver.config);
   for (const { key, savedKey, volid: lost } of request.disks) {
     const volid = created.find((disk) => disk.key === savedKey)?.volid;
-    if (restored.emptyMountPoints?.includes(savedKey))
-      task.log(msg('diskRecovery.emptyMountPoint')`${key}: the mount point has no files in the backup`);
-    else if (volid === undefined || !(savedKey in restored.backedUp))
+    if (volid === undefined || !(savedKey in restored.backedUp))
       task.warn(msg('diskRecovery.noData')`${key}: the backup has no data of this disk`);
     if (volid === undefined) continue;
     const { size } = await storage.info(volid);

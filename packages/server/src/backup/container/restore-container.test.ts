@@ -90,8 +90,7 @@ test.skipIf(process.getuid?.() !== 0).each(['/usr/lib/x', '/usr/lib/x/', '/usr/l
   async (pattern) => {
     const config =
       'rootfs: tank:subvol-100-disk-0,size=1G\nmp0: tank:subvol-100-disk-1,mp=/usr/lib/x,backup=1,size=1G\n';
-    const { backedUp, emptyMountPoints } = await restore(config, 'subvol', [], [], [pattern]);
-    expect(emptyMountPoints).toEqual(['mp0']);
+    const { backedUp } = await restore(config, 'subvol', [], [], [pattern]);
     expect(Object.keys(backedUp)).toEqual(['rootfs']);
   },
 );

@@ -102,8 +102,7 @@ async function restoreVolumes(
     ({ key, value: { mp = '' } }) =>
       [key, posix.resolve('/', (key in restored && mountPaths[key]) || mp)] as const,
   );
-  const unreachable = [...inDev, ...hiddenVolumes(new Map(savedPaths)).keys()];
-  const missing = [...withoutFiles, ...unreachable];
+  const missing = [...withoutFiles, ...inDev, ...hiddenVolumes(new Map(savedPaths)).keys()];
   const backedUp = Object.fromEntries(Object.entries(restored).filter(([key]) => !missing.includes(key)));
   await options.beforeAllocate?.({
     backedUp,
@@ -135,9 +134,6 @@ async function restoreVolumes(
     config: newConfigFile({ ...values, ...retained }),
     // The present volumes may hold the files or attributes that could not be unpacked, so they are not replaced.
     backedUp: isComplete ? backedUp : {},
-    emptyMountPoints: withoutFiles.filter(
-      (key) => isComplete && key !== 'rootfs' && key in restored && !unreachable.includes(key),
-    ),
     readFirewall: () =>
       readContainerConfig(source, 'pct.fw', task.signal).catch((error: unknown) => {
         if (isComplete || !ignoresErrors || task.signal.aborted) throw error;

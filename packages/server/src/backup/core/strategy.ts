@@ -168,8 +168,6 @@ export interface RestoredGuest {
   readonly config: GuestConfigFile;
   /** Entries of the backed-up config for the disks whose data is in the backup. */
   readonly backedUp: ConfigProperties;
-  /** Keys of the mount points that are not in `backedUp` only because they have no files. */
-  readonly emptyMountPoints?: readonly string[];
   /** Returns the firewall rules in the backup, if there are any. */
   readFirewall(): Promise<string | undefined>;
 }
