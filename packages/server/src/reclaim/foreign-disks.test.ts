@@ -132,7 +132,6 @@ const removals = Object.entries<(task: TaskContext) => Promise<void>>({
   'a destroy': destroy,
   'a forced restore': (task) => removeOldVolumes(bed.services, 200, [volid], task),
   'a config change': (task) => removeDroppedVolumes(bed.services, 200, [volid], task),
-  'a resume': (task) => removeState(bed.services, volid, task),
   'a move': (task) => {
     const plan = async () => partial<CopyPlan>({ source: { volid }, storage: 'local' });
     const request = { vmid: 200, disk: 'scsi0', storage: 'local', delete: true };
@@ -161,6 +160,12 @@ test.each(removals)(
 test.each(removals)('%s removes a shared disk that this cluster has just written', async (_name, remove) => {
   await registerGuest(bed.services.store, 'qemu', 'pve1', 200, `unused0: ${volid}\n`, 'test');
   await remove(testTask());
+  expect(existsSync(image)).toBe(false);
+});
+
+test('after restore-node, a resume removes the saved memory that it has used', async () => {
+  await restoreNodeWith(`vmstate: ${volid}\n`);
+  await removeState(bed.services, volid, testTask());
   expect(existsSync(image)).toBe(false);
 });
 

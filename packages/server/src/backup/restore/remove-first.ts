@@ -13,7 +13,7 @@ import { readGuest } from '../../guests/core/guest-store.ts';
 import { withoutForeignReferences } from '../../guests/core/owned-volumes.ts';
 import { reserveReplacement } from '../../guests/core/quota/reserve.ts';
 import { run } from '../../host/process/exec.ts';
-import { mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
+import { keptForOriginal, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
 import type { Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -130,10 +130,13 @@ async function removableVolumes(
   for (const volid of onTargets) {
     if (
       (await isLost(services, volid)) ||
-      (await mayBelongToOriginal(services, volid)) ||
       withoutForeignReferences(services, vmid, [volid], task).length === 0
     )
       continue;
+    if (await mayBelongToOriginal(services, volid)) {
+      task.log(keptForOriginal(volid));
+      continue;
+    }
     const volume = { ...(await storage.info(volid)), volid };
     const folder = volume.format === 'subvol' ? await realpath(await storage.path(volid)) : undefined;
     if (folder === undefined) volumes.push(volume);

@@ -43,7 +43,7 @@ export async function removeWithVolumes(
   const removals = await checkRemovals(services, unshared, context);
   const removable = removals.map(({ volid }) => volid);
   // Check all base images first, so that a refused removal leaves the template whole.
-  for (const volid of removable.filter(isBaseVolume)) {
+  for (const volid of unshared.filter(isBaseVolume)) {
     const { driver: storageDriver, name } = await driverOf(services, volid);
     await assertNoLinkedClones(storageDriver, name);
   }

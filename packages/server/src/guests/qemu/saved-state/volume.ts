@@ -4,6 +4,7 @@ import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { removeGuestVolume } from '../../../storage/deletion/guest-volumes.ts';
+import { InheritedVolumes } from '../../../storage/deletion/inherited-volumes.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { assertStorageFreeSpace } from '../../core/free-space.ts';
@@ -138,6 +139,8 @@ export async function removeState(
   volid: string,
   context: Pick<ChangeContext, 'log' | 'warn'>,
 ): Promise<void> {
+  // After `restore-node`, the original node must not load this memory over disks that have changed since.
+  await new InheritedVolumes(services.paths).forget(volid);
   if (await removeGuestVolume(services, volid, context))
     context.log(msg('qemu.memoryVolumeRemoved')`removed volume '${volid}' with the memory`);
 }
