@@ -20,7 +20,13 @@ const ssh = async (target: string, command: string) =>
   (await lab.run('ssh', ...sshOptions(), target, command)).trim();
 const sshAfterBoot = (target: string, command: string) =>
   waitFor(() => ssh(target, command).catch(() => undefined), { timeout: 180, every: 1000, what: target });
-const hostKeyOf = async (address: string) => (await lab.run('ssh-keyscan', '-T20', address)).split(' ')[2];
+
+/** Debian 13's ssh-keyscan also prints comments on stdout. */
+async function hostKeyOf(address: string): Promise<string | undefined> {
+  const key = /^[^#\s]+ \S+ (\S+)$/m.exec(await lab.run('ssh-keyscan', '-T20', address))?.[1];
+  expect(key).toBeDefined();
+  return key;
+}
 
 async function addressOf(type: 'qemu' | 'lxc', vmid: number): Promise<string> {
   const path = `${lab.node.path}/${type}/${vmid}/addresses`;
