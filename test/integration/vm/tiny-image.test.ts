@@ -3,6 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { inProject } from '../../../scripts/checkout.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { ensureTiny } from '../../support/images/built-in-image.ts';
 import { waitFor } from '../../support/node/wait.ts';
@@ -101,8 +102,10 @@ test('launches a container that takes the key, keeps its host key and shuts down
 test('finds the address of a guest that has sent no packet', async () => {
   await lab.run('ip', 'link', 'add', 'lan0', 'up', 'type', 'bridge');
   await cli('pct set 101 --net0 name=eth0,bridge=lan0,ip=manual');
-  await cli('pct exec 101 -- ip -4 address flush dev eth0');
-  await cli('pct exec 101 -- ip address add 192.168.7.50/24 dev eth0');
+  // LXC's control socket is abstract, so it exists only in the node's network namespace.
+  const pct = [`RYOKAN_DATA=${lab.node.dataDir}`, inProject('ryokan'), 'pct'];
+  for (const change of ['flush', 'add 192.168.7.50/24'])
+    await lab.run('env', ...pct, ...`exec 101 -- ip -4 address ${change} dev eth0`.split(' '));
   expect((await cli('list box')).stdout).toContain('root@192.168.7.50');
 });
 
