@@ -19,7 +19,7 @@ const nodeRows: readonly Row[] = [
   ['doctor', 'Lists the problems of all nodes'],
 ];
 
-const topics = ['image', 'sdn', 'port-forward', 'snapshot-job', 'import', 'cluster', 'log', 'lab'];
+const topics = ['cluster', 'image', 'import', 'lab', 'log', 'port-forward', 'sdn', 'snapshot-job'];
 const proxmoxCommands = ['qm', 'pct', 'vzdump', 'pvesm', 'pveum', 'pvecm', 'pvesh'];
 
 export const overviewCommands: readonly string[] = [
