@@ -24,6 +24,15 @@ export const wizardPages: readonly PageScenario[] = [
     path: '/datacenter/protection',
     act: async (page: Page) => {
       await page.locator('.ry-toolbar-actions .pf-m-primary').click();
+      await page.getByRole('dialog').waitFor();
+    },
+  },
+  {
+    name: 'protect-in-cluster',
+    mockOnly: true,
+    path: '/datacenter/protection',
+    act: async (page: Page) => {
+      await page.locator('.ry-toolbar-actions .pf-m-primary').click();
       await page.check('#protect-replica');
     },
   },
