@@ -9,6 +9,8 @@ import { basename } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { assertDiskIdle, DiskInUseError } from '../storage/deletion/disk-activity.ts';
+import { mayBelongToOtherHost } from '../storage/deletion/guest-volumes.ts';
 import type { Volume } from '../storage/manager.ts';
 import { locationId } from '../storage/storage-config.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -87,10 +89,13 @@ function rescanGuest(
         driver.config.referencesVolume(guest.file, volid) || !findOtherHolder(services, vmid, volid),
     );
     const distinct = await withoutAliases(driver, services, guest.file, free);
-    const refused = new Set<string>();
+    const added = distinct.filter(
+      ({ volid }) => isDisk(volid) && !driver.config.referencesVolume(guest.file, volid),
+    );
+    const refused = new Set(await disksOfOtherHosts(services, added, task));
     // A corrected size is a fact, but an added disk is a request, because attaching it later adds nothing.
-    for (const { volid, size } of dryrun ? [] : distinct) {
-      if (!isDisk(volid) || driver.config.referencesVolume(guest.file, volid)) continue;
+    for (const { volid, size } of dryrun ? [] : added) {
+      if (refused.has(volid)) continue;
       try {
         await reserveDiskSpace(services.store, vmid, size);
         await recordVolumeSize(services, vmid, volid);
@@ -108,6 +113,38 @@ function rescanGuest(
     if (!dryrun && changes.length > 0)
       await writeGuest(services.store, guest, file, task.user, { recordsFact: true });
   });
+}
+
+/**
+ * Returns the disks that a guest with the same VMID may be using on another host. Once added, they would be removed with
+ * this guest. An idle disk looks like one that the user has copied to the storage, so it only gets a note.
+ */
+async function disksOfOtherHosts(
+  services: GuestServices,
+  volumes: readonly Volume[],
+  task: TaskContext,
+): Promise<string[]> {
+  const check = async ({ volid }: Volume) => {
+    if (!(await mayBelongToOtherHost(services, volid))) return [];
+    try {
+      await assertDiskIdle(services.storage, volid, task);
+    } catch (error) {
+      task.signal.throwIfAborted();
+      const reason =
+        error instanceof DiskInUseError
+          ? msg('reclaim.inUse')`It is in use by ${error.user}.`
+          : textOf(error);
+      task.warn(msg('guest.rescanNotAdded')`'${volid}' was not added: ${reason}`);
+      return volid;
+    }
+    task.log(
+      msg(
+        'guest.rescanUnknownOrigin',
+      )`'${volid}' is on a shared storage, and this node has no record of it. Make sure that it does not belong to another host before you remove it or the guest`,
+    );
+    return [];
+  };
+  return (await Promise.all(volumes.map(check))).flat();
 }
 
 /**
@@ -154,12 +191,15 @@ async function withoutAliases(
     const config = storage.config(storageId);
     // An image has a path only through the storages that use krbd.
     if (config.type === 'rbd') return `${locationId(config)}/${basename(name)}`;
-    const { capabilities } = await storage.driver(storageId);
-    return capabilities.localPath ? realpath(await storage.path(volid)) : volid;
+    const storageDriver = await storage.driver(storageId);
+    if (!storageDriver.capabilities.localPath) return volid;
+    // `storage.path` would activate the volume or change its owner, although it may belong to another host.
+    const path = storageDriver.path(name);
+    return realpath(path).catch(() => path);
   };
   const named = new Set(allProperties(file).flatMap((properties) => volumesIn(driver, properties)));
   const taken = new Set<string>();
-  // If a volume is missing, use its ID as its location. It has no path that another volume could share.
+  // If a storage is unavailable, use the ID as the location. It has no path that another volume could share.
   for (const volid of named) taken.add(await locationOf(volid).catch(() => volid));
   const remaining: Volume[] = [];
   for (const volume of volumes) {

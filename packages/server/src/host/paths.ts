@@ -22,6 +22,7 @@
  *     before-restore/         the node that `restore-node` has replaced
  *     inherited-volumes/      marks of the volumes that the original node had before `restore-node`
  *     bitmaps/                dirty bitmaps of stopped VMs; see guests/qemu/saved-bitmaps/
+ *     created-volumes/        marks of the volumes that this node has allocated on shared storages
  *     drivers/                external storage drivers
  *     health/                 open findings of the health checks, and their history
  *     outages/                guests that should run but do not; see guests/core/outages.ts

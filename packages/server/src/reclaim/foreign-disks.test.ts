@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { existsSync, utimesSync } from 'node:fs';
 import { appendFile, mkdir, mkdtemp, rm, utimes, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -20,12 +20,13 @@ import { markNodeRestored } from '../config-store/backup-files.ts';
 import { moveVolume } from '../guests/core/copy/move.ts';
 import type { CopyPlan } from '../guests/core/copy/volume-copy.ts';
 import { destroyGuest } from '../guests/core/destroy.ts';
-import { registerGuest, removeGuest } from '../guests/core/guest-store.ts';
+import { readGuest, registerGuest, removeGuest } from '../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../guests/core/removal.ts';
 import { setAsideVolume } from '../guests/core/set-aside.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { removeState } from '../guests/qemu/saved-state/volume.ts';
+import { rescanDisks } from '../guests/rescan.ts';
 import { assertAdoptable } from '../import/adopt/disk-checks.ts';
 import { testTask } from '../node/testing/services.ts';
 import { assertDiskIdle } from '../storage/deletion/disk-activity.ts';
@@ -194,15 +195,67 @@ test('refuses to destroy a guest while another host keeps writing to its disk', 
   await expect(destroy().finally(() => clearInterval(writer))).rejects.toThrow('has just written');
 });
 
+test('keeps an unreferenced shared disk that another host has written since the guest was created', async () => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await age();
+  const task = testTask({ warn: vi.fn() });
+  await destroy(task);
+  expect(existsSync(image)).toBe(true);
+  expect(task.warn).toHaveBeenCalledWith(expect.objectContaining({ id: 'guest.unknownSharedVolume' }));
+});
+
+async function allocateIdleDisk(): Promise<void> {
+  await rm(image);
+  expect(await bed.services.storage.allocate('nas', { vmid: 200, format: 'raw', size: 4096 })).toBe(volid);
+  await age();
+}
+
+test('removes an unreferenced shared disk that this node has allocated, but no later disk with its name', async () => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await allocateIdleDisk();
+  await destroy();
+  expect(existsSync(image)).toBe(false);
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await mkdir(dirname(image), { recursive: true });
+  await writeFile(image, Buffer.alloc(4096));
+  await age();
+  await destroy();
+  expect(existsSync(image)).toBe(true);
+});
+
 test('does not count an older shared disk as an unreferenced disk of a guest', async () => {
-  const { services } = bed;
+  await allocateIdleDisk();
   const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 60_000);
-  await registerGuest(services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
   later.mockRestore();
   const task = testTask({ warn: vi.fn() });
-  await destroyGuest(services, guestDrivers.qemu, 200, { unreferenced: true }, task);
+  await destroy(task);
   expect(task.warn).toHaveBeenCalledWith(expect.objectContaining({ id: 'guest.olderSharedVolume' }));
   expect(existsSync(image)).toBe(true);
+});
+
+async function unusedAfterRescan(task: TaskContext): Promise<string | undefined> {
+  await rescanDisks(guestDrivers.qemu, bed.services, {}, task);
+  return readGuest(bed.services.store, 'qemu', 'pve1', 200).file.properties.unused0;
+}
+
+test('does not add a shared disk in a rescan while another guest runs on it', async () => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await age();
+  await openWithoutLocks();
+  const warn = vi.fn();
+  const prepare = vi.spyOn(await bed.services.storage.driver('nas'), 'prepare');
+  expect(await unusedAfterRescan(testTask({ warn }))).toBeUndefined();
+  expect(prepare).not.toHaveBeenCalled();
+  expect(warn.mock.calls.join()).toContain('in use by qemu-io');
+});
+
+test('adds an idle shared disk in a rescan, and says that its origin is unknown', async () => {
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await age();
+  const task = testTask({ log: vi.fn() });
+  expect(await unusedAfterRescan(task)).toBe(volid);
+  expect(task.log).toHaveBeenCalledWith(expect.objectContaining({ id: 'guest.rescanUnknownOrigin' }));
 });
 
 test('offers the backups of its own deleted guest, but not those of another host', async () => {

@@ -23,10 +23,12 @@ import { DriverCache } from './activation/driver-cache.ts';
 import { StatusQueries } from './activation/status-queries.ts';
 import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
 import { FailedVerifications } from './datastore/failed-verifications.ts';
+import { mayHaveOtherHosts } from './deletion/disk-activity.ts';
 import { InheritedVolumes } from './deletion/inherited-volumes.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from './deletion/staged-volumes.ts';
+import { createdVolumes } from './deletion/volume-marks.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -201,11 +203,21 @@ class Manager implements StorageManager {
       driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
     );
     await new InheritedVolumes(this.paths).forget(volid);
+    await this.markCreated(storage, volid);
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
       await formatLuks(image, await keyFile(this, request.vmid), join(this.paths.root, 'run'));
     }
     return volid;
+  }
+
+  /** Never rejects, because a volume without the mark is merely treated with more care. */
+  private async markCreated(storage: string, volid: string): Promise<void> {
+    try {
+      if (await mayHaveOtherHosts(this.config(storage))) await createdVolumes(this.paths).add(volid);
+    } catch (error) {
+      this.log.warn({ volid, problem: messageOf(error) }, 'the origin of a new volume was not recorded');
+    }
   }
 
   async remove(volid: string, ground: VolumeDeletionGround): Promise<void> {
@@ -215,6 +227,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
+      await createdVolumes(this.paths).forget(volid);
       await new InheritedVolumes(this.paths).forget(volid);
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
@@ -286,6 +299,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     const base = formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
     await new InheritedVolumes(this.paths).noteRename(volid, base);
+    await createdVolumes(this.paths).forget(volid);
     return base;
   }
 
@@ -330,6 +344,7 @@ class Manager implements StorageManager {
       withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced, reserved })),
     );
     await new InheritedVolumes(this.paths).noteRename(volid, renamed);
+    await createdVolumes(this.paths).forget(volid);
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
     return renamed;

@@ -3,10 +3,9 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { nodeRestoredAt } from '../../config-store/backup-files.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
-import { keptForOriginal, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
+import { mayBelongToOriginal, mayBelongToOtherHost } from '../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
@@ -67,14 +66,17 @@ async function volumesToRemove(
   const volumes = new Set(driver.config.ownedVolumes(vmid, file));
   if (!unreferenced) return volumes;
   const createdMs = (await claimedSince(services.store, vmid)) ?? 0;
-  // The original node may have added disks to the guest after it saved its config.
-  const isInherited = createdMs <= (nodeRestoredAt(services.paths.root) ?? -1);
   for (const { volid, ctime = Infinity } of await volumesOfGuest(services, driver, vmid, task)) {
     if (volumes.has(volid)) continue;
     const other = findOtherHolder(services, vmid, volid);
     const config = services.storage.config(parseVolumeId(volid).storage);
     if (other) task.warn(reasonToKeep(volid, other));
-    else if (isInherited && (await mayHaveOtherHosts(config))) task.warn(keptForOriginal(volid));
+    else if (await mayBelongToOtherHost(services, volid))
+      task.warn(
+        msg(
+          'guest.unknownSharedVolume',
+        )`'${volid}' was kept, because this node has no record of it and it may belong to another host. To review it, run: pvesm reclaimable`,
+      );
     else if ((ctime + 1) * 1000 <= createdMs && (await mayHaveOtherHosts(config)))
       task.warn(
         msg(

@@ -119,13 +119,19 @@ export async function writeStamp(path: string, signal: AbortSignal): Promise<str
   return hash.digest('hex');
 }
 
-const inUseError = (volid: string, user: AnyText): RyokanError =>
-  new RyokanError(
-    'state',
-    msg(
-      'storage.diskHasUser',
-    )`'${volid}' was kept, because it is in use by ${user}. Stop that guest or program first.`,
-  );
+export class DiskInUseError extends RyokanError {
+  constructor(
+    volid: string,
+    readonly user: AnyText,
+  ) {
+    super(
+      'state',
+      msg(
+        'storage.diskHasUser',
+      )`'${volid}' was kept, because it is in use by ${user}. Stop that guest or program first.`,
+    );
+  }
+}
 
 /** Throws 'state' if anything has the disk open. */
 export async function assertNoDiskUser(storages: Storages, volid: string): Promise<DiskActivity> {
@@ -138,14 +144,14 @@ export async function assertNoDiskUser(storages: Storages, volid: string): Promi
     return !activity.user;
   };
   await waitUntil(isFree, briefUse);
-  if (activity.user) throw inUseError(volid, activity.user);
+  if (activity.user) throw new DiskInUseError(volid, activity.user);
   return activity;
 }
 
 /** Throws 'state' at any sign of a user. For a disk that may belong to another host. */
 export async function assertLongIdle(storages: Storages, volid: string): Promise<void> {
   const { lockHolder, lastWrite } = await assertNoDiskUser(storages, volid);
-  if (lockHolder) throw inUseError(volid, lockHolder);
+  if (lockHolder) throw new DiskInUseError(volid, lockHolder);
   if (isRecentWrite(lastWrite))
     throw new RyokanError(
       'state',
@@ -183,7 +189,7 @@ export async function assertDiskIdle(
     msg('storage.watchingDisk')`watching '${volid}' for ${watchSeconds} seconds for writes of other hosts`,
   );
   await watch();
-  if ((await stamp()) !== before) throw inUseError(volid, recentWriter());
+  if ((await stamp()) !== before) throw new DiskInUseError(volid, recentWriter());
 }
 
 const recentWriter = () => msg('storage.userWriter')`a host or program that has just written to it`;
@@ -225,6 +231,6 @@ export async function assertNoForeignUser(
     const user = isLockTelling
       ? await findRemoteUser(local.path)
       : writers.find((writer) => !isOwn(writer))?.name;
-    if (user) throw inUseError(volid, user);
+    if (user) throw new DiskInUseError(volid, user);
   }
 }

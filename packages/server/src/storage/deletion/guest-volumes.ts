@@ -6,6 +6,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import type { StorageManager } from '../manager.ts';
 import { assertNoForeignUser, mayHaveOtherHosts } from './disk-activity.ts';
 import { InheritedVolumes } from './inherited-volumes.ts';
+import { createdVolumes } from './volume-marks.ts';
 
 interface Services {
   readonly storage: StorageManager;
@@ -30,6 +31,12 @@ export async function mayBelongToOriginal({ storage, paths }: Services, volid: s
   if (!new InheritedVolumes(paths).has(volid)) return false;
   const exists = await storage.info(volid).then(() => true, falseIfMissing);
   return exists && mayHaveOtherHosts(storage.config(parseVolumeId(volid).storage));
+}
+
+/** For a volume that no config refers to. Returns true unless its storage is private or this node has allocated it. */
+export async function mayBelongToOtherHost(services: Services, volid: string): Promise<boolean> {
+  const config = services.storage.config(parseVolumeId(volid).storage);
+  return (await mayHaveOtherHosts(config)) && !createdVolumes(services.paths).has(volid);
 }
 
 export const keptForOriginal = (volid: string): Text =>

@@ -4,23 +4,16 @@
  * because a restored cluster member cannot change any config.
  */
 import { existsSync } from 'node:fs';
-import { mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { syncFolder, writeFileAtomic } from '../../host/files.ts';
-import { ownName, setAsideRecordId } from './set-aside-records.ts';
+import { syncFolder } from '../../host/files.ts';
+import { markName, VolumeMarks } from './volume-marks.ts';
 import { configLines } from './volume-users.ts';
 
-function markName(volid: string): string {
-  const colon = volid.indexOf(':');
-  return setAsideRecordId(volid.slice(0, colon), ownName(volid.slice(colon + 1)));
-}
-
-export class InheritedVolumes {
-  private readonly folder: string;
-
+export class InheritedVolumes extends VolumeMarks {
   constructor(private readonly paths: { readonly root: string }) {
-    this.folder = join(paths.root, 'inherited-volumes');
+    super(join(paths.root, 'inherited-volumes'));
   }
 
   /** Marks the volumes of all guests. Only the first call after `restore-node` has an effect. */
@@ -36,19 +29,7 @@ export class InheritedVolumes {
     await syncFolder(this.paths.root);
   }
 
-  has(volid: string): boolean {
-    return existsSync(this.pathOf(volid));
-  }
-
-  async forget(volid: string): Promise<void> {
-    if (this.has(volid)) await rm(this.pathOf(volid), { force: true });
-  }
-
   async noteRename(from: string, to: string): Promise<void> {
-    if (this.has(from)) await writeFileAtomic(this.pathOf(to), '');
-  }
-
-  private pathOf(volid: string): string {
-    return join(this.folder, markName(volid));
+    if (this.has(from)) await this.add(to);
   }
 }

@@ -39,6 +39,10 @@ export const reclaim = {
     'このノードは restore-node でリストアされており、元のノードがまだ使用している可能性があるため、「{0}」を残しました。使用していない場合は次を実行してください: pvesm free {1}',
   'guest.olderSharedVolume':
     '「{0}」はゲストより古く、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
+  'guest.rescanUnknownOrigin':
+    '「{0}」は共有ストレージにあり、このノードには記録がありません。このディスクやゲストを削除する前に、別のホストのものでないことを確認してください。',
+  'guest.unknownSharedVolume':
+    '「{0}」はこのノードに記録がなく、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
   'storage.diskHasUser':
     '「{0}」は {1} が使用中のため残しました。先にそのゲストまたはプログラムを停止してください。',
   'storage.diskWrittenRecently':

@@ -1,0 +1,39 @@
+/** A set of volumes that only this node knows, stored as empty files in a directory of the data folder. */
+import { existsSync } from 'node:fs';
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { writeFileAtomic } from '../../host/files.ts';
+import { ownName, setAsideRecordId } from './set-aside-records.ts';
+
+export function markName(volid: string): string {
+  const colon = volid.indexOf(':');
+  return setAsideRecordId(volid.slice(0, colon), ownName(volid.slice(colon + 1)));
+}
+
+export class VolumeMarks {
+  constructor(protected readonly folder: string) {}
+
+  has(volid: string): boolean {
+    return existsSync(this.pathOf(volid));
+  }
+
+  async add(volid: string): Promise<void> {
+    await mkdir(this.folder, { recursive: true });
+    await writeFileAtomic(this.pathOf(volid), '');
+  }
+
+  async forget(volid: string): Promise<void> {
+    if (this.has(volid)) await rm(this.pathOf(volid), { force: true });
+  }
+
+  private pathOf(volid: string): string {
+    return join(this.folder, markName(volid));
+  }
+}
+
+/**
+ * The volumes that this node has allocated on storages that other hosts may use. Nothing else shows the origin of a volume
+ * that no config refers to: another host can have the same VMID, and the time of a file is that of its last write.
+ */
+export const createdVolumes = (paths: { readonly root: string }): VolumeMarks =>
+  new VolumeMarks(join(paths.root, 'created-volumes'));
