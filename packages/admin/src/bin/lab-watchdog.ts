@@ -6,6 +6,7 @@
  */
 import { rmSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
+import { isAlive } from '@ryokan/server/host/process/procfs.ts';
 import { LabNode, watchdogOf } from '../lab/lab-cluster.ts';
 import { Machine } from '../lab/lab-machine.ts';
 
@@ -13,12 +14,20 @@ const [, , folder = '', name = ''] = process.argv;
 // Do not use `LabCluster` here, because it only knows about nodes that have been started at least once.
 const node = new LabNode(name, folder, new Machine('switch', folder));
 
+/** A node that is switched on again has a new init process and a new watchdog, perhaps before this one notices. */
+const init = new Machine(name, folder).process;
+
 /** Timeout in ms, or 0 while the watchdog is disarmed. */
 let timeout = 0;
 let lastKeepalive = 0;
 let isResetting = false;
 
+function exitIfPoweredOff(): void {
+  if (!isResetting && !(init && isAlive(init.pid, init.startTime))) process.exit(0);
+}
+
 async function reset(): Promise<void> {
+  exitIfPoweredOff();
   if (isResetting) return;
   isResetting = true;
   await node.cutPower();
@@ -46,5 +55,5 @@ createServer(handleConnection).listen(path, () => process.send?.('ready', () => 
 
 setInterval(() => {
   if (timeout > 0 && performance.now() - lastKeepalive > timeout) void reset();
-  else if (!isResetting && !node.isOn) process.exit(0);
+  else exitIfPoweredOff();
 }, 100);
