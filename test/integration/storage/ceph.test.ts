@@ -74,6 +74,17 @@ it('stores the data of a linked clone in the data pool and measures a single ima
   await expect(createDriver({ pool: 'typo' }).info(base)).rejects.toThrow(/pool 'typo'/);
 });
 
+it('uses a new pool before a manager has reported it, and names a data pool that is missing', async () => {
+  onTestFinished(cluster.pauseManager());
+  await cluster.ceph('osd', 'pool', 'create', 'fresh', '1');
+  expect(await cluster.ceph('df')).not.toContain('fresh');
+  const driver = createDriver({ 'data-pool': 'fresh' });
+  await driver.activate();
+  expect((await driver.status()).available).toBeGreaterThan(1024 * mib);
+  await driver.remove(await driver.allocate({ vmid: 115, format: 'raw', size: 4 * mib }));
+  await expect(createDriver({ 'data-pool': 'typo' }).status()).rejects.toThrow(/no pool 'typo'/);
+});
+
 it('lists a new image once if a half-removed image has the same name', async () => {
   const driver = createDriver();
   await driver.activate();

@@ -185,6 +185,13 @@ paxos_propose_interval = 0.1
     await waitFor(isActive, { timeout: 120, every: 1000, what: 'an active metadata server' });
   }
 
+  /** Stops the manager's reports to the monitor, until the returned function is called. */
+  pauseManager(): () => void {
+    const manager = this.daemons.find(({ spawnargs }) => spawnargs.includes('ceph-mgr'));
+    manager?.kill('SIGSTOP');
+    return () => void manager?.kill('SIGCONT');
+  }
+
   async ceph(...args: readonly string[]): Promise<string> {
     const access = ['--conf', join(this.folder, 'ceph.conf'), '--connect-timeout', '5'];
     return (await run(...this.inNetwork('ceph', [...access, ...args]), { timeout: 30_000 })).stdout;

@@ -8,9 +8,8 @@ import {
 } from '@ryokan/api/methods/ceph/pools.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { waitUntil } from '../../util/wait-until.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
-import { type CephOptions, cephChange, cephQuery, changeTimeoutMs } from '../command.ts';
+import { type CephOptions, cephChange, changeTimeoutMs } from '../command.ts';
 import type { CephConf } from '../config/ceph-conf.ts';
 import { requireCeph } from '../config/local-files.ts';
 import { withCephLock } from '../lock.ts';
@@ -31,7 +30,7 @@ import {
   readConfigDatabase,
   readCrush,
 } from './placement.ts';
-import { hasFlag, type Pool, type PoolUsage, readPools, requirePool } from './read.ts';
+import { hasFlag, type Pool, readPools, requirePool } from './read.ts';
 import {
   applySettings,
   type PoolSettings,
@@ -40,7 +39,7 @@ import {
   warnIfBlocking,
 } from './settings.ts';
 import { addStorage, assertCanAddStorage } from './storages.ts';
-import { changePolling, inTask } from './waiting.ts';
+import { inTask } from './waiting.ts';
 
 export interface PoolRequest extends Omit<ParamsOf<typeof cephPoolCreate>, 'node'> {
   /** Completes the work of an interrupted task, instead of refusing a pool that exists. */
@@ -162,11 +161,6 @@ export function createPool(services: CephServices, task: CephTask, request: Pool
     warnIfBlocking(task, request.name, settings.size, settings.min_size);
     await withNewPools(task, pools, existing);
     if (!addsStorage(request)) return;
-    // The storage reads its status from `ceph df`, which lists a pool only after the manager has reported it.
-    await waitUntil(async () => {
-      const usage = await cephQuery<PoolUsage>(['df'], inTask(task));
-      return pools.every(({ name }) => usage.pools.some((row) => row.name === name));
-    }, changePolling(task));
     await addStorage(services, task, 'rbd', request.name, storage).catch((cause: unknown) => {
       throw storageNotAdded(request.name, cause);
     });

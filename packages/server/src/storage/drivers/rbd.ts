@@ -4,7 +4,6 @@
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import type {
   DriverHost,
@@ -18,6 +17,7 @@ import type {
 import { imageInUseError } from '../errors.ts';
 import { isOn } from '../storage-config.ts';
 import { CephClient } from '../tools/ceph.ts';
+import { readPoolStatus } from '../tools/ceph-pool-status.ts';
 import {
   createFlatDriver,
   type FlatBackend,
@@ -73,11 +73,6 @@ interface TrashRow {
   readonly source: string;
   /** Local time in the format of ctime(3). */
   readonly deleted_at: string;
-}
-
-interface PoolRow {
-  readonly name: string;
-  readonly stats: { readonly stored: number; readonly max_avail: number; readonly quota_bytes?: number };
 }
 
 const volumeOf = (file: string, { size, parent }: ImageInfo, used: number): FlatVolume => ({
@@ -141,17 +136,8 @@ class CephPool implements FlatBackend {
     if (this.usesKrbd) await this.mappings.identifyCluster();
   }
 
-  async status(): Promise<StorageStatus> {
-    const text = await this.client.run('ceph', ['df', 'detail', '--format', 'json']);
-    const { pools } = JSON.parse(text) as { pools: readonly PoolRow[] };
-    const row = pools.find(({ name }) => name === (this.properties['data-pool'] ?? this.pool));
-    if (!row) {
-      throw new RyokanError('state', msg('storage.noCephPool')`The Ceph cluster has no pool '${this.pool}'.`);
-    }
-    const { stored: used, max_avail: free, quota_bytes: quota } = row.stats;
-    // Ceph blocks all writes to a pool that has reached its quota, but `max_avail` ignores the quota.
-    const available = quota ? Math.max(0, Math.min(free, quota - used)) : free;
-    return { total: used + available, used, available, active: true };
+  status(): Promise<StorageStatus> {
+    return readPoolStatus(this.client, this.properties['data-pool'] ?? this.pool);
   }
 
   /** The monitors alone respond to `ceph df`, but the names of the images are stored on the OSDs. */
