@@ -108,6 +108,9 @@ function templateOffers(services: GuestServices, caller: Caller): Offer[] {
   });
 }
 
+const isOnOtherNode = ({ settings }: GuestServices, { source }: Offer): boolean =>
+  source.kind === 'template' && source.node !== settings.node;
+
 /** Templates named `tiny` could be launched by that name before the built-in image existed, so they keep it. */
 function templatesNamedTiny(services: GuestServices, caller: Caller, container: boolean): Offer[] {
   const image = container ? undefined : cloudImage(services.store, tinyId);
@@ -131,9 +134,7 @@ export async function listOffers(
       return [];
     }
   });
-  const templates = templateOffers(services, caller).filter(
-    ({ source }) => source.kind === 'template' && source.node === services.settings.node,
-  );
+  const templates = templateOffers(services, caller).filter((offer) => !isOnOtherNode(services, offer));
   return {
     offers: [
       ...cloud,
@@ -175,7 +176,10 @@ export async function requireOffer(
     return (await uploadOffers(services, caller, problems)).filter((upload) => isUploadNamed(upload, name));
   };
   const namesakes = request.image === tinyId ? templatesNamedTiny(services, caller, container) : [];
-  const found = namesakes.length > 0 ? namesakes : await find();
+  const matches = namesakes.length > 0 ? namesakes : await find();
+  // Nodes without shared storage often have a copy of a template each, under the same name.
+  const local = matches.filter((match) => !isOnOtherNode(services, match));
+  const found = local.length > 0 ? local : matches;
   const [offer] = found;
   if (!offer)
     throw new ParameterError({

@@ -35,3 +35,32 @@ it('suggests --display-name only for a name outside ASCII', async () => {
   expect((await refusedLaunch('debian-13', '経理', errors)).err).toContain('--display-name');
   expect((await refusedLaunch('debian-13', 'a_b', errors)).err).not.toContain('--display-name');
 });
+
+async function launchOfRemoteTemplate(...options: string[]) {
+  const home = mkdtempSync(join(tmpdir(), 'ryokan-launch-'));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  const guests = [
+    { type: 'qemu', vmid: 100, node: 'pve3', name: 'golden' },
+    { type: 'qemu', vmid: 101, node: 'pve2', name: 'golden', template: 1 },
+  ];
+  daemon.handle = ({ verb, path }) => {
+    if (verb === 'GET') return { body: { data: path === '/cluster/resources' ? guests : [] } };
+    if (path === '/nodes/pve2/launch') return { body: { data: 'UPID:pve2' } };
+    return { status: 400, body: { data: null, errors: { node: "The template is on node 'pve2'." } } };
+  };
+  return runTest(['ryokan', 'launch', 'golden', 'web', '--detach', ...options], {
+    socket: daemon.socket,
+    manifest: () => manifest,
+    env: { HOME: home, RYOKAN_DATA: '/data' },
+  });
+}
+
+it('launches a template on the node that has it', async () => {
+  expect(await launchOfRemoteTemplate()).toMatchObject({ code: 0, out: 'UPID:pve2\n' });
+});
+
+it('does not leave the node that the user has chosen', async () => {
+  const { code, err } = await launchOfRemoteTemplate('--node', 'pve1');
+  expect(code).toBe(255);
+  expect(err).toContain("is on node 'pve2'");
+});

@@ -11,6 +11,7 @@ import { type LocalCommand, singleParam, specOf } from '../../local-command.ts';
 import { readParams } from '../../run-method.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport } from '../../task-follow.ts';
+import { listGuests, matchingGuests } from '../everyday/find-guest.ts';
 import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
 import { printRows } from '../template-commands.ts';
 import { imageSaveCommand } from './image-save.ts';
@@ -18,13 +19,39 @@ import { sizeIn } from './launch-sizes.ts';
 
 const defaultWaitSeconds = 600;
 
-const launchPath = (session: Session, parsed: ParsedArguments): string =>
-  `/nodes/${encodeURIComponent(singleParam(parsed, 'node') ?? session.localNode)}/launch`;
+const launchPath = (node: string): string => `/nodes/${encodeURIComponent(node)}/launch`;
 
 /** Rejects if the launch would be refused for another reason than the missing key. */
 async function assertLaunchable({ api }: Session, path: string, params: ParamValues): Promise<void> {
   await api.call('POST', path, { ...params, 'dry-run': '1' }).catch((error: unknown) => {
     if (!(error instanceof ApiError && 'ssh-public-keys' in error.errors)) throw error;
+  });
+}
+
+/** Returns the node of the template `image` if the local node has refused the launch because it lacks that template. */
+async function nodeOfTemplate(
+  session: Session,
+  image: string,
+  refusal: unknown,
+): Promise<string | undefined> {
+  if (!(refusal instanceof ApiError && 'node' in refusal.errors)) return undefined;
+  return matchingGuests(await listGuests(session), image).find(({ template }) => template)?.node;
+}
+
+/** Starts the task, and returns the path of the launch on the node that runs it. Without `node`, it follows a template. */
+async function startLaunch(session: Session, node: string | undefined, params: ParamValues) {
+  const startOn = async (target: string) => {
+    const path = launchPath(target);
+    const check = () => assertLaunchable(session, path, params);
+    params['ssh-public-keys'] ??= (await defaultKeys(session, check)).join('\n');
+    return { path, upid: String((await session.api.call('POST', path, params)).data) };
+  };
+  if (node !== undefined) return startOn(node);
+  return startOn(session.localNode).catch(async (error: unknown) => {
+    const owner = await nodeOfTemplate(session, String(params.image), error);
+    if (owner === undefined) throw error;
+    if (!session.output.quiet) session.system.err(`Launching on ${owner}, which has the template.\n`);
+    return startOn(owner);
   });
 }
 
@@ -81,10 +108,7 @@ const launch: LocalCommand = {
     if (!/^\d+$/.test(String(timeout)))
       throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, 'ryokan launch');
     const note = output.quiet ? () => {} : system.err;
-    const path = launchPath(session, parsed);
-    const check = () => assertLaunchable(session, path, params);
-    params['ssh-public-keys'] ??= (await defaultKeys(session, check)).join('\n');
-    const upid = String((await session.api.call('POST', path, params)).data);
+    const { path, upid } = await startLaunch(session, singleParam(parsed, 'node'), params);
     if (session.rawOptions.detach === '1') {
       system.out(`${upid}\n`);
       return exitCode.ok;
@@ -104,7 +128,11 @@ const list: LocalCommand = {
   paramHelp: {},
   plain: true,
   async run(session, parsed) {
-    const { data } = await session.api.call('GET', launchPath(session, parsed), {});
+    const { data } = await session.api.call(
+      'GET',
+      launchPath(singleParam(parsed, 'node') ?? session.localNode),
+      {},
+    );
     const { images, problems } = data as ResultOf<typeof launchOptions>;
     for (const { message } of problems) session.system.err(`${message}\n`);
     return printRows(session, images, ['IMAGE', 'TYPE', 'CACHED', 'SOURCE', 'DESCRIPTION'], (row) => [

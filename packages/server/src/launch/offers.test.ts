@@ -1,0 +1,31 @@
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { expect, test } from 'vitest';
+import type { Caller } from '../access/caller.ts';
+import { registerGuest } from '../guests/core/guest-store.ts';
+import { testServices } from '../node/testing/services.ts';
+import { requireOffer } from './offers.ts';
+
+/** Launches `golden` on pve1, with one template of that name for each of the nodes. The VMIDs start at 900. */
+async function offerAmong(...nodes: string[]) {
+  const services = testServices({ storage: { configs: () => [] } });
+  for (const [index, node] of nodes.entries())
+    await registerGuest(services.store, 'qemu', node, 900 + index, 'name: golden\ntemplate: 1\n', 'root@pam');
+  const caller = partial<Caller>({ can: () => true });
+  return requireOffer(services, caller, { node: 'pve1', image: 'golden', name: 'web' });
+}
+
+test("chooses the node's own template among those with the same name", async () => {
+  expect((await offerAmong('pve2', 'pve1', 'pve3')).image).toBe('901');
+});
+
+test("lists the node's own templates if several of them have the name", async () => {
+  await expect(offerAmong('pve1', 'pve2', 'pve1')).rejects.toMatchObject({
+    errors: { image: expect.stringContaining('VMIDs 900, 902.') },
+  });
+});
+
+test('names the node of a template that is only elsewhere', async () => {
+  await expect(offerAmong('pve2')).rejects.toMatchObject({
+    errors: { node: expect.stringContaining("on node 'pve2'") },
+  });
+});
