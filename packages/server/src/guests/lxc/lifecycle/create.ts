@@ -28,7 +28,7 @@ import { ContainerTree } from '../setup/tree.ts';
 import type { ContainerProgram } from '../template/oci-program.ts';
 import { unpackTemplate } from '../template/unpack.ts';
 import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
-import { containerVolumes, flushVolumes, withVolumes } from '../volumes/task-mount.ts';
+import { containerVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { assertRootHasFiles, discardUnpackedRoot } from './host-root.ts';
@@ -180,8 +180,7 @@ async function populateVolumes(
       onProgress: (fraction) => context.progress?.(fraction, msg('lxc.extracting')`extracting`),
       log: (line) => context.log(line),
     });
-    // A restore may remove the replaced volumes next, so the files must be on disk.
-    if (restores) return flushVolumes(root);
+    if (restores) return;
     if (program) applyImageProgram(values, program);
     const tree = new ContainerTree(root, ids);
     const found = detectSystem(tree);

@@ -1,10 +1,11 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { type DataPaths, dataPaths } from '../../../host/paths.ts';
+import { run } from '../../../host/process/exec.ts';
 import { testServices } from '../../../node/testing/services.ts';
-import { containerVolumes, mountVolumes, unmountAll } from './task-mount.ts';
+import { containerVolumes, mountVolumes, unmountAll, withMounted } from './task-mount.ts';
 
 describe.skipIf(process.getuid?.() !== 0)('a mount point that has no directory in a read-only root', () => {
   let folder: string;
@@ -39,5 +40,36 @@ describe.skipIf(process.getuid?.() !== 0)('a mount point that has no directory i
   test('is refused if it would hide files of the root', async () => {
     await writeFile(join(folder, 'rootfs/srv/covered'), '');
     await expect(mount()).rejects.toThrow("mode 'stop'");
+  });
+});
+
+describe.skipIf(process.getuid?.() !== 0)('a sparse image on a storage of 8 MiB', () => {
+  async function writeToImage(sizeMiB: number): Promise<void> {
+    const folder = await mkdtemp(join(tmpdir(), 'ryokan-mount-'));
+    const [storage, image] = [join(folder, 'storage'), join(folder, 'storage/disk.raw')];
+    await mkdir(storage);
+    await run('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'tmpfs', storage]);
+    onTestFinished(async () => {
+      // The kernel releases the loop device in the background.
+      await run('umount', ['--lazy', storage]);
+      await rm(folder, { recursive: true });
+    });
+    await run('mke2fs', ['-q', '-t', 'ext4', image, '64M']);
+    const paths = dataPaths(join(folder, 'node'));
+    const services = testServices({ paths, storage: { configs: () => [], path: async () => image } });
+    await withMounted(
+      { services, vmid: 100, ids: [] },
+      { rootfs: 'local:100/disk.raw' },
+      { undo() {} },
+      (root) => writeFile(join(root, 'data'), Buffer.alloc(sizeMiB * 1024 ** 2, 1)),
+    );
+  }
+
+  test('accepts files that fit on the storage', async () => {
+    await expect(writeToImage(1)).resolves.toBeUndefined();
+  });
+
+  test('reports files that fit only into the image', async () => {
+    await expect(writeToImage(16)).rejects.toThrow('The files of CT 100 could not be written');
   });
 });

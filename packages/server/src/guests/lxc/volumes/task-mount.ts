@@ -2,7 +2,7 @@
 
 import { mkdir, rmdir } from 'node:fs/promises';
 import { posix } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
@@ -49,7 +49,7 @@ export function containerVolumes(
 /**
  * Mounts the root file system and the mount point volumes, calls `work` with the root path, and always
  * unmounts them afterward. Host directories are not mounted, because they do not belong to the container and
- * must not be populated.
+ * must not be populated. Rejects if what `work` has written does not reach the storage.
  */
 export async function withMounted<T>(
   owner: VolumeOwner,
@@ -67,6 +67,28 @@ export async function withVolumes<T>(
   context: Pick<ChangeContext, 'undo'>,
   work: (root: string) => Promise<T>,
 ): Promise<T> {
+  return whileMounted(owner, volumes, context, async (root) => {
+    const result = await work(root);
+    // An image on a full storage accepts all writes, and loses them when the kernel writes them back.
+    await flushVolumes(root).catch((cause: unknown) => {
+      throw new RyokanError(
+        'failed',
+        msg(
+          'lxc.flushFailed',
+        )`The files of CT ${owner.vmid} could not be written. Check that its storage works and has free space (${textOf(cause)}).`,
+        { cause },
+      );
+    });
+    return result;
+  });
+}
+
+async function whileMounted<T>(
+  owner: VolumeOwner,
+  volumes: readonly ContainerVolume[],
+  context: Pick<ChangeContext, 'undo'>,
+  work: (root: string) => Promise<T>,
+): Promise<T> {
   try {
     return await work(await mountVolumes(owner, volumes, context));
   } finally {
@@ -74,7 +96,7 @@ export async function withVolumes<T>(
   }
 }
 
-/** Like `withMounted`, but for a single volume. */
+/** Mounts a single volume for work that writes no files, such as a trim, which must also succeed on a full storage. */
 export async function withVolume<T>(
   owner: VolumeOwner,
   { key, value }: ContainerVolume,
@@ -82,7 +104,7 @@ export async function withVolume<T>(
   work: (path: string) => Promise<T>,
 ): Promise<T> {
   const { mp: _mp, ...alone } = value;
-  return withVolumes(owner, [{ key, value: alone }], context, work);
+  return whileMounted(owner, [{ key, value: alone }], context, work);
 }
 
 /** Returns the mount(8) arguments that mount a volume on `target`. */

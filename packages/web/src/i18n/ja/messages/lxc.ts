@@ -60,6 +60,8 @@ export const lxc = {
   'lxc.startTemplate':
     'テンプレートは起動できません。CT {0} をクローンして、そのクローンを起動してください。',
   'lxc.alreadyRunning': 'CT {0} はすでに実行中です。',
+  'lxc.flushFailed':
+    'CT {0} のファイルを書き込めませんでした。ストレージが正常で、空き容量があることを確認してください ({1})。',
   'lxc.unmountFailed': '「{0}」をアンマウントできませんでした。使用中のプログラムがないか確認してください。',
   'lxc.imageUnusable': 'イメージ「{0}」を展開できません: {1}',
   'lxc.imageTooLarge': 'コンテナのディスクが小さすぎて、イメージ「{0}」を展開できません。',
