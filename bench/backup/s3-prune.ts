@@ -126,7 +126,7 @@ async function writeBackups(client: ObjectStore, guests: number): Promise<void> 
   await mapConcurrent(guests * backupsPerGuest, 8, async (number) => {
     const [vmid, time] = [100 + (number % guests), 1_700_000_000 + number * 60];
     // `begin` would list all backups of the guest each time.
-    const backup = new NewBucketBackup(store, { type: 'vm', vmid, time }, undefined, options);
+    const backup = new NewBucketBackup(store, { type: 'vm', vmid, time }, [], options);
     await store.put(`${backup.name}/.begun`, Buffer.alloc(0));
     await backup.addBlob('qemu-server.conf', Buffer.from(`name: vm${vmid}\n`));
     const index = new FixedIndex(512);

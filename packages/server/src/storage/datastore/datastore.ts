@@ -86,6 +86,8 @@ export interface NewBackupRequest {
   readonly time: number;
   /** Set for a copy. Its time only moves ahead if its name is taken, or if the server insists. */
   readonly keepsTime?: boolean;
+  /** Tests whether this very guest has made an earlier backup. A backup server always builds on the newest. */
+  readonly isOwn?: (name: string) => Promise<boolean>;
   /** Wraps the writes of a datastore in a directory. */
   readonly guard?: WriteGuard;
   /** Backups of any guest that failed a verification which the datastore itself could not record. */

@@ -5,6 +5,7 @@ import { chown, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode, makeFolders, syncFolder, writeFileAtomic } from '../../host/files.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import { chooseBase } from './base-backup.ts';
 import { encodeBlob } from './blob.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
@@ -89,22 +90,25 @@ export class FolderDatastore implements Datastore {
     this.assertMounted = assertMounted;
   }
 
-  async begin(
-    { type, vmid, time, keepsTime, guard }: NewBackupRequest,
-    onName?: (name: string) => void,
-  ): Promise<NewFolderBackup> {
+  async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewFolderBackup> {
+    const { type, vmid, time, keepsTime, guard } = request;
     const { place: root } = this;
     const group = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type);
     // Keep timestamps increasing even if the clock has been set back.
     const last = group.at(-1);
     const earliest = { type, vmid, time: keepsTime ? time : Math.max(time, (last?.time ?? 0) + 1) };
+    const baseName = await chooseBase(
+      group.map(({ name }) => name),
+      request,
+    );
+    const base = group.find(({ name }) => name === baseName);
     const taken = new Set(await snapshotFolders(root, vmid));
     for (;;) {
       const store = new ChunkStore(root, this.keys.key, async (bytes, write) => {
         await this.assertMounted?.();
         return guard ? guard(bytes, write) : write();
       });
-      const backup = new NewFolderBackup(store, withFreeName(earliest, taken), last, this.immutableDays);
+      const backup = new NewFolderBackup(store, withFreeName(earliest, taken), base, this.immutableDays);
       onName?.(backup.name);
       if (await store.guard(0, () => backup.makeFolder())) return backup;
       taken.add(backup.name);

@@ -2,6 +2,7 @@
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
+import { currentIdentity, isSameGuest } from '../../../guests/core/identity.ts';
 import { reuseFreedMemory } from '../../../host/native/allocator.ts';
 import { withDiskPriority } from '../../../host/process/ionice.ts';
 import type { Datastore } from '../../../storage/datastore/datastore.ts';
@@ -11,6 +12,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { beginSnapshot } from '../../core/new-backup.ts';
 import { storageFull } from '../../core/space/target-space.ts';
 import type { WriteRequest } from '../../core/strategy.ts';
+import { readBackupIdentity } from '../../keep/backup-identity.ts';
 import { backupStrategies } from '../../strategies.ts';
 
 /** Returns the volume ID of the backup. */
@@ -24,12 +26,21 @@ export async function writeSnapshot(
   const { vmid, driver } = request.guest;
   const time = Math.floor(request.begin.getTime() / 1000);
   const { writer } = backupStrategies[driver.type];
+  const present = currentIdentity(services.store, vmid);
+  const isOwn = async (name: string) => {
+    const saved = await readBackupIdentity(
+      services.storage,
+      formatVolumeId(storage, `backup/${name}`),
+      task.signal,
+    );
+    return !!saved && !!present && isSameGuest(saved, present) && saved.rtime === present.rtime;
+  };
   await reuseFreedMemory();
   const backup = await beginSnapshot(
     services,
     storage,
     datastore,
-    { type: writer.datastoreType, vmid, time },
+    { type: writer.datastoreType, vmid, time, isOwn },
     task,
   );
   try {

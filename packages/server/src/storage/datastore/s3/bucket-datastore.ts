@@ -110,7 +110,7 @@ export class BucketDatastore implements Datastore {
 
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewBackup> {
     let backup: NewBucketBackup | undefined;
-    return this.withLockRetry(request, async (assertHeld) => {
+    const started = await this.withLockRetry(request, async (assertHeld) => {
       if (!backup) {
         backup = await this.nextBackup(request);
         onName?.(backup.name);
@@ -126,15 +126,18 @@ export class BucketDatastore implements Datastore {
       }
       return backup;
     });
+    await started.chooseBase();
+    return started;
   }
 
   private async nextBackup(request: NewBackupRequest): Promise<NewBucketBackup> {
     const names = await this.listBackupFiles(`${request.type}/${request.vmid}/`);
-    const last = [...names].filter(([, files]) => files.has(manifestFile)).at(-1)?.[0];
+    const finished = [...names].filter(([, files]) => files.has(manifestFile)).map(([name]) => name);
+    const last = finished.at(-1);
     const time = request.keepsTime
       ? request.time
       : Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1);
-    return new NewBucketBackup(this, withFreeName({ ...request, time }, names), last, this.options);
+    return new NewBucketBackup(this, withFreeName({ ...request, time }, names), finished, this.options);
   }
 
   /** Writes the manifest of a running backup, unless garbage collection has discarded the backup as abandoned. */

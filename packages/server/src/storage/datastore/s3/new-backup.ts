@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { chooseBase } from '../base-backup.ts';
 import { encodeBlob } from '../blob.ts';
 import { vanishedChunk } from '../damage.ts';
 import type { NewBackup, NewBackupRequest, NewIndex } from '../datastore.ts';
@@ -47,6 +48,7 @@ export const nameTaken = (name: string): RyokanError =>
 
 export class NewBucketBackup implements NewBackup {
   hasFoundLoss = false;
+  lastName: string | undefined;
   readonly heartbeat = new Heartbeat((content) => this.store.put(`${this.name}/${heartbeatFile}`, content));
   private readonly id = randomBytes(16);
   private readonly files: ManifestEntry[] = [];
@@ -58,7 +60,7 @@ export class NewBucketBackup implements NewBackup {
   constructor(
     private readonly store: BucketDatastore,
     private readonly request: NewBackupRequest,
-    readonly lastName: string | undefined,
+    private readonly earlierNames: readonly string[],
     private readonly options: BucketOptions,
   ) {
     this.lookup = store.chunkLookup(request.signal);
@@ -74,6 +76,11 @@ export class NewBucketBackup implements NewBackup {
 
   get uuid(): string {
     return this.id.toString('hex');
+  }
+
+  /** This may read many backups, so the caller must not hold the lock of the bucket. */
+  async chooseBase(): Promise<void> {
+    this.lastName = await chooseBase(this.earlierNames, this.request);
   }
 
   async previous(filename: string): Promise<{ readonly file: Buffer; readonly uuid: string } | undefined> {
