@@ -97,11 +97,18 @@ async function assertTemplateNetworks(
   }
 }
 
-async function assertSpace({ storage }: GuestServices, plan: LaunchPlan): Promise<void> {
+/** The size of an image is unknown before its download. Assuming a large one avoids a needless refusal. */
+const largestCloudImageGiB = 10;
+
+export async function assertSpace({ storage }: GuestServices, plan: LaunchPlan): Promise<void> {
   if (plan.storage === undefined || plan.disk === undefined) return;
   const driver = await storage.driver(plan.storage);
   const { thin } = driver.capabilities;
   const status = await driver.status();
   const bytes = plan.disk * 1024 ** 3 * (thin ? 1 : plan.names.length);
   if (!canFitDisk(status, thin, bytes)) throw noSpace('the disk', plan.storage, bytes, status.available);
+  // Even on a thin storage, a VM's disk grows by at most the free space. That would fail only after the download.
+  const needsDownload = plan.offer.source.kind === 'cloud' && !plan.offer.cached;
+  if (needsDownload && (plan.disk - largestCloudImageGiB) * 1024 ** 3 > status.available)
+    throw noSpace('the disk', plan.storage, plan.disk * 1024 ** 3, status.available);
 }
