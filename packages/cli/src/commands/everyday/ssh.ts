@@ -1,5 +1,6 @@
 /** `ryokan ssh` runs the OpenSSH client with the address, login name and keys of a guest. */
 import type { AddressInfo, Server } from 'node:net';
+import { resolve } from 'node:path';
 import type { GuestConnection } from '@ryokan/api/methods/network/guest-connection.ts';
 import { ApiError, errorText, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
@@ -56,8 +57,16 @@ async function openRelay(session: Session, guest: GuestRow): Promise<Server> {
       },
     );
   });
-  await new Promise<void>((resolve, reject) => server.once('error', reject).listen(0, '127.0.0.1', resolve));
+  await new Promise<void>((done, reject) => server.once('error', reject).listen(0, '127.0.0.1', done));
   return server;
+}
+
+/**
+ * The node of a lab has its own network namespace, outside of which its private addresses lead elsewhere. The kernel
+ * lists only the Unix sockets of the reader's namespace.
+ */
+export function sharesNetworkWithNode({ system, dataDir }: Session): boolean {
+  return system.readText('/proc/net/unix')?.includes(` ${resolve(dataDir, 'run/daemon.sock')}\n`) === true;
 }
 
 function sshOptions(session: Session, guest: GuestRow, user: string | undefined): string[] {
@@ -106,7 +115,8 @@ export const sshCommand: LocalCommand = {
     if (address === undefined) throw new ApiError(500, `${guestLabel(guest)}: ${message} ${fallback}`);
     const user = singleParam(parsed, 'user') ?? typedUser ?? connection.user;
     const identity = singleParam(parsed, 'identity');
-    const needsRelay = connection.private === 1 && guest.node !== session.localNode;
+    const needsRelay =
+      connection.private === 1 && (guest.node !== session.localNode || !sharesNetworkWithNode(session));
     const relay = needsRelay ? await openRelay(session, guest) : undefined;
     try {
       const code = await runProgram('ssh', [
