@@ -26,6 +26,19 @@ export function expandAbbreviations(
   return expandCommandWords([group, ...words], commandNames(manifest), aliasNames(manifest)).slice(1);
 }
 
+/** Words that other tools use for the everyday commands. Their spelling is too different for `nearest`. */
+const synonyms = new Map([
+  ['ls', 'list'],
+  ['ps', 'list'],
+  ['rm', 'remove'],
+  ['delete', 'remove'],
+  ['destroy', 'remove'],
+  ['reboot', 'restart'],
+  ['shutdown', 'stop'],
+  ['create', 'launch'],
+  ['shell', 'ssh'],
+]);
+
 export function unknownCommand(system: System, group: string, words: readonly string[]): UsageError {
   const manifest = system.manifest();
   const names = new Set([
@@ -40,7 +53,9 @@ export function unknownCommand(system: System, group: string, words: readonly st
   for (const word of words.filter((typed) => !typed.startsWith('-'))) {
     if (below(`${known} ${word}`).length === 0) {
       const choices = new Set(below(known).flatMap((name) => name.slice(known.length + 1).split(' ', 1)));
-      const hints = nearest(word, [...choices]).map((choice) => `'${known} ${choice}'`);
+      const synonym = synonyms.get(word);
+      const meant = synonym && choices.has(synonym) ? [synonym] : nearest(word, [...choices]);
+      const hints = meant.map((choice) => `'${known} ${choice}'`);
       const hint =
         hints.length > 0 ? `did you mean ${hints.join(' or ')}?` : `'${known} help' lists the commands`;
       return new UsageError(`unknown command '${known} ${word}'; ${hint}`);

@@ -27,6 +27,8 @@ it.each([
   ['ryokan upp', 'ryokan up'],
   ['ryokan help statsu', 'ryokan status'],
   ['ryokan pvehs get', 'ryokan pvesh'],
+  ['ryokan rm web', 'ryokan remove'],
+  ['ryokan reboot web', 'ryokan restart'],
   ['qm dsik resize', 'qm disk'],
   ['qm disk reszie', 'qm disk resize'],
 ])('%s suggests %s', async (line, meant) => {
