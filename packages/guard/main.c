@@ -112,6 +112,9 @@ static bool must_reset;
 static bool must_hold;
 /* In phase FROZEN: whether all kills and the hold have taken effect. */
 static bool is_contained;
+/* Beginning and end of the last freeze, for the status. While it lasts, its end is the present. */
+static int64_t frozen_at;
+static int64_t frozen_until;
 static bool is_realtime;
 static bool is_locked;
 
@@ -386,6 +389,7 @@ static void expire(const char *reason, int64_t latest) {
     return;
   }
   phase = FROZEN;
+  frozen_at = frozen_until = now();
   reset_at = latest;
   is_contained = false;
   freeze_guests();
@@ -612,10 +616,10 @@ static void report(struct stream *client) {
   int64_t age = last_sent ? (now() - last_sent) / MILLISECOND : -1;
   answer(client,
          "{\"phase\":\"%s\",\"heartbeatAge\":%lld,\"guests\":%zu,\"watchdog\":\"%s\",\"timeout\":%d,\"problem\":\"%s\","
-         "\"resetLastTime\":%s,\"realtime\":%s,\"locked\":%s}\n",
+         "\"resetLastTime\":%s,\"realtime\":%s,\"locked\":%s,\"frozenAt\":%lld,\"frozenUntil\":%lld}\n",
          phase_names[phase], (long long)age, guest_count, watchdog.open ? watchdog.identity : "", watchdog.timeout,
          watchdog_problem, watchdog.caused_boot ? "true" : "false", is_realtime ? "true" : "false",
-         is_locked ? "true" : "false");
+         is_locked ? "true" : "false", (long long)(frozen_at / MILLISECOND), (long long)(frozen_until / MILLISECOND));
 }
 
 static void admit(struct stream *client, const char *word) {
@@ -749,6 +753,8 @@ static void check_timers(void) {
       expire("this machine was suspended", expires_at + watchdog.timeout * SECOND);
   }
   asleep = slept;
+  if (phase == FROZEN)
+    frozen_until = now();
   if (phase == ALIVE && now() >= expires_at)
     expire("heartbeats fail", expires_at + watchdog.timeout * SECOND);
   if (any_kill_pending() || phase == KILLING)

@@ -1,7 +1,24 @@
 /** Result schemas shared by several methods. */
-import { Bit, Bytes, Enum, Texts, Type } from './types.ts';
+import { Bit, Bytes, Enum, type Static, Texts, Type } from './types.ts';
 
 const Optional = Type.Optional;
+
+/** The fields that report a guest's freeze by HA. Its status stays `running`, and its HA state `started`. */
+export const haFreezeFields = {
+  'ha-frozen': Optional(Bit('1 while HA keeps the guest frozen, and 0 for a day after it has continued.')),
+  'ha-freeze-start': Optional(Type.Integer({ renderer: 'timestamp', description: 'When the freeze began.' })),
+  'ha-freeze-seconds': Optional(
+    Type.Integer({ renderer: 'duration', description: 'How long it has lasted.' }),
+  ),
+  'ha-freeze-reason': Optional(Type.String({ description: 'Why HA froze the guest.' })),
+};
+
+const HaFreeze = Type.Object(haFreezeFields);
+export type HaFreezeFields = Static<typeof HaFreeze>;
+
+/** Returns the freeze fields of a guest's row in `/cluster/resources`. */
+export const haFreezeOf = (row: HaFreezeFields = {}): HaFreezeFields =>
+  Object.fromEntries(Object.entries(row).filter(([key]) => key in haFreezeFields));
 
 /** Entry of /cluster/resources. Examples of `id`: `qemu/100`, `node/pve1`, `storage/pve1/local`. */
 export const Resource = Type.Object({
@@ -45,6 +62,7 @@ export const Resource = Type.Object({
   shared: Optional(Bit()),
   level: Optional(Type.String()),
   hastate: Optional(Type.String()),
+  ...haFreezeFields,
   'cgroup-mode': Optional(Type.Integer()),
   reason: Optional(
     Enum(['silent', 'stopped', 'stranger', 'refused', 'clock'], {

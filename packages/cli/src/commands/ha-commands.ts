@@ -4,6 +4,7 @@
  */
 import { ApiError, exitCode } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
+import { freezeLine } from '../output/freeze-text.ts';
 import { isRecord, machineReadableText, tableStyle } from '../output/render.ts';
 import { type Column, table } from '../output/table.ts';
 import { printable } from '../output/width.ts';
@@ -48,7 +49,13 @@ const statusCommand: LocalCommand = {
     const rows = Array.isArray(data) ? data.filter(isRecord) : [];
     const machine = await machineReadableText(rows, output.format, system.loadYaml);
     system.out(
-      machine ?? [...rows.map(statusLine), ...rows.map(warningLine), ...rows.map(maintenanceLine)].join(''),
+      machine ??
+        [
+          ...rows.map(statusLine),
+          ...rows.map((row) => freezeLine(row, text(row.sid), '')),
+          ...rows.map(warningLine),
+          ...rows.map(maintenanceLine),
+        ].join(''),
     );
     if (machine !== undefined || !output.verbose) return exitCode.ok;
     const all = await api.call('GET', '/cluster/ha/status/manager_status', {});

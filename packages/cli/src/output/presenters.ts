@@ -9,6 +9,7 @@ import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
 import { adoptionPlanText } from './adoption-presenter.ts';
 import { cleanableList } from './cleanup-presenter.ts';
+import { freezeLine } from './freeze-text.ts';
 import { missingDisksTable } from './missing-disks-presenter.ts';
 import { firewallStatus, networkStatus } from './network-presenters.ts';
 import { quotaTable } from './quota-presenter.ts';
@@ -150,6 +151,9 @@ const guestStatus: Presenter = (data, { session, method }) => {
       border: false,
       human: session.rawOptions['human-readable'] === '1',
     });
+  // Scripts compare the status line, and mail whatever else is printed. Only a terminal gets a past freeze.
+  if (data['ha-frozen'] === 1 || (data['ha-frozen'] === 0 && session.system.stderrIsTerminal))
+    session.system.err(freezeLine(data, `${data.type === 'lxc' ? 'CT' : 'VM'} ${text(data.vmid)}`));
   // Like Proxmox VE, `qm status` prints the run state of QEMU, such as `paused`.
   return `status: ${text(data.qmpstatus) || text(data.status)}\n`;
 };

@@ -97,6 +97,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const ha = createHighAvailability(core.services, {
     load: () => loadOf(live.resources.list()),
     onStates: (states) => live.resources.setHaStates(states),
+    onFreeze: (freeze) => live.resources.setFreeze(freeze),
     isOnline: (node) => peers.isOnline(node),
     hasQuorum: () => quorum.hadQuorum,
   });

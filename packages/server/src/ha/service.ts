@@ -5,11 +5,13 @@
 
 import { abandonFrozenGuests } from '../cluster/fencing/guard.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
+import { every, type Periodic } from '../host/every.ts';
 import { vmidOf } from './configuration.ts';
 import type { Ending, NodeLiveness } from './env.ts';
 import { setShuttingDown } from './kept-running.ts';
 import type { Load } from './placement/load.ts';
 import { ClusterEnv } from './runtime/cluster-env.ts';
+import { type Freeze, FreezeWatch, freezeCheckIntervalMs } from './runtime/freeze-watch.ts';
 import { HaLoop } from './runtime/loop.ts';
 import type { HaRuntimeServices } from './runtime/services.ts';
 import { cancelWatchdogTest, concludeWatchdogTest } from './runtime/watchdog-test.ts';
@@ -31,6 +33,8 @@ export interface HaSources {
   readonly load: () => Load;
   /** Receives the displayed state of each HA guest by VMID, initially and after every change. */
   readonly onStates: (states: ReadonlyMap<number, string>) => void;
+  /** Receives the current or last freeze of this node's guests, initially and after every change. */
+  readonly onFreeze: (freeze: Freeze) => void;
   /** Returns true if the given node is reachable. */
   readonly isOnline: (node: string) => boolean;
   readonly hasQuorum: () => boolean;
@@ -74,6 +78,16 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
     onChange: () => rounds.wake(),
   });
   const rounds = new HaLoop(env);
+  const freezes = new FreezeWatch({
+    services,
+    guard: () => env.protection.guard,
+    runningGuests: () =>
+      [...env.configuration().services.values()].flatMap(({ sid, state }) =>
+        state !== 'ignored' && env.isRunning(sid) ? sid : [],
+      ),
+    onChange: sources.onFreeze,
+  });
+  let freezeChecks: Periodic | undefined;
   let unwatchStates = () => {};
   let leavingSince: number | undefined;
   const publishStates = () => {
@@ -92,6 +106,9 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       await concludeWatchdogTest(services);
       env.open();
       rounds.open();
+      freezeChecks = every('the report of frozen guests', freezeCheckIntervalMs, () => freezes.check(), {
+        log: services.log,
+      });
       publishStates();
       unwatchStates = services.store.watch('ha/', publishStates);
     },
@@ -116,6 +133,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
     },
     async close() {
       unwatchStates();
+      await freezeChecks?.stop();
       await rounds.close();
       env.close();
       await cancelWatchdogTest(services.paths);

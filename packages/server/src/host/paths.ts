@@ -13,6 +13,7 @@
  *     renumbering.json        new addresses of the cluster members, until the cluster has recorded them
  *     paths-converted         exists once storage.cfg has relative paths; see storage/relative-paths.ts
  *     guest-known-hosts       SSH host keys of guests, which `ryokan ssh` has recorded
+ *     ha-freeze.json          the last freeze of the HA guests
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full
  *     reserve-start           8 MiB that are released when the node starts on a full disk

@@ -12,6 +12,8 @@ import type { Caller } from '../access/caller.ts';
 import type { GuestMonitor, RunningGuest } from '../guests/core/running-guests.ts';
 import type { GuestSummary } from '../guests/core/summary.ts';
 import type { GuestIndex } from '../guests/guest-index.ts';
+import { vmidOf } from '../ha/configuration.ts';
+import { type Freeze, freezeReason } from '../ha/runtime/freeze-watch.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
 import type { Sampler } from '../metrics/sampler.ts';
 import type { StorageSummary } from '../storage/manager.ts';
@@ -57,6 +59,9 @@ export class ResourceTable {
 
   /** HA state by VMID, for guests managed by HA. */
   private haStates: ReadonlyMap<number, string> = new Map();
+
+  /** The current or last freeze by HA, for each local guest that it concerns. */
+  private freezes: ReadonlyMap<number, Freeze> = new Map();
 
   /** Guest rows reported by the other nodes, by ID. */
   private readonly remoteGuests = new Map<string, ResourceRow>();
@@ -176,7 +181,10 @@ export class ResourceTable {
 
   private guestRow(guest: GuestSummary): ResourceRow {
     const pool = this.pools.get(guest.vmid);
-    const row = guest.node === this.sources.node ? guestRow(this.sources, guest) : this.remoteRow(guest);
+    const row =
+      guest.node === this.sources.node
+        ? guestRow(this.sources, guest, this.freezes.get(guest.vmid))
+        : this.remoteRow(guest);
     const hastate = this.haStates.get(guest.vmid);
     return {
       ...row,
@@ -212,6 +220,12 @@ export class ResourceTable {
     this.haStates = states;
     for (const vmid of new Set([...before.keys(), ...states.keys()]))
       if (before.get(vmid) !== states.get(vmid)) this.updateGuest(vmid);
+  }
+
+  setFreeze(freeze: Freeze): void {
+    const before = this.freezes;
+    this.freezes = new Map(freeze.guests.map((sid) => [vmidOf(sid), freeze]));
+    for (const vmid of new Set([...before.keys(), ...this.freezes.keys()])) this.updateGuest(vmid);
   }
 
   /** Refreshes the rows of this node and its running guests after a metrics sample. */
@@ -356,8 +370,17 @@ function isPaused({ watch, frozen }: RunningGuest): boolean {
   return powerState({ status: 'running', qmpstatus, frozen: frozen?.() === true }) === 'paused';
 }
 
-function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
+const pastFreezeShownSeconds = 24 * 3600;
+
+/** A past freeze is shown for a day, unless the guest has been started again since. */
+function isFreezeShown({ phase, start, seconds }: Freeze, { process }: RunningGuest): boolean {
+  const sinceEnd = Date.now() / 1000 - start - seconds;
+  return phase === 'frozen' || sinceEnd < Math.min(pastFreezeShownSeconds, uptimeOf(process, uptime()));
+}
+
+function guestRow(sources: ResourceSources, guest: GuestSummary, lastFreeze?: Freeze): ResourceRow {
   const running = sources.monitor().get(guest.vmid);
+  const freeze = running && lastFreeze && isFreezeShown(lastFreeze, running) ? lastFreeze : undefined;
   const warning = sources.monitor().warning(guest.vmid);
   const sample = sources.sampler().guest(guest.vmid);
   const ip = running && sources.address(guest.vmid);
@@ -389,6 +412,11 @@ function guestRow(sources: ResourceSources, guest: GuestSummary): ResourceRow {
     ...(guest.uid === undefined ? {} : { uid: guest.uid }),
     ...(guest.rtime === undefined ? {} : { rtime: guest.rtime }),
     ...(guest.lock === undefined ? {} : { lock: guest.lock }),
-    ...withTexts({ error: guest.error, warning }),
+    ...(freeze && {
+      'ha-frozen': freeze.phase === 'frozen' ? 1 : 0,
+      'ha-freeze-start': Math.round(freeze.start),
+      'ha-freeze-seconds': freeze.seconds,
+    }),
+    ...withTexts({ error: guest.error, warning, 'ha-freeze-reason': freeze && freezeReason(guest.node) }),
   };
 }

@@ -29,6 +29,7 @@ export function guestState(guest: Resource): GuestState {
 
 export type Condition =
   | PowerState
+  | 'frozen'
   | 'template'
   | 'online'
   | 'offline'
@@ -43,9 +44,9 @@ const haFailures = { error: 'state.failed.error', recovery: 'state.failed.recove
 export const haFailure = ({ hastate }: Resource) =>
   hastate === 'error' || hastate === 'recovery' ? haFailures[hastate] : undefined;
 
-/** Returns whether a guest has failed, reports a problem, or is in an unknown state. */
+/** Returns whether a guest has failed, is frozen, reports a problem, or is in an unknown state. */
 export const needsAttention = (guest: Resource): boolean =>
-  guest.warning !== undefined || ['error', 'failed', 'unknown'].includes(condition(guest));
+  guest.warning !== undefined || ['error', 'failed', 'frozen', 'unknown'].includes(condition(guest));
 
 export const hasFailed = (guest: Resource): boolean => ['error', 'failed'].includes(condition(guest));
 
@@ -53,6 +54,7 @@ export const hasFailed = (guest: Resource): boolean => ['error', 'failed'].inclu
 export function condition(row: Resource): Condition {
   if (row.error) return 'error';
   if (haFailure(row)) return 'failed';
+  if (row['ha-frozen']) return 'frozen';
   if (row.type === 'node')
     return row.status === 'online' ? 'online' : row.status === 'offline' ? 'offline' : 'unknown';
   if (row.type === 'storage')

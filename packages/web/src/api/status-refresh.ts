@@ -23,7 +23,7 @@ export function changesStatus(
   rows: readonly Resource[],
   changes: ReadonlyMap<string, ResourceChange>,
 ): boolean {
-  const fields = ['status', 'node', 'hastate', 'error', 'warning'] as const;
+  const fields = ['status', 'node', 'hastate', 'ha-frozen', 'error', 'warning'] as const;
   let unchanged = 0;
   for (const row of rows) {
     const change = changes.get(row.id);

@@ -15,7 +15,7 @@ import { noTrend, TrendCell } from './tables/trend-cell.tsx';
 /** Failed guests come first, then those with a warning, the running ones, and the rest. */
 function rankOf(guest: Guest): number {
   if (hasFailed(guest)) return 0;
-  if (guest.warning !== undefined) return 1;
+  if (guest.warning !== undefined || guest['ha-frozen']) return 1;
   return guest.status === 'stopped' ? 3 : 2;
 }
 

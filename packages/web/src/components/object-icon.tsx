@@ -20,6 +20,7 @@ import { Badge, type Tone } from './badge.tsx';
 const labels: Readonly<Record<Condition, PlainKey>> = {
   running: 'state.running',
   paused: 'state.paused',
+  frozen: 'state.frozen',
   stopped: 'state.stopped',
   hibernated: 'state.hibernated',
   unknown: 'state.unknown',
@@ -37,6 +38,7 @@ const tones: Readonly<Record<Condition, Tone>> = {
   online: 'good',
   available: 'quiet',
   paused: 'warn',
+  frozen: 'bad',
   hibernated: 'info',
   stopped: 'quiet',
   template: 'quiet',
@@ -63,6 +65,7 @@ const questionMark = (
 const inside: Readonly<Partial<Record<Condition, ReactNode>>> = {
   running: play,
   paused: bars,
+  frozen: bars,
   hibernated: moon,
   error: bang,
   failed: bang,
@@ -157,9 +160,10 @@ export function StateBadge({ row }: { row: Resource }) {
   const t = useT();
   const state = condition(row);
   const reason = offlineReason(row) ?? haFailure(row);
-  const problem = textIn(row, 'warning') ?? textIn(row, 'error');
+  const isFrozen = state === 'frozen';
+  const problem = textIn(row, isFrozen ? 'ha-freeze-reason' : 'warning') ?? textIn(row, 'error');
   const warning = problem === undefined ? reason && t(reason) : localized(problem);
-  const warns = row.warning !== undefined && !hasFailed(row);
+  const warns = row.warning !== undefined && !hasFailed(row) && !isFrozen;
   return (
     <Badge tone={warns ? 'warn' : state === 'available' ? 'good' : tones[state]} title={warning}>
       {t(labels[state])}

@@ -1,5 +1,6 @@
 /** API methods for the HA status, cluster-wide HA commands and simulations of what HA would do. */
 import { defineMethod } from '../../method.ts';
+import { haFreezeFields } from '../../schema/resource.ts';
 import { Bit, Enum, Format, Null, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
@@ -61,6 +62,7 @@ export const haStatus = defineMethod({
             'Seconds for which the resource still waits for its node, after an outage of the cluster or before it starts from a replica.',
         }),
       ),
+      ...haFreezeFields,
       'maintenance-blocker': Optional(
         Type.String({
           description: 'Reason why the resource cannot leave its node, which is in maintenance mode.',

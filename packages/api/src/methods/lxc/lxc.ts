@@ -2,6 +2,7 @@
 
 import { defineMethod } from '../../method.ts';
 import { lxcConfigFields, lxcCreateFields, lxcUpdateFields, lxcVolumeKeys } from '../../schema/lxc-config.ts';
+import { haFreezeFields } from '../../schema/resource.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Texts, Type } from '../../schema/types.ts';
 import { audit, guest, guestMethodParts, guestOnly } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
@@ -42,6 +43,7 @@ const status = {
   diskread: Optional(Bytes()),
   diskwrite: Optional(Bytes()),
   ...pressureFields,
+  ...haFreezeFields,
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   error: Optional(Type.String({ description: 'Why the configuration cannot be read.' })),

@@ -3,7 +3,7 @@
 import { defineMethod } from '../../method.ts';
 import { qemuConfigFields, qemuCreateFields, qemuUpdateFields } from '../../schema/qemu-config.ts';
 import { syncTimeOnResume } from '../../schema/qemu-options.ts';
-import { ConsoleAccess } from '../../schema/resource.ts';
+import { ConsoleAccess, haFreezeFields } from '../../schema/resource.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Null, StorageId, Texts, Type } from '../../schema/types.ts';
 import { guest, guestMethodParts } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
@@ -49,6 +49,7 @@ const status = {
   diskread: Optional(Bytes()),
   diskwrite: Optional(Bytes()),
   ...pressureFields,
+  ...haFreezeFields,
   netin: Optional(Bytes()),
   netout: Optional(Bytes()),
   'running-machine': Optional(Type.String()),

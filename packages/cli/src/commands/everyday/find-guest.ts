@@ -14,6 +14,7 @@ export type GuestRow = {
   readonly status?: string;
   readonly template?: 0 | 1;
   readonly lock?: string;
+  readonly 'ha-frozen'?: 0 | 1;
   readonly uid?: string;
   readonly maxcpu?: number;
   readonly maxmem?: number;

@@ -1,9 +1,10 @@
 /** `ryokan list`. */
 import type { LocalCommand } from '../../local-command.ts';
+import { freezeLine } from '../../output/freeze-text.ts';
 import { bytes } from '../../output/render.ts';
 import { printRows } from '../template-commands.ts';
 import { connectionLines, readConnection } from './connection.ts';
-import { type GuestRow, listGuests } from './find-guest.ts';
+import { type GuestRow, guestLabel, listGuests } from './find-guest.ts';
 import { guestHelp, guestSpec, namedGuests, note } from './guest-command.ts';
 
 const titles = ['VMID', 'NAME', 'TYPE', 'STATUS', 'NODE', 'CPUS', 'MEMORY', 'DISK'];
@@ -12,7 +13,13 @@ const cellsOf = (guest: GuestRow): string[] => [
   String(guest.vmid),
   [guest.name, guest['display-name'] && `(${guest['display-name']})`].filter(Boolean).join(' '),
   guest.type === 'lxc' ? 'container' : 'VM',
-  [guest.template ? 'template' : guest.status, guest.lock && `(${guest.lock})`].filter(Boolean).join(' '),
+  [
+    guest.template ? 'template' : guest.status,
+    guest['ha-frozen'] && '(frozen)',
+    guest.lock && `(${guest.lock})`,
+  ]
+    .filter(Boolean)
+    .join(' '),
   guest.node,
   String(guest.maxcpu ?? ''),
   guest.maxmem ? bytes(guest.maxmem) : '',
@@ -39,6 +46,8 @@ export const listCommand: LocalCommand = {
     const rows = guests.map((guest, index) => ({ ...guest, connection: connections[index] }));
     const code = await printRows(session, rows, titles, (row) => cellsOf(row as GuestRow));
     if (output.format !== 'text') return code;
+    for (const guest of guests)
+      if (!output.quiet && guest['ha-frozen'] !== undefined) system.err(freezeLine(guest, guestLabel(guest)));
     for (const { connection, ...guest } of rows)
       if (connection) system.out(`\n${connectionLines(session, guest, connection)}`);
     return code;

@@ -51,6 +51,9 @@ export interface GuardStatus {
   readonly resetLastTime: boolean;
   readonly realtime: boolean;
   readonly locked: boolean;
+  /** Beginning and end of the last freeze in ms since boot, or 0. Absent from the guards of earlier releases. */
+  readonly frozenAt?: number;
+  readonly frozenUntil?: number;
 }
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;

@@ -96,6 +96,7 @@ export const common = {
   'node.offline.refused': 'The node rejects requests from this node.',
   'state.online': 'Online',
   'state.paused': 'Paused',
+  'state.frozen': 'Frozen by HA',
   'state.running': 'Running',
   'state.stopped': 'Stopped',
   'state.template': 'Template',

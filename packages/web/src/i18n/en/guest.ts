@@ -83,6 +83,11 @@ export const guest = {
   'summary.nodes': 'Nodes',
   'haState.disabled': 'Disabled',
   'haState.fencing': 'Fencing',
+  'freeze.now': 'Frozen by HA since {{time}} ({{duration}})',
+  'freeze.past': 'Was frozen by HA for {{duration}} from {{time}}',
+  'freeze.advice':
+    'The guest continues when the node reconnects, unless another node has taken it over. Check the cluster network and the other nodes.',
+  'freeze.continued': 'The guest continued without a restart.',
   'haState.frozen': 'Frozen',
   'haState.ignored': 'Ignored',
   'haState.maintenance': 'Maintenance',

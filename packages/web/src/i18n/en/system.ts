@@ -26,7 +26,7 @@ export const system = {
   'system.maintenanceTitle': 'Put {{node}} into maintenance mode?',
   'system.andMore': '{{guests}} and {{number}} more',
   'system.losesQuorum':
-    'Without this node, the cluster loses its quorum. No guest can be started or changed, and nodes with HA guests stop them or reset.',
+    'Without this node, the cluster loses its quorum. No guest can be started or changed, and the other nodes freeze their HA guests or reset.',
   'system.maintenanceButton': 'Maintenance',
   'system.maintenanceStays': 'Running guests without HA that stay on this node: {{number}}',
   'system.maintenanceRequested': '{{node}} is entering maintenance mode',

@@ -93,6 +93,7 @@ export const common = {
   'node.offline.refused': 'ノードがこのノードからのリクエストを拒否しています。',
   'state.online': 'オンライン',
   'state.paused': '一時停止中',
+  'state.frozen': 'HA により凍結中',
   'state.running': '実行中',
   'state.stopped': '停止中',
   'state.template': 'テンプレート',

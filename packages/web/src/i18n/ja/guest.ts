@@ -84,6 +84,11 @@ export const guest = {
   'summary.nodes': 'ノード',
   'haState.disabled': '無効',
   'haState.fencing': 'フェンシング中',
+  'freeze.now': '{{time}} から HA により凍結されています ({{duration}})',
+  'freeze.past': '{{time}} から {{duration}}、HA により凍結されていました',
+  'freeze.advice':
+    'ほかのノードに引き継がれていなければ、ノードが再接続した時点でゲストは再開します。クラスタのネットワークとほかのノードを確認してください。',
+  'freeze.continued': 'ゲストは再起動せずに再開しました。',
   'haState.frozen': '凍結中',
   'haState.ignored': '管理対象外',
   'haState.maintenance': 'メンテナンス中',

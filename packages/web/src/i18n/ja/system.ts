@@ -26,7 +26,7 @@ export const system = {
   'system.maintenanceTitle': '{{node}} をメンテナンスモードにしますか?',
   'system.andMore': '{{guests}} ほか {{number}} 台',
   'system.losesQuorum':
-    'このノードが停止すると、クラスタはクォーラムを失います。ゲストの起動や変更ができなくなり、HA ゲストのあるノードはゲストを停止するかリセットされます。',
+    'このノードが停止すると、クラスタはクォーラムを失います。ゲストの起動や変更ができなくなり、ほかのノードは HA ゲストを凍結するか、リセットされます。',
   'system.maintenanceButton': 'メンテナンス',
   'system.maintenanceStays': 'このノードに残る、HA 対象外の実行中のゲスト: {{number}}',
   'system.maintenanceRequested': '{{node}} をメンテナンスモードに切り替えています',

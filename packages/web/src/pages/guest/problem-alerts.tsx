@@ -7,6 +7,7 @@ import { Alert } from '../../components/feedback/alert.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
 import { runAction } from './actions/guest-run.ts';
+import { FreezeAlert } from './freeze-notice.tsx';
 import type { GuestTabProps } from './guest-page.tsx';
 
 const RepairDialog = lazy(() => import('./actions/repair-dialog.tsx'));
@@ -30,7 +31,9 @@ export function GuestProblemAlerts(
   props: GuestTabProps & { error: AnyText | undefined; warning: AnyText | undefined },
 ) {
   const t = useT();
-  const { guest, state, error, warning } = props;
+  const { guest, state, error } = props;
+  // The freeze explains why QEMU does not respond.
+  const warning = guest['ha-frozen'] ? undefined : props.warning;
   const [repairing, setRepairing] = useState(false);
   const title = titles[state.qmpstatus ?? ''] ?? 'guest.warning';
   // QEMU refuses to resume from these states without a reset.
@@ -38,6 +41,7 @@ export function GuestProblemAlerts(
   const resume = guestAction('resume', state).allowed && state.status !== 'stopped' && !needsReset;
   return (
     <>
+      <FreezeAlert guest={guest} />
       {error ? (
         <Alert
           isInline

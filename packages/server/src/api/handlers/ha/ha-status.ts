@@ -13,7 +13,8 @@ import {
   haWhatIf,
   nodeMaintenance,
 } from '@ryokan/api/methods/ha/ha-status.ts';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { haFreezeOf } from '@ryokan/api/schema/resource.ts';
+import { msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import { missingWitnessAdvice } from '../../../ha/advice.ts';
 import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
@@ -222,6 +223,7 @@ function serviceRows(
     const until = manager?.waiting_until?.[sid];
     const seconds = until === undefined ? undefined : Math.max(0, until - ha.env.date());
     const noTarget = status?.state === 'recovery' ? outlook.noTargetReason(sid, node) : undefined;
+    const guest = services.resources.get(`${sid.startsWith('ct:') ? 'lxc' : 'qemu'}/${vmidOf(sid)}`);
     return {
       id: `service:${sid}`,
       type: 'service',
@@ -237,7 +239,9 @@ function serviceRows(
       'auto-rebalance': autoRebalance ? 1 : 0,
       protected: reason === undefined ? 1 : 0,
       ...(seconds === undefined ? {} : { 'recovery-in': seconds }),
+      ...haFreezeOf(guest),
       ...withTexts({
+        'ha-freeze-reason': guest && textIn(guest, 'ha-freeze-reason'),
         'unprotected-reason': reason,
         'recovery-blocker': noTarget,
         'maintenance-blocker': migrationOutlook.maintenanceBlocker(service),

@@ -62,7 +62,13 @@ beforeEach(async () => {
     configuration: () =>
       readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
   };
-  const services = testServices({ store, ha: { env }, membership: {}, guests: new Map() });
+  const services = testServices({
+    store,
+    ha: { env },
+    membership: {},
+    guests: new Map(),
+    resources: new Map(),
+  });
   haHandlers(table, services);
   haStatusHandlers(table, services);
   await store.commit(

@@ -15,6 +15,7 @@ import {
 } from '@ryokan/api/methods/lxc/lxc.ts';
 import { lxcSnapshotConfig } from '@ryokan/api/methods/lxc/lxc-snapshots.ts';
 import { lxcDiskFree, lxcUnlock } from '@ryokan/api/methods/lxc/lxc-volumes.ts';
+import { haFreezeOf } from '@ryokan/api/schema/resource.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
@@ -158,6 +159,7 @@ function statusHandlers(table: HandlerTable, services: LxcDaemonServices): void 
       ...(lock === undefined ? {} : { lock }),
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),
+      ...haFreezeOf(row),
       ...(texts === undefined ? {} : { texts }),
       ...(running ? { pid: running.process.pid, ...sampler.guest(vmid).pressure } : {}),
       ...(running?.frozen?.() ? { frozen: 1 as const } : {}),

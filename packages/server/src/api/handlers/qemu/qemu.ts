@@ -19,6 +19,7 @@ import {
 } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuSnapshotConfig } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { haFreezeOf } from '@ryokan/api/schema/resource.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { type ConfigChange, pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
 import { configResponse, pendingResponse } from '../../../guests/core/config/config-response.ts';
@@ -176,6 +177,7 @@ function statusHandlers(table: HandlerTable, services: QemuDaemonServices): void
       ...(lock === undefined ? {} : { lock }),
       ...(error === undefined ? {} : { error }),
       ...(warning === undefined ? {} : { warning }),
+      ...haFreezeOf(row),
       ...(texts === undefined ? {} : { texts }),
       ...(guest?.serial ? { serial: 1 as const } : {}),
       ...(running ? { pid: running.process.pid, ...services.sampler.guest(vmid).pressure } : {}),

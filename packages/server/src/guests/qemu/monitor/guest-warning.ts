@@ -136,7 +136,7 @@ export function crashText(time: Date, lastOutput: string): Text {
   const at = `${time.toISOString().slice(0, 19)}Z`;
   const advice = msg(
     'qemu.afterCrash',
-  )`The guest can be started again. Check the kernel log of the node: it may have run out of memory. A node that loses quorum also stops its HA guests`;
+  )`The guest can be started again. Check the kernel log of the node: it may have run out of memory. HA also kills a guest that another node has taken over, or that it cannot freeze without quorum`;
   return lastOutput
     ? msg(
         'qemu.crashedSaying',

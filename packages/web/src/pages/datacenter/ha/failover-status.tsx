@@ -18,6 +18,7 @@ import { HaState } from '../../../components/ha-state.tsx';
 import { useTaskLink } from '../../../frame/task-link.ts';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
+import { useFreezeTitle } from '../../guest/freeze-notice.tsx';
 import { type HaRow, mentions, verdictOf } from './failover.ts';
 import './failover.css';
 
@@ -32,6 +33,7 @@ export function FailoverStatus(props: { row: HaRow; guest: Guest | undefined; on
   const can = useCan();
   const { row, guest } = props;
   const verdict = verdictOf(row);
+  const freeze = useFreezeTitle(row);
   const badge = verdict in badges ? badges[verdict as keyof typeof badges] : undefined;
   const key = verdict === 'stranded' ? 'recovery-blocker' : 'unprotected-reason';
   const reason = verdict === 'stranded' || verdict === 'cannot' ? textIn(row, key) : undefined;
@@ -42,9 +44,14 @@ export function FailoverStatus(props: { row: HaRow; guest: Guest | undefined; on
   return (
     <div className="ry-failover">
       <span className="ry-failover-badges">
-        <HaState state={row.state ?? ''} />
+        {row['ha-frozen'] ? (
+          <Badge tone="bad">{t('state.frozen')}</Badge>
+        ) : (
+          <HaState state={row.state ?? ''} />
+        )}
         {badge ? <Badge tone={badge[1]}>{t(badge[0])}</Badge> : null}
       </span>
+      {freeze === undefined ? null : <p>{freeze}</p>}
       {verdict === 'failed' ? <Failure row={row} /> : null}
       {verdict === 'underWay' ? <p>{t('failover.underWay', { node: row.node })}</p> : null}
       {reason === undefined ? null : (
