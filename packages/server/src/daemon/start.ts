@@ -187,7 +187,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
 
     // The remaining services start work on their own, so they run only after recovery and while the node is
     // reachable.
-    fromStarter('HA rearming', () => keepHaArmed(services, log)),
+    fromStarter('HA rearming', () => keepHaArmed(services, log, (node) => services.peers.isOnline(node))),
     fromStarter('CephFS mounts', () => unmountUnusedCephFs({ store, paths, log, node: settings.node })),
     fromStarter('index cache cleanup', () => removeUnusedIndexCaches({ store, paths })),
     fromStarter('device access', () => watchDeviceAccess(services)),

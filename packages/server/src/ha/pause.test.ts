@@ -152,11 +152,11 @@ test('ignores a node that failed during its trial once a user has armed HA', asy
 });
 
 describe('the daemon', () => {
-  async function startDaemon() {
+  async function startDaemon(isOnline: (node: string) => boolean = () => true) {
     await startManager();
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     const host = newHost();
-    const stop = keepHaArmed(host, partial<Logger>({ error: () => {} }));
+    const stop = keepHaArmed(host, partial<Logger>({ error: () => {}, warn: () => {} }), isOnline);
     onTestFinished(() => stop().then(() => void vi.useRealTimers()));
     return host;
   }
@@ -182,6 +182,41 @@ describe('the daemon', () => {
     expect(await commandsAfter(20)).toEqual([disarm]);
     unlock.mockRestore();
     await expect.poll(() => commandsAfter(5), { timeout: 10_000 }).toEqual([disarm, arm]);
+  });
+
+  test('rearms HA once for a node that has been offline for 120 s since its trial began', async () => {
+    let isOnline = false;
+    await startDaemon(() => isOnline);
+    await begin(newHost('pve2'));
+    await commandsAfter(100);
+    isOnline = true;
+    await commandsAfter(600);
+    isOnline = false;
+    expect(await commandsAfter(120)).toEqual([disarm]);
+    expect(await commandsAfter(5)).toEqual([disarm, arm]);
+    expect(await commandsAfter(600)).toEqual([disarm, arm]);
+  });
+
+  test('rearms HA for a failed node that was removed from the cluster', async () => {
+    await startDaemon(() => false);
+    await begin(newHost('pve2'));
+    await store.commit([], [{ path: 'cluster.json', text: '{"nodes":{"pve1":{}}}' }]);
+    expect(await commandsAfter(125)).toEqual([disarm, arm]);
+  });
+
+  test('leaves HA disarmed for its own trial when another node has failed in one', async () => {
+    const end = await begin(await startDaemon(() => false));
+    await begin(newHost('pve2'));
+    expect(await commandsAfter(600)).toEqual([disarm]);
+    await end();
+    expect(commands()).toEqual([disarm, arm]);
+  });
+
+  test('leaves HA disarmed for a user when a node has failed in its trial', async () => {
+    await startDaemon(() => false);
+    await disarmForUser(store, { kind: 'disarm', mode: 'freeze' }, 'root@pam');
+    await begin(newHost('pve2'));
+    expect(await commandsAfter(600)).toEqual([disarm]);
   });
 
   test('waits for a task that is slow to start its trial', async () => {

@@ -2,7 +2,7 @@
  * Disarms HA while a node's network config is on trial. The node may briefly lose its connection, and HA
  * would otherwise fence it and start its guests elsewhere. HA is rearmed afterward, even if the worker
  * or the daemon was killed, unless a user has disarmed it too. If trials on several nodes overlap, the last one
- * to end rearms HA.
+ * to end rearms HA. The other nodes end the trial's hold for a node that does not return.
  */
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,6 +50,12 @@ const disarmTimeoutSeconds = 60;
 /** Interval in ms at which the daemon checks whether HA needs to be rearmed. */
 const checkIntervalMs = 5000;
 
+/**
+ * Time after which the hold of an offline node ends. A trial reverts itself within 60 s, and the trials that an SDN
+ * apply starts on other nodes within about twice that. If the node is merely cut off, it has no guard and is not fenced.
+ */
+const lostHolderSeconds = 120;
+
 /** Entry of a user's disarm among the holders. No node can have this name. */
 const userHolder = '@user';
 
@@ -71,28 +77,35 @@ function willBeDisarmed(store: ConfigStore): boolean {
   return command ? command.kind === 'disarm' : managerStatusDocument.read(store)?.disarm !== undefined;
 }
 
+/** Includes nodes that have been removed from the cluster. */
+const holdingNodes = (store: ConfigStore): string[] =>
+  willBeDisarmed(store)
+    ? linesOf(store, haPaths.networkTrials).filter((holder) => holder !== userHolder)
+    : [];
+
 /** Returns the other nodes and the user that keep HA disarmed. Their entries are void once a user has armed HA. */
-function otherHolders({ store, settings }: PauseHost): string[] {
+function otherHolders({ store, settings }: PauseHost, node = settings.node): string[] {
   const nodes = readMembers(store)?.nodes ?? {};
   if (!willBeDisarmed(store)) return [];
   return linesOf(store, haPaths.networkTrials).filter(
-    (holder) => holder === userHolder || (holder !== settings.node && Object.hasOwn(nodes, holder)),
+    (holder) => holder === userHolder || (holder !== node && Object.hasOwn(nodes, holder)),
   );
 }
 
 /**
- * Adds this node to the holders or removes it. The first holder disarms HA and the last one rearms it, in the
- * same transaction.
+ * Adds a node to the holders or removes it. The first holder disarms HA and the last one rearms it, in the
+ * same transaction. Returns false if another node's hold has already ended.
  */
-async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
+async function setHolder(host: PauseHost, isHolder: boolean, node = host.settings.node): Promise<boolean> {
   const { store, settings } = host;
   for (;;) {
     const conditions = [haPaths.networkTrials, haPaths.commands].map((path) => ({
       path,
       revision: store.get(path)?.revision ?? 0,
     }));
-    const others = otherHolders(host);
-    const holders = isHolder ? [...others, settings.node] : others;
+    if (node !== settings.node && !holdingNodes(store).includes(node)) return false;
+    const others = otherHolders(host, node);
+    const holders = isHolder ? [...others, node] : others;
     const command: CrmCommand = isHolder ? { kind: 'disarm', mode: 'freeze' } : { kind: 'arm' };
     const queue = `${store.get(haPaths.commands)?.text ?? ''}${formatCrmCommand(command)}\n`;
     const writes = [
@@ -101,7 +114,7 @@ async function setHolder(host: PauseHost, isHolder: boolean): Promise<void> {
     ];
     try {
       await store.commit(conditions, writes, { author: 'network trial' });
-      return;
+      return true;
     } catch (error) {
       if (!(error instanceof ConflictError)) throw error;
     }
@@ -213,11 +226,29 @@ async function rearmIfIdle(host: PauseHost, idleSeconds: number): Promise<void> 
  * Starts the daemon's periodic check that rearms HA if it was left disarmed. Returns a function that stops
  * the check.
  */
-export function keepHaArmed(host: PauseHost, log: Logger): () => Promise<void> {
+export function keepHaArmed(
+  host: PauseHost,
+  log: Logger,
+  isOnline: (node: string) => boolean,
+): () => Promise<void> {
   let idleChecks = 0;
+  let offlineChecks = new Map<string, number>();
+  const releaseLostHolders = async () => {
+    // Without quorum, this node may be the one that is cut off.
+    const holders = quorumLoss(host.paths) ? [] : holdingNodes(host.store);
+    const offline = holders.filter((node) => node !== host.settings.node && !isOnline(node));
+    offlineChecks = new Map(offline.map((node) => [node, (offlineChecks.get(node) ?? -1) + 1]));
+    for (const [node, checks] of offlineChecks)
+      if (checks * checkIntervalMs >= lostHolderSeconds * 1000 && (await setHolder(host, false, node)))
+        log.warn(
+          { part: 'ha' },
+          `node '${node}' has not returned from its network trial, and no longer keeps HA disarmed`,
+        );
+  };
   const check = async () => {
     if (isLeftDisarmed(host)) await rearmIfIdle(host, (idleChecks++ * checkIntervalMs) / 1000);
     else idleChecks = 0;
+    await releaseLostHolders();
   };
   return every('the rearming of high availability', checkIntervalMs, check, { log }).stop;
 }
