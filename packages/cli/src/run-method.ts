@@ -10,6 +10,7 @@ import { printHaAdvice } from './commands/ha-advice.ts';
 import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
 import { printNotes } from './commands/notes.ts';
+import { confirmQuorumLoss } from './commands/operations/quorum-warning.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import { type Presenter, presenterOf } from './output/presenters.ts';
@@ -36,6 +37,7 @@ export async function runMethod(
   if (spec.words === 'vzdump recovery-key' && rest['dry-run'] !== '1')
     await confirmKeyReplacement(session, path);
   if (spec.words === 'qm enroll-efi-keys' && rest['dry-run'] !== '1') await confirmEnrollment(session);
+  await confirmQuorumLoss(session, method, params);
   // Another node may run a release without this parameter.
   if (spec.words === 'pct df' && session.output.format === 'text' && params.node === session.localNode)
     rest.measure ??= '1';

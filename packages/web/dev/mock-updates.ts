@@ -64,6 +64,7 @@ export const updateRoutes: readonly Route[] = [
   ],
   ['GET /nodes/[^/]+/apt/cleanup', () => ok({ kernels, downloads: 734e6, 'boot-free': 212e6, digest: 'c1' })],
   ['GET /nodes/[^/]+/apt/readiness', () => ok({ 'boot-id': 'a1', interfaces: [] })],
+  ['GET /nodes/[^/]+/quorum-impact', () => ok({})],
   ['GET /nodes/[^/]+/apt/transaction-changelogs', () => ok([])],
   [
     'GET /nodes/[^/]+/apt/history',

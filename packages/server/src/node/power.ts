@@ -1,6 +1,8 @@
 /** Reboots, shuts down or resets the host. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { type Members, votersOf } from '../cluster/members-document.ts';
+import { keepsQuorumWithout } from '../cluster/votes/order.ts';
 import { runningVmids } from '../guests/running.ts';
 import { testWatchdog } from '../ha/runtime/watchdog-test.ts';
 import { readTextIfPresent } from '../host/files.ts';
@@ -37,6 +39,27 @@ export function assertPowerControlAvailable(services: Services): void {
 export async function powerHost(services: Services, command: 'reboot' | 'shutdown'): Promise<void> {
   assertPowerControlAvailable(services);
   await run('systemctl', ['--no-block', command === 'reboot' ? 'reboot' : 'poweroff']);
+}
+
+/** Returns a warning if other nodes have a quorum now, and would lose it when `node` goes down. */
+export function quorumWarning(
+  members: Members,
+  node: string,
+  how: 'shutdown' | 'reset',
+  isOnline: (name: string) => boolean,
+): Text | undefined {
+  const voters = votersOf(members);
+  const missing = voters.filter((name) => !isOnline(name));
+  const hasQuorum = missing.length * 2 < voters.length;
+  const hasOtherNodes = Object.keys(members.nodes).some((name) => name !== node && isOnline(name));
+  if (!hasQuorum || !hasOtherNodes || keepsQuorumWithout(members, node, how, { isOnline })) return undefined;
+  const remedy =
+    missing.length > 0
+      ? msg('node.startVoters')`To avoid that, start these first: ${missing.join(', ')}`
+      : msg('node.addVoter')`To avoid that, add a witness or a third node`;
+  return msg(
+    'node.costsQuorum',
+  )`Without node '${node}', the cluster loses its quorum. No guest can be started or changed, and the other nodes freeze their HA guests or reset. ${remedy}`;
 }
 
 export function assertMachineIdle(services: Services): void {

@@ -1,6 +1,6 @@
 /** API methods for rebooting and shutting down a node, preparing HA for that, and testing the watchdog. */
 import { defineMethod } from '../../method.ts';
-import { Bit, Enum, Node, Null, Type } from '../../schema/types.ts';
+import { Bit, Enum, Node, Null, Texts, Type } from '../../schema/types.ts';
 import { CephOverride } from '../ceph/override.ts';
 
 const permission = { perm: '/nodes/{node}', privs: ['Sys.PowerMgmt'] } as const;
@@ -21,6 +21,27 @@ export const nodePower = defineMethod({
   permission,
   proxyTo: 'node',
   cli: { command: 'pvenode power', args: ['command'] },
+});
+
+export const nodeQuorumImpact = defineMethod({
+  id: 'nodes.quorumImpact',
+  verb: 'GET',
+  path: '/nodes/{node}/quorum-impact',
+  extension: true,
+  description: 'Reports whether the cluster would lose its quorum if the node rebooted or shut down now.',
+  params: Type.Object({
+    node: Node(),
+    reset: Type.Optional(
+      Type.Boolean({
+        description: 'Assume a reset, as in the watchdog test, in which no vote is handed over.',
+      }),
+    ),
+  }),
+  returns: Type.Object({
+    warning: Type.Optional(Type.String({ description: 'Present if the quorum would be lost.' })),
+    texts: Texts(),
+  }),
+  permission: { perm: '/nodes/{node}', any: true, privs: ['Sys.PowerMgmt', 'Sys.Audit'] },
 });
 
 export const nodeLeaveHa = defineMethod({

@@ -25,8 +25,6 @@ export const system = {
     'Its highly available guests are migrated to other nodes, and return when maintenance mode ends. Other guests stay.',
   'system.maintenanceTitle': 'Put {{node}} into maintenance mode?',
   'system.andMore': '{{guests}} and {{number}} more',
-  'system.losesQuorum':
-    'Without this node, the cluster loses its quorum. No guest can be started or changed, and the other nodes freeze their HA guests or reset.',
   'system.maintenanceButton': 'Maintenance',
   'system.maintenanceStays': 'Running guests without HA that stay on this node: {{number}}',
   'system.maintenanceRequested': '{{node}} is entering maintenance mode',

@@ -25,8 +25,6 @@ export const system = {
     'HA ゲストをほかのノードにマイグレーションし、メンテナンスモードの終了時に戻します。その他のゲストは移動しません。',
   'system.maintenanceTitle': '{{node}} をメンテナンスモードにしますか?',
   'system.andMore': '{{guests}} ほか {{number}} 台',
-  'system.losesQuorum':
-    'このノードが停止すると、クラスタはクォーラムを失います。ゲストの起動や変更ができなくなり、ほかのノードは HA ゲストを凍結するか、リセットされます。',
   'system.maintenanceButton': 'メンテナンス',
   'system.maintenanceStays': 'このノードに残る、HA 対象外の実行中のゲスト: {{number}}',
   'system.maintenanceRequested': '{{node}} をメンテナンスモードに切り替えています',

@@ -1,16 +1,25 @@
 /** Handlers for rebooting and shutting down the host, and for the related HA operations. */
-import { nodeLeaveHa, nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
+import {
+  nodeLeaveHa,
+  nodePower,
+  nodeQuorumImpact,
+  nodeTestWatchdog,
+} from '@ryokan/api/methods/node/node-power.ts';
+import { withTexts } from '@ryokan/api/text.ts';
 import { authorizeOverride } from '../../../ceph/safety/ask.ts';
 import { announceShutdown, assertNodeSpare, rebootIfSpare } from '../../../ceph/safety/node-downtime.ts';
 import { runningVmids } from '../../../guests/running.ts';
 import { isMaintenanceRequested } from '../../../ha/documents.ts';
+import { assertHaNodeExists } from '../../../ha/validation.ts';
 import {
   assertMachineIdle,
   assertPowerControlAvailable,
   powerHost,
+  quorumWarning,
   resetByWatchdog,
 } from '../../../node/power.ts';
 import { assertNotInstalling } from '../../../node/updates/install.ts';
+import { witnessOf } from '../../../node/witness-status.ts';
 import { FinalRuns } from '../../../replication/final-run.ts';
 import { resumeCephFs, suspendCephFs } from '../../../storage/activation/unused-mounts.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -50,6 +59,17 @@ export function powerHandlers(table: HandlerTable, services: DaemonServices): vo
       },
     },
   );
+  table.on(nodeQuorumImpact, async ({ node, reset }) => {
+    assertHaNodeExists(services, node);
+    const { members } = services.membership;
+    if (!members) return {};
+    const witness = await witnessOf(members);
+    const isOnline = (name: string) =>
+      name === witness?.name
+        ? witness.online === 1
+        : name === services.settings.node || services.peers.isOnline(name);
+    return withTexts({ warning: quorumWarning(members, node, reset ? 'reset' : 'shutdown', isOnline) });
+  });
   const finalRuns = new FinalRuns(replicationParts(services));
   let isClusterShutdown = false;
   table.on(nodeLeaveHa, async ({ ending }) => {

@@ -7,9 +7,9 @@ import type { clusterUpdatePlan } from '@ryokan/api/methods/cluster/cluster-upda
 import { nodeAptReadiness, nodeAptStatus } from '@ryokan/api/methods/node/packages.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
-import { type Members, readMembers, votersOf } from '../../../cluster/members-document.ts';
+import { type Members, readMembers } from '../../../cluster/members-document.ts';
 import type { ClusterClient } from '../../../cluster/rpc/cluster-client.ts';
-import { spareNodes } from '../../../cluster/votes/order.ts';
+import { keepsQuorumWithout } from '../../../cluster/votes/order.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { configuredHaGuests } from '../../../guests/core/ha-start.ts';
 import { armFirst } from '../../../ha/request-checks.ts';
@@ -71,16 +71,12 @@ export async function quorumObstacle(
   node: string,
 ): Promise<AnyText | undefined> {
   const cluster = requireCluster(store);
-  const voters = votersOf(cluster);
-  const { members } = await client.getOnce(self, clusterHealth, {});
-  const others = members.filter(
-    ({ name, online, vote }) => name !== node && online && vote && voters.includes(name),
-  );
-  if (others.length * 2 > voters.length) return undefined;
-  // The only voter hands over its vote when it shuts down (cluster/votes/moves.ts).
-  const successors = spareNodes(cluster).filter((name) => !cluster.stopping?.includes(name));
-  const hasSuccessor = members.some(({ name, online }) => online && successors.includes(name));
-  if (voters.every((name) => name === node) && hasSuccessor) return undefined;
+  const online = (await client.getOnce(self, clusterHealth, {})).members.filter((member) => member.online);
+  const presence = {
+    isOnline: (other: string) => online.some(({ name }) => name === other),
+    isVoting: (other: string) => online.some(({ name, vote }) => name === other && vote),
+  };
+  if (keepsQuorumWithout(cluster, node, 'shutdown', presence)) return undefined;
   return msg(
     'updates.quorumNeeded',
   )`The cluster would lose its quorum while node '${node}' reboots. Start the other nodes, or add a witness`;

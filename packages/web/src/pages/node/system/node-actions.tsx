@@ -1,14 +1,14 @@
 /** The actions in the header of a node's page. */
 
 import { Button, Divider, DropdownItem, DropdownList } from '@patternfly/react-core';
-import { haStatus, haWhatIf, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
-import { nodePower, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
+import { haStatus, nodeMaintenance } from '@ryokan/api/methods/ha/ha-status.ts';
+import { nodePower, nodeQuorumImpact, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
 import { nodeAptReadiness } from '@ryokan/api/methods/node/packages.ts';
 import { nodeWakeOnLan } from '@ryokan/api/methods/node/system.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { useResources } from '../../../api/hooks.ts';
-import { useMayAskHa, useNodesInMaintenance } from '../../../api/maintenance.ts';
+import { useNodesInMaintenance } from '../../../api/maintenance.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
@@ -107,6 +107,7 @@ export default function NodeActions({ node, isOnline }: { node: string; isOnline
         <ActionDialog
           node={node}
           action={asked}
+          isCluster={isCluster}
           running={guests.filter(isActive)}
           onMigrate={movable.length > 0 ? () => setAsked('migrate') : undefined}
           onClose={close}
@@ -171,6 +172,7 @@ function useCephWarning(node: string, endsNode: boolean): Check[] {
 function ActionDialog(props: {
   node: string;
   action: Action;
+  isCluster: boolean;
   running: readonly Guest[];
   /** Opens the dialog that migrates all guests, if the user can do that. */
   onMigrate: (() => void) | undefined;
@@ -179,15 +181,19 @@ function ActionDialog(props: {
   const { node, action, running, onMigrate } = props;
   const t = useT();
   const endsNode = action !== 'maintenance' && action !== 'endMaintenance';
-  const forecast = useCall(haWhatIf, { node }, { enabled: useMayAskHa() && endsNode, staleTime: 0 });
+  const impact = useCall(
+    nodeQuorumImpact,
+    { node, reset: action === 'watchdog' },
+    { enabled: props.isCluster && endsNode, staleTime: 0 },
+  );
+  const quorumWarning = endsNode && impact.data && textIn(impact.data, 'warning');
   const remedy = onMigrate && { text: t('system.migrateAll'), run: onMigrate };
   const staying = running.filter((guest) => !guest.hastate).length;
   const checks: Check[] = [
-    ...failedCheck(endsNode ? forecast.error : null, t),
+    ...failedCheck(endsNode ? impact.error : null, t),
     ...useCephWarning(node, endsNode),
   ];
-  if (endsNode && forecast.data?.quorate === 0)
-    checks.push({ state: 'warning', text: t('system.losesQuorum') });
+  if (quorumWarning) checks.push({ state: 'warning', text: localized(quorumWarning) });
   if (endsNode && running.length > 0)
     checks.push({ state: 'warning', text: t('system.runningGuests', { number: running.length }), remedy });
   if (action === 'maintenance' && staying > 0)
@@ -198,7 +204,7 @@ function ActionDialog(props: {
       submit={t(texts[action].label)}
       danger={endsNode}
       checks={checks}
-      checking={forecast.isLoading}
+      checking={impact.isLoading}
       failed=""
       onClose={props.onClose}
       request={calls[action](node)}
