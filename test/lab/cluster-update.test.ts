@@ -124,8 +124,10 @@ test('refuses to start while a guest cannot migrate', async () => {
   await rename(join(packages, 'next.deb'), join(repository.folder, 'next.deb'));
   const postinst = 'test ! -e /etc/lab-fails; touch /run/reboot-required';
   await repository.add({ name: 'lab-tool', version: 2, postinst });
-  const { code, stdout } = await update(pve1, '--yes');
-  expect(stdout).toContain('pve2: updates: 2 (security: 2), reboot if needed');
+  expect((await update(pve1, 'plan')).stdout).toContain(
+    'pve2: updates: 2 (security: 2), reboot if needed\n  guests stay',
+  );
+  const { code, stdout } = await update(pve1, '--yes', '--no-refresh', '--reboot', 'always');
   expect(stdout).toMatch(/VM 100 migrates live to pve[13], and back/);
   expect(stdout).toContain('BLOCKED: Guest 102 cannot migrate: it uses local:iso/local.iso of this node');
   expect(code).toBe(1);
@@ -142,7 +144,7 @@ test('stops at the node on which a package fails to install', async () => {
   expect(await versionOn(pve1)).toBe('1');
   await expect
     .poll(guestPlaces, { timeout: 30_000 })
-    .toEqual(['100 pve2 running', '101 pve1 running', '102 pve3 stopped']);
+    .toEqual(['100 pve2 running', '101 pve1 running', '102 pve3 running']);
 }, 600_000);
 
 test('resumes, and continues after a killed worker and after the reboot of the coordinator', async () => {
@@ -172,6 +174,7 @@ test('a stopped update can be resumed on another node', async () => {
   });
   await update(pve1, '--yes', '--detach', '--nodes', 'pve2');
   await expect.poll(() => stepsOf(pve1), { timeout: 120_000, interval: 1000 }).toEqual(['pve2 install']);
+  expect(await guestPlaces()).toContain('100 pve2 running');
   expect((await update(pve3, 'resume')).stderr).toContain("still running on node 'pve1'");
   expect((await update(pve3, 'stop')).stdout).toContain('State: stopped');
   await pve2.shell('until [ -e /run/begun ]; do sleep 0.1; done', { timeout: 120_000 });
@@ -187,7 +190,7 @@ test('stops if an HA guest cannot return to the updated node, and brings it back
   const qemu = '/usr/bin/qemu-system-x86_64';
   const postinst = `mv ${qemu} /root/qemu; cp /bin/false ${qemu}`;
   await repository.add({ name: 'lab-tool', version: 4, postinst });
-  const { code, stdout } = await update(pve3, '--yes', '--nodes', 'pve1');
+  const { code, stdout } = await update(pve3, '--yes', '--nodes', 'pve1', '--reboot', 'always');
   expect(stdout).toContain("Guest 101: HA could not bring it back to node 'pve1'");
   expect(code).toBe(1);
   await pve1.shell(`mv /root/qemu ${qemu}`);

@@ -243,8 +243,8 @@ export const commandTable: CommandTable = [
           usage:
             'cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]\n[--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]',
           description:
-            'Shows a plan, then updates one node at a time: migrates its guests, installs the updates, ' +
-            'reboots and verifies it, and migrates the guests back. Stops at the first failure',
+            'Shows a plan, then updates one node at a time: installs the updates and verifies it. ' +
+            'If it must reboot, its guests migrate away and back. Stops at the first failure',
         },
       ],
       needsRoot: true,

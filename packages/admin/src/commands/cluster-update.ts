@@ -236,7 +236,7 @@ function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string
     if (row.skip)
       return [`${row.node}: ${caveats.length > 0 ? 'nothing to install' : 'up to date'}`, ...caveats];
     const rebootText = {
-      auto: row['reboot-required'] ? 'reboot' : 'reboot if needed',
+      auto: row['reboot-required'] || row['reboot-expected'] ? 'reboot' : 'reboot if needed',
       always: 'reboot',
       never: 'no reboot',
     };
@@ -249,6 +249,9 @@ function planLines({ nodes }: Plan, reboot: 'auto' | 'always' | 'never'): string
       `${row.node}:${figures}`,
       ...(row.removals.length > 0 ? [`  removes ${row.removals.join(', ')}`] : []),
       ...caveats,
+      ...(reboot === 'auto' && row['reboot-expected'] === 0 && row.blockers.length === 0
+        ? ['  guests stay, unless a package asks for a reboot']
+        : []),
       ...row.guests.map(guestLine),
       ...row.blockers.map((text) => `  BLOCKED: ${text}`),
     ];

@@ -62,6 +62,9 @@ export const clusterUpdatePlan = defineMethod({
         held: Optional(Type.Array(Type.String(), { description: 'Packages whose updates apt keeps back.' })),
         'lists-outdated': Optional(Bit('The node may have more updates than its package lists show.')),
         'reboot-required': Bit('The node already needs a reboot. The updates may also cause that.'),
+        'reboot-expected': Optional(
+          Bit('The node will reboot. Otherwise its guests move only if a package asks for a reboot.'),
+        ),
         guests: Guests(),
         blockers: Type.Array(Type.String(), { description: 'Reasons why the update cannot start.' }),
         texts: Texts(),
@@ -111,7 +114,7 @@ export const clusterUpdateStart = defineMethod({
   path,
   extension: true,
   description:
-    'Updates one node at a time: migrates its guests, installs the updates, reboots and verifies it, and migrates the guests back. Stops at the first failure. A new task continues after a reboot of the coordinating node, so poll the status for the result.',
+    'Updates one node at a time: installs the updates and verifies it. If it must reboot, its guests migrate away and back. Stops at the first failure. A new task continues after a reboot of the coordinating node, so poll the status for the result.',
   params: Type.Object({ ...options, digest: acceptedDigest }),
   returns: Type.String(),
   permission,

@@ -182,6 +182,7 @@ export const nodeAptStatus = defineMethod({
     digest: Type.String({ description: 'Identifies this set of updates and removals.' }),
     installing: Bit('An installation is running.'),
     'reboot-required': Bit(),
+    'reboot-expected': Optional(Bit('The updates include a kernel or CPU microcode.')),
     'reboot-packages': Names('Packages that require the reboot, as far as they are known.'),
     'last-refresh': Optional(
       Type.Integer({ renderer: 'timestamp', description: 'Last successful refresh by Ryokan.' }),

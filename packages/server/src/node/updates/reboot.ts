@@ -34,6 +34,10 @@ function newestKernel({ root, kernel }: Machine): string | undefined {
 /** The CPU loads new microcode only at boot, and these packages create no marker. */
 const microcodePackages = ['intel-microcode', 'amd64-microcode'];
 
+/** Other packages ask for a reboot only while they are being installed. */
+export const updateNeedsReboot = (name: string): boolean =>
+  name.startsWith('linux-image-') || microcodePackages.includes(name);
+
 /** Returns the packages that require a reboot, as far as they are known, or undefined if none is required. */
 export function rebootReasons(machine = thisMachine()): string[] | undefined {
   const { root, kernel, bootTimeMs } = machine;

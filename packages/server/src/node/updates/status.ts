@@ -13,7 +13,7 @@ import type { Services } from '../services.ts';
 import { readOnlyReason } from './apt.ts';
 import { isInstalling } from './install.ts';
 import { machinePackages } from './packages.ts';
-import { bootProblem, cephProblem, rebootReasons } from './reboot.ts';
+import { bootProblem, cephProblem, rebootReasons, updateNeedsReboot } from './reboot.ts';
 import { areListsOutdated, readRefreshState } from './refresh.ts';
 import { connectedInterfaces } from './uplinks.ts';
 
@@ -34,6 +34,7 @@ export async function updateStatus(services: Services): Promise<UpdateStatus> {
     digest,
     installing: isInstalling(services.paths) ? 1 : 0,
     'reboot-required': reboot ? 1 : 0,
+    'reboot-expected': [...updates.map(({ Package }) => Package), ...broken].some(updateNeedsReboot) ? 1 : 0,
     'reboot-packages': reboot ?? [],
     'lists-outdated': areListsOutdated(lists) ? 1 : 0,
     ...(refreshed === undefined ? {} : { 'last-refresh': refreshed }),

@@ -30,6 +30,7 @@ export interface NodePlan {
   /** Undefined if the node could not be queried. */
   readonly status?: UpdateStatus;
   readonly skip: boolean;
+  readonly reboots?: boolean;
   readonly moves: readonly GuestMove[];
   readonly blockers: readonly AnyText[];
 }
@@ -64,6 +65,10 @@ export const hasPackageWork = ({ updates, removals, broken }: UpdateStatus): boo
 
 export const needsReboot = (status: UpdateStatus, { reboot = 'auto' }: RunOptions): boolean =>
   reboot === 'always' || (reboot === 'auto' && status['reboot-required'] === 1);
+
+/** Guests leave before the installation only in this case. Otherwise they leave afterwards, if a package asks for a reboot. */
+export const expectsReboot = (status: UpdateStatus, options: RunOptions): boolean =>
+  needsReboot(status, options) || (options.reboot !== 'never' && status['reboot-expected'] === 1);
 
 /** Returns why the cluster cannot do without the node, or undefined if it can. */
 export async function quorumObstacle(
@@ -101,13 +106,14 @@ async function planNode(planner: Planner, node: string, options: RunOptions): Pr
   if (readOnly) return { node, status, skip: false, moves: [], blockers: [readOnly] };
   if (!hasPackageWork(status) && !needsReboot(status, options))
     return { node, status, skip: true, moves: [], blockers: [] };
-  const { moves, blockers } = await planDrain(client, store, node, options['shutdown-guests'] === true);
-  const problems: (AnyText | undefined)[] = [
-    removalRefusal(status.removals, options['allow-removals']),
-    configuredHaGuests(store).size > 0 && managerStatus(store).disarm ? armFirst : undefined,
-  ];
+  const reboots = expectsReboot(status, options);
+  const { moves, blockers } = reboots
+    ? await planDrain(client, store, node, options['shutdown-guests'] === true)
+    : { moves: [], blockers: [] };
+  const problems: (AnyText | undefined)[] = [removalRefusal(status.removals, options['allow-removals'])];
   if (options.reboot !== 'never')
     problems.push(
+      configuredHaGuests(store).size > 0 && managerStatus(store).disarm ? armFirst : undefined,
       textIn(await client.get(node, nodeAptReadiness, { node }), 'power-problem'),
       await quorumObstacle(planner, node),
     );
@@ -115,6 +121,7 @@ async function planNode(planner: Planner, node: string, options: RunOptions): Pr
     node,
     status,
     skip: false,
+    reboots,
     moves,
     blockers: [...problems.flatMap((text) => text ?? []), ...blockers],
   };
@@ -127,7 +134,7 @@ export const planDigest = (plan: readonly NodePlan[]): string =>
 
 export const planResult = (plan: readonly NodePlan[]): ResultOf<typeof clusterUpdatePlan> => ({
   digest: planDigest(plan),
-  nodes: plan.map(({ node, status, skip, moves, blockers }) => ({
+  nodes: plan.map(({ node, status, skip, reboots, moves, blockers }) => ({
     node,
     skip: skip ? 1 : 0,
     updates: status?.updates ?? 0,
@@ -136,6 +143,7 @@ export const planResult = (plan: readonly NodePlan[]): ResultOf<typeof clusterUp
     held: status?.held ?? [],
     'lists-outdated': status?.['lists-outdated'] ?? 0,
     'reboot-required': status?.['reboot-required'] ?? 0,
+    'reboot-expected': reboots ? 1 : 0,
     guests: [...moves],
     ...withTexts({ blockers }),
   })),

@@ -15,7 +15,17 @@ import { cancelRun, type RunOptions, readRun, statusOf } from './record.ts';
 import { resumeUpdate, startUpdate } from './run.ts';
 
 const names = ['a', 'b', 'c'];
-const healthy = { updates: 1, needsReboot: 0, boot: 1, online: 1, storage: 1, bootProblem: '', oldLists: 0 };
+const healthy = {
+  updates: 1,
+  hasKernel: 1,
+  asksForReboot: 1,
+  needsReboot: 0,
+  boot: 1,
+  online: 1,
+  storage: 1,
+  bootProblem: '',
+  oldLists: 0,
+};
 
 /** Three nodes with one update each, which requires a reboot. VM 100 runs on node b, and node a coordinates. */
 class FakeCluster {
@@ -91,6 +101,7 @@ class FakeCluster {
         digest: 'd',
         'lists-outdated': node.oldLists,
         'reboot-required': node.needsReboot,
+        'reboot-expected': node.updates && node.hasKernel,
       },
       '/apt/readiness': {
         'boot-id': String(node.boot),
@@ -132,7 +143,7 @@ class FakeCluster {
     const failure = await this.onChange(`${name} ${kind}`);
     this.results.set(upid, typeof failure === 'string' ? failure : 'OK');
     if (typeof failure === 'string' && !failure.startsWith('WARNINGS')) return upid;
-    if (kind === 'install') Object.assign(node, { updates: 0, needsReboot: 1 });
+    if (kind === 'install') Object.assign(node, { updates: 0, needsReboot: node.asksForReboot });
     if (kind === 'reboot') Object.assign(node, { boot: node.boot + 1, needsReboot: 0 });
     if (params.target) await update(this.store, claimPath(100), () => `qemu ${params.target}`);
     return upid;
@@ -156,6 +167,37 @@ it('skips a node that is up to date, and reboots none if told so', async () => {
   cluster.node('b').updates = 0;
   await cluster.start({ reboot: 'never' });
   expect(cluster.changes).toEqual(['c download', 'a download', 'c install', 'a install']);
+});
+
+it.each([
+  ['no package needs a reboot', { hasKernel: 0, asksForReboot: 0 }, {}],
+  ['it may not reboot', {}, { reboot: 'never' }],
+] as const)(
+  'leaves the guests on a node if %s, even those that cannot migrate',
+  async (_title, packages, options) => {
+    const cluster = new FakeCluster();
+    Object.assign(cluster.node('b'), packages);
+    cluster.onQuery = (path) =>
+      path === '/qemu/100/migrate'
+        ? { local_resources: ['usb0'], local_disks: [], allowed_nodes: [] }
+        : undefined;
+    await cluster.start({ nodes: 'b', ...options });
+    expect(cluster.changes).toEqual(['b download', 'b install']);
+    expect(readRun(cluster.store)?.state).toBe('done');
+  },
+);
+
+it('moves the guests after the installation if a package then asks for a reboot', async () => {
+  const cluster = new FakeCluster();
+  cluster.node('b').hasKernel = 0;
+  await cluster.start({ nodes: 'b' });
+  expect(cluster.changes).toEqual([
+    'b download',
+    'b install',
+    'b migrate to c',
+    'b reboot',
+    'c migrate to b',
+  ]);
 });
 
 it('stops at a failed installation, and repeats it with refreshed lists when resumed', async () => {
@@ -324,7 +366,8 @@ it('waits for a backup job on the temporary node before a guest returns', async 
 async function failedWithLostNode(): Promise<FakeCluster> {
   const cluster = new FakeCluster();
   cluster.onChange = (change) => change === 'c migrate to b' && 'broken';
-  await expect(cluster.start({ reboot: 'never' })).rejects.toThrow('broken');
+  Object.assign(cluster.node('c'), { hasKernel: 0, asksForReboot: 0 });
+  await expect(cluster.start()).rejects.toThrow('broken');
   cluster.onChange = () => undefined;
   cluster.node('a').online = 0;
   cluster.services.settings.node = 'c';

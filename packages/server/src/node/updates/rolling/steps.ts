@@ -10,7 +10,7 @@ import { NodeRefusal } from '../../../cluster/rpc/node-refusal.ts';
 import { bootPartitionsOutdated, brokenPackages } from '../install.ts';
 import { onNode, type RunContext, waitInRun } from './context.ts';
 import { bringBack, drain, waitForTasks } from './guest-moves.ts';
-import { hasPackageWork, needsReboot, quorumObstacle } from './plan.ts';
+import { expectsReboot, hasPackageWork, needsReboot, quorumObstacle } from './plan.ts';
 import { type NodeProgress, nowSeconds, type Step } from './record.ts';
 
 /** systemd forces a reboot after 30 minutes, and a server's firmware needs several more. */
@@ -36,6 +36,7 @@ export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
     const readiness = await client.get(node, nodeAptReadiness, { node });
     const { interfaces, connected = [], 'ceph-down': cephDown = [] } = readiness;
     progress.expected = { interfaces, connected, cephDown, storages: await activeStorages(context, node) };
+    if (!expectsReboot(status, run.options)) return 'install';
     task.log(onNode(node, msg('updates.stepDrain')`moving its guests away`));
     return 'drain';
   },
@@ -50,7 +51,9 @@ export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
     const { node, digest } = progress;
     if (progress.installTask === undefined) {
       // A resumed update may find guests on the node again.
-      await drain(context, progress);
+      if (expectsReboot(await client.get(node, nodeAptStatus, { node }), run.options))
+        await drain(context, progress);
+      else await waitForTasks(context, node);
       const params = { node, digest, 'allow-removals': run.options['allow-removals'] === true };
       progress.installTask = await client.send(node, nodeAptUpgrade, params);
       await context.save();
@@ -93,7 +96,8 @@ export const steps: Readonly<Record<Exclude<Step, 'done'>, StepFunction>> = {
     if (status['reboot-required']) await warnOfPendingReboot(context, node);
     // The node starts its "Start at boot" guests in a task.
     if (progress.rebooted) await waitForTasks(context, node);
-    context.task.log(onNode(node, msg('updates.stepReturn')`verified; bringing its guests back`));
+    if (progress.guests.length > 0)
+      context.task.log(onNode(node, msg('updates.stepReturn')`verified; bringing its guests back`));
     return 'return';
   },
 
@@ -131,7 +135,8 @@ async function requestReboot(context: RunContext, progress: NodeProgress): Promi
   const { client, task } = context;
   const { node } = progress;
   await requireBootable(context, node);
-  // A guest or a backup may have started during the installation, and another node may fail during the drain.
+  // The guests are still there if the reboot was not expected. A guest or a backup may also have started during the
+  // installation, and another node may fail during the drain.
   do {
     await waitUntilSpare(context, node);
     await drain(context, progress);

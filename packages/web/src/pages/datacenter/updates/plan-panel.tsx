@@ -60,7 +60,12 @@ export function PlanPanel() {
       <div className="ry-updates-stack">
         <Loaded answer={plan}>
           {({ nodes: rows }) => (
-            <Facts rows={rows.map((row) => [row.node, <NodePlan key={row.node} row={row} />])} />
+            <Facts
+              rows={rows.map((row) => [
+                row.node,
+                <NodePlan key={row.node} row={row} mayReboot={reboot !== 'never'} />,
+              ])}
+            />
           )}
         </Loaded>
         <div className="ry-updates-lines">
@@ -99,7 +104,7 @@ export function PlanPanel() {
   );
 }
 
-function NodePlan({ row }: { row: Plan['nodes'][number] }) {
+function NodePlan({ row, mayReboot }: { row: Plan['nodes'][number]; mayReboot: boolean }) {
   const t = useT();
   const { updates, security, removals } = row;
   if (row.skip && !row.held?.length && !row['lists-outdated'] && !row['reboot-required'])
@@ -113,6 +118,9 @@ function NodePlan({ row }: { row: Plan['nodes'][number] }) {
       {removals.length > 0 ? <span>{t('updates.removals', { packages: removals.join(', ') })}</span> : null}
       {row['lists-outdated'] ? <Badge tone="warn">{t('updates.outdatedLists')}</Badge> : null}
       <HeldLine packages={row.held} />
+      {mayReboot && !row.skip && row['reboot-expected'] === 0 && row.blockers.length === 0 ? (
+        <span>{t('updates.guestsStay')}</span>
+      ) : null}
       <GuestLines guests={row.guests} />
       {textsIn(row, 'blockers').map((text) => (
         <Alert key={String(text)} isInline isPlain variant="danger" title={localized(text)} />
