@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { killAfterHandover } from '../../support/cluster/kill-task.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
 
 const waitOptions = { timeout: 60_000, interval: 100 };
@@ -119,6 +120,13 @@ describe('container migration', () => {
     expect(await second.cli('pct', 'config', '100')).not.toContain('lock:');
     expect(await volumesOn(first)).toEqual([]);
     await second.cli('pct', 'set', '100', '--delete', 'hookscript');
+  });
+
+  test('removes the source volumes if the task is killed after the handover', async () => {
+    await killAfterHandover(second, first, 'pct', 100, '--restart', '1');
+    await vi.waitFor(async () => expect(await volumesOn(second)).toEqual([]), waitOptions);
+    expect(await inside(first, 'cat /data/twin')).toBe('kept');
+    await first.cli('pct', 'migrate', '100', 'pve2', '--restart', '1');
   });
 
   test('migrates a stopped or running container on shared storage without copying', async () => {

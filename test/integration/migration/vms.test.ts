@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { killAfterHandover } from '../../support/cluster/kill-task.ts';
 import { backupGate } from '../../support/node/backup-gate.ts';
 import { qmp } from '../../support/vm/qmp.ts';
 
@@ -139,6 +140,28 @@ describe('VM migration', () => {
     expect(await first.cli('pvesm', 'list', 'local')).not.toContain('vm-100');
     await second.cli('qm', 'start', '100');
   });
+
+  test.each([
+    ['running', 160, ['--online', '1', '--with-local-disks', '1']],
+    ['stopped', 161, []],
+  ])(
+    'removes the source disk of a %s VM if the task is killed after the handover',
+    async (status, vmid, options) => {
+      await first.cli('qm', 'create', String(vmid), '--memory', '32', '--scsi0', 'local:0.01');
+      try {
+        if (status === 'running') await first.cli('qm', 'start', String(vmid));
+        await killAfterHandover(first, second, 'qm', vmid, ...options);
+        await vi.waitFor(
+          async () => expect(await first.cli('pvesm', 'list', 'local')).not.toContain(`vm-${vmid}`),
+          waitOptions,
+        );
+        expect(await second.cli('pvesm', 'list', 'local')).toContain(`vm-${vmid}`);
+        expect(await second.cli('qm', 'status', String(vmid))).toBe(`status: ${status}\n`);
+      } finally {
+        for (const node of nodes) await node.cli('qm', 'stop', String(vmid)).catch(() => {});
+      }
+    },
+  );
 
   test('takes a snapshot of a VM that is still paused after its migration', async () => {
     await first.cli('qm', 'create', '150', '--memory', '32', '--scsi0', 'shared:0.01,format=qcow2');

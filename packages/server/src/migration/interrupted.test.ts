@@ -9,8 +9,10 @@ import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import * as members from '../cluster/members-document.ts';
+import * as nodeCalls from '../cluster/rpc/node-calls.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
+import { volumeExists } from '../guests/core/owned-volumes.ts';
 import { handOver } from '../guests/core/ownership.ts';
 import * as treeTransfer from '../guests/lxc/copy/tree-transfer.ts';
 import { resumeUndo } from '../guests/qemu/copy/copy-undos.ts';
@@ -39,7 +41,12 @@ import { receiveVm } from './qemu/receive.ts';
 import * as sourceCleanup from './qemu/source-cleanup.ts';
 import type { SourceState } from './qemu/source-state.ts';
 import { migrationStrategies } from './strategies.ts';
-import { finishContainerUndo, recoverMigrationSourceUndo, settleContainerUndo } from './undo-names.ts';
+import {
+  finishContainerUndo,
+  recoverMigrationSourceUndo,
+  releaseSourceUndo,
+  settleContainerUndo,
+} from './undo-names.ts';
 import { migrationUndos } from './undos.ts';
 
 const task = { signal: new AbortController().signal, user: 'test', undo() {}, log() {}, warn() {} };
@@ -135,7 +142,13 @@ test('retains the undo steps until the source QEMU has been killed', async () =>
   await registerGuest(services.store, 'qemu', 'pve2', 100, 'memory: 64\n', 'test');
   vi.spyOn(sourceCleanup, 'killSourceQemu').mockRejectedValue(new Error('killed'));
   const keep = vi.fn();
-  const source = partial<SourceState>({ services, vmid: 100, target: 'pve2', task: testTask({ keep }) });
+  const source = partial<SourceState>({
+    services,
+    vmid: 100,
+    target: 'pve2',
+    task: testTask(),
+    volumesUndo: partial({ keepOnly: keep }),
+  });
   await expect(killSourceAfterHandover(source, partial({}), Promise.resolve(), partial({}))).rejects.toThrow(
     'killed',
   );
@@ -164,4 +177,27 @@ test('keeps the local volume of a container that failed over while its migration
   migrationUndos(undos, { ...services, storage });
   await undos.run({ name: settleContainerUndo, args: { vmid: 100, running: 1, volids: volid } });
   expect((await storage.info(volid)).setAside).toBeDefined();
+});
+
+const succeeded = { status: 'stopped', exitstatus: 'OK' };
+
+test.each([
+  ['removes', "the target's task has succeeded", 'pve2', succeeded],
+  ['sets aside', "the target's task has failed", 'pve2', { status: 'stopped', exitstatus: 'killed' }],
+  ['sets aside', 'the guest is on a third node', 'pve3', succeeded],
+  ['keeps', "the target's task is still running", 'pve2', { status: 'running' }],
+  ['keeps', 'the guest is on this node', 'pve1', succeeded],
+])('%s the source volume of a killed migration if %s', async (expected, _title, owner, status) => {
+  const { store, paths, log } = services;
+  const storage = createStorageManager({ store, paths, log, node: 'pve1' });
+  const volid = await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await registerGuest(store, 'qemu', owner, 100, `scsi0: ${volid}\n`, 'test');
+  vi.spyOn(nodeCalls, 'callNode').mockResolvedValue(status);
+  const undos = new UndoTable();
+  migrationUndos(undos, { ...services, storage });
+  const upid = 'UPID:pve2:00000001:00000001:00000001:qmigrate:100:root@pam:';
+  const undo = undos.run({ name: releaseSourceUndo, args: { type: 'qemu', vmid: 100, volids: volid, upid } });
+  await (status.status === 'running' ? expect(undo).rejects.toThrow('has not finished') : undo);
+  const isKept = await volumeExists({ ...services, storage }, volid);
+  expect(isKept ? ((await storage.info(volid)).setAside ? 'sets aside' : 'keeps') : 'removes').toBe(expected);
 });

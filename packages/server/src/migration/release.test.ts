@@ -50,7 +50,7 @@ beforeEach(async () => {
   await handOver(store, { type: 'qemu', vmid: 100, from: 'pve1', to: 'pve2' }, 'test', (file) => file);
   const replica = { job: requireReplicationJob(store, '100-0'), isSeed: false };
   const migration = partial<OutgoingMigration>({ services, guest, replica, target: 'pve2', task });
-  await releaseSource(migration, origin, { copied: [], replicated: [volid], moment: 'a' });
+  await releaseSource(migration, origin, { copied: [], replicated: [volid], moment: 'a' }, { keepOnly() {} });
 });
 afterEach(() => rm(services.paths.root, { recursive: true }));
 
@@ -96,7 +96,12 @@ test('removes the copied volumes but not the replica if the job cannot be revers
   const migration = partial<OutgoingMigration>({ services, guest, replica, target: 'pve2', task });
   vi.spyOn(store, 'commit').mockRejectedValue(new Error('no quorum'));
   await expect(
-    releaseSource(migration, origin, { copied: [copied], replicated: [replicated], moment: 'a' }),
+    releaseSource(
+      migration,
+      origin,
+      { copied: [copied], replicated: [replicated], moment: 'a' },
+      { keepOnly() {} },
+    ),
   ).rejects.toThrow('no quorum');
   expect(await volumeExists(services, copied)).toBe(false);
   expect(await volumeExists(services, replicated)).toBe(true);

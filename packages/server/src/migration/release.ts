@@ -10,6 +10,7 @@ import { recordModificationTimes } from '../replication/target/ownership.ts';
 import { becomeReplica } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { waitUntil } from '../util/wait-until.ts';
+import type { SourceVolumesUndo } from './left-volumes.ts';
 import type { OutgoingMigration } from './strategy.ts';
 
 interface SourceVolumes {
@@ -21,6 +22,12 @@ interface SourceVolumes {
   readonly moment: string;
 }
 
+/** Returns the volumes that this node removes after the migration. The others become the replica. */
+export const departingVolumes = (
+  { replica }: Pick<OutgoingMigration, 'replica'>,
+  { copied, replicated }: Omit<SourceVolumes, 'moment'>,
+): readonly string[] => (replica?.isSeed ? [...copied, ...replicated] : copied);
+
 /**
  * Commits the migration and removes the local volumes. If a replication job continues, the job's volumes are
  * kept and become the replica. `origin` is the locked guest as it was stored on this node.
@@ -29,9 +36,10 @@ export async function releaseSource(
   { services, guest, replica, target, task }: OutgoingMigration,
   origin: StoredGuest,
   { copied, replicated, moment }: SourceVolumes,
+  undo: Pick<SourceVolumesUndo, 'keepOnly'>,
 ): Promise<void> {
   await waitForConfigHandover(services, origin);
-  task.keep();
+  undo.keepOnly();
   try {
     if (replica && !replica.isSeed) {
       await becomeReplica(services, replica.job, moment, { file: origin.file, volids: replicated });
@@ -39,8 +47,8 @@ export async function releaseSource(
     }
     await setJobSource(services.store, origin.vmid, target);
   } finally {
-    // The target has confirmed its copies, and nothing would remove these volumes later.
-    const sources = replica?.isSeed ? [...copied, ...replicated] : copied;
+    // The target has confirmed its copies.
+    const sources = departingVolumes({ replica }, { copied, replicated });
     await removeSourceVolumes(services, withoutForeignReferences(services, origin.vmid, sources, task), task);
   }
 }

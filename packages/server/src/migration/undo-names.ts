@@ -11,9 +11,14 @@ export const recoverMigrationSourceUndo = 'migration.settle-departure';
 /** Undo for an incoming migration, with argument `{ vmid }`. */
 export const cleanUpMigrationTargetUndo = 'migration.end-arrival';
 /**
- * Undo for an outgoing container migration, with arguments `{ vmid, running, volids }`. `volids` is a
- * space-separated list of the source volumes.
+ * Undo for an outgoing container migration, with arguments `{ vmid, running, volids }`. Only earlier
+ * releases list the source volumes in `volids`.
  */
 export const settleContainerUndo = 'migration.settle-container';
 /** Undo for a container that this node has taken over but not started yet, with argument `{ vmid }`. */
 export const finishContainerUndo = 'migration.finish-container';
+/**
+ * Undo for the source volumes of an outgoing migration, with arguments `{ type, vmid, volids }` and, once the target's
+ * task has started, its `upid`. `volids` is separated by spaces.
+ */
+export const releaseSourceUndo = 'migration.release-source';

@@ -4,6 +4,7 @@ import { withGuestLockForUndo } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { retriedWhileLocked, type UndoTable } from '../tasks/undo.ts';
 import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
+import { releaseLeftVolumes } from './left-volumes.ts';
 import { finishContainer, settleContainer } from './lxc/settle.ts';
 import { removeMigrationKey } from './qemu/channel.ts';
 import { recoverMigrationSource } from './qemu/source-cleanup.ts';
@@ -11,6 +12,7 @@ import {
   cleanUpMigrationTargetUndo,
   finishContainerUndo,
   recoverMigrationSourceUndo,
+  releaseSourceUndo,
   settleContainerUndo,
 } from './undo-names.ts';
 
@@ -32,6 +34,14 @@ export function migrationUndos(undos: UndoTable, services: GuestServices): void 
         settle(services, lock, args, context),
       ),
     );
+  undos.on(
+    releaseSourceUndo,
+    retriedWhileLocked((args, context) =>
+      withGuestLockForUndo(services, args.type === 'lxc' ? 'lxc' : 'qemu', Number(args.vmid), () =>
+        releaseLeftVolumes(services, args, context),
+      ),
+    ),
+  );
   undos.onLocal(cleanUpMigrationTargetUndo, async (args) => {
     removeTargetEndpoint(services.paths, Number(args.vmid));
     removeMigrationKey(services.paths, Number(args.vmid));

@@ -199,6 +199,12 @@ export class NodeDb {
     );
   }
 
+  amendUndos(upid: string, { name, args }: UndoRecord): void {
+    this.sql<[string, string, string]>(
+      'UPDATE undos SET args = json_patch(args, ?) WHERE upid = ? AND name = ?',
+    ).run(JSON.stringify(args), upid, name);
+  }
+
   /** Returns the newest undo record of a task, or undefined if none is left. */
   newestUndo(upid: string): NumberedUndo | undefined {
     const row = this.sql<[string], [number, string, string]>(

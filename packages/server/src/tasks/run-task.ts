@@ -72,6 +72,7 @@ export async function runTask(
       });
     },
     undo: (name, args) => db.addUndo(upid, undos.withGuestUid({ name, args })),
+    amendUndo: (name, args) => db.amendUndos(upid, { name, args }),
     keep: (next) => (next ? db.replaceUndos(upid, undos.withGuestUid(next)) : db.clearUndos(upid)),
     rollBack: () => undos.runAll(db, upid, log),
   };

@@ -21,6 +21,8 @@ export interface TaskContext {
    * tasks/undo.ts for the known names.
    */
   undo(name: string, args: Readonly<Record<string, string | number>>): void;
+  /** Adds arguments that were not known yet to the steps with this name, which keep their place in the order. */
+  amendUndo?(name: string, args: Readonly<Record<string, string | number>>): void;
   /**
    * Commits the work so far by discarding the registered undo steps. `next` replaces them atomically, whereas a
    * worker that dies between `keep` and `undo` leaves no undo step.

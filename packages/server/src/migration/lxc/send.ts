@@ -29,7 +29,8 @@ import {
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
 import { lockForMigration } from '../handover.ts';
-import { releaseSource } from '../release.ts';
+import { SourceVolumesUndo } from '../left-volumes.ts';
+import { departingVolumes, releaseSource } from '../release.ts';
 import { updateReplica } from '../replica.ts';
 import { defaultShutdownTimeoutSeconds } from '../request.ts';
 import { withoutLeftBehind } from '../storages.ts';
@@ -59,7 +60,9 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   );
   const volids = volumes.map(({ volid }) => volid);
   if (running) holdRunningShare(services, vmid, { wasRunning: true });
-  task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: volids.join(' ') });
+  const sources = { copied: volids, replicated: replicas };
+  const volumesUndo = new SourceVolumesUndo(task, 'lxc', vmid, departingVolumes(migration, sources));
+  task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: '' });
   const origin = await lockForMigration(services, 'lxc', vmid, task.user);
   const offer: ContainerOffer = {
     source: services.settings.node,
@@ -72,6 +75,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   // The replica comes first. The target gives the other volumes the first free names, which the replica may need.
   if (running || volumes.length > 0) await updateReplica(migration);
   const upid = await startTargetTask(migration, offer);
+  volumesUndo.setTargetTask(upid);
   task.log(msg('migration.preparesContainer')`node '${target}' is preparing CT ${vmid}: ${upid}`);
   const address = streamAddressOf(await waitForTargetEndpoint(migration, upid));
   const mustWait = targetMustWait(
@@ -99,7 +103,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   await waitForTargetTask(migration, upid);
   const interruption = Math.round(performance.now() - begin);
   if (running) task.log(msg('migration.interruption')`the container was down for ${interruption} ms`);
-  await releaseSource(migration, origin, { copied: volids, replicated: replicas, moment });
+  await releaseSource(migration, origin, { ...sources, moment }, volumesUndo);
   task.log(msg('migration.containerMoved')`CT ${vmid} is on node '${target}'`);
 }
 

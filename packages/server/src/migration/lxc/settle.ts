@@ -1,5 +1,4 @@
 /** Recovers from interrupted container migrations. The config determines which node owns the container. */
-import { msg } from '@ryokan/api/text.ts';
 import type { GuestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import {
@@ -8,13 +7,11 @@ import {
   updateGuestConfigFile,
   withoutConfigLock,
 } from '../../guests/core/guest-store.ts';
-import { volumeExists } from '../../guests/core/owned-volumes.ts';
-import { setAsideVolume } from '../../guests/core/set-aside.ts';
-import { assertUnused } from '../../guests/core/undo-volume.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
-import { textArg, type UndoArgs, type UndoContext } from '../../tasks/undo.ts';
+import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
 import { waitUntil } from '../../util/wait-until.ts';
+import { releaseLeftVolumes } from '../left-volumes.ts';
 
 /** Timeout for the target node to start the container or hand it back. */
 const startTimeoutMs = 120_000;
@@ -45,29 +42,7 @@ export async function settleContainer(
   };
   if ((await waitUntil(settle, { intervalMs: 100, timeoutMs: startTimeoutMs })) === 'restored') return;
   const hasMoved = owner() !== undefined && !isLocked(services, vmid);
-  if (!hasMoved) return;
-  const failures: unknown[] = [];
-  for (const volid of textArg(args, 'volids').split(' ').filter(Boolean))
-    await releaseVolume(services, vmid, volid, context).catch((error: unknown) => failures.push(error));
-  if (failures.length > 0) throw failures[0];
-}
-
-/**
- * A container on another node does not prove that the migration completed. HA may have recovered it there, even while
- * the task was still running. It may also have been restored there, or be another container with the same VMID.
- */
-async function releaseVolume(
-  services: GuestServices,
-  vmid: number,
-  volid: string,
-  context: UndoContext,
-): Promise<void> {
-  if (!(await volumeExists(services, volid))) return;
-  await assertUnused(services, volid, context);
-  const reason = msg(
-    'migration.asideInterrupted',
-  )`Volume of CT ${vmid} from an interrupted migration. Check that the container has its data on its new node`;
-  await setAsideVolume(services, volid, { reason });
+  if (hasMoved) await releaseLeftVolumes(services, args, context);
 }
 
 /**

@@ -102,7 +102,7 @@ async function prepareSource(
  * config update arrives. Returns the time of the handover, in terms of `performance.now()`.
  */
 export async function killSourceAfterHandover(
-  { services, vmid, target, task }: SourceState,
+  { services, vmid, target, task, volumesUndo }: SourceState,
   guest: StoredGuest,
   ended: Promise<void>,
   { addresses }: SentVm,
@@ -122,7 +122,7 @@ export async function killSourceAfterHandover(
   }
   await killSourceQemu(services, vmid, task);
   // If the worker dies before this point, its undo kills QEMU.
-  task.keep();
+  volumesUndo.keepOnly();
   removeMigrationKey(services.paths, vmid);
   return handoverAtMs;
 }

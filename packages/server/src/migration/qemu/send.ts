@@ -26,7 +26,8 @@ import {
 } from '../../transfer/target-task.ts';
 import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { beginLock, type PendingMigrationLock } from '../handover.ts';
-import { releaseSource } from '../release.ts';
+import { SourceVolumesUndo } from '../left-volumes.ts';
+import { departingVolumes, releaseSource } from '../release.ts';
 import { catchUpReplica, type TargetReplica } from '../replica.ts';
 import type { OutgoingMigration } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
@@ -62,6 +63,11 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
   ]);
   const running = isRunning ? state : undefined;
   const options = { rateLimit, downtime: maxDowntimeMs(migration.guest) };
+  const sources = {
+    copied: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [] : [volid])),
+    replicated: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : [])),
+  };
+  const volumesUndo = new SourceVolumesUndo(task, 'qemu', vmid, departingVolumes(migration, sources));
   task.undo(recoverMigrationSourceUndo, { vmid, paused: running?.paused ? 1 : 0 });
   const lock = beginLock(services, 'qemu', vmid, task.user);
   if (replica) {
@@ -90,8 +96,9 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
     ...(replica ? { replication: reversedReplication(replica, moment, keepsReplica) } : {}),
     ...(streams.length > 0 ? { streams: Object.fromEntries(streams.map(addressOfStream)) } : {}),
   };
-  const sourceState: SourceState = { ...migration, vmid, offer, options, connected, tunnels };
+  const sourceState: SourceState = { ...migration, vmid, offer, options, connected, tunnels, volumesUndo };
   const { guest, upid } = await beginWhileLocking(sourceState, lock);
+  volumesUndo.setTargetTask(upid);
   task.log(msg('migration.prepares')`node '${target}' is preparing VM ${vmid}: ${upid}`);
   await sendStreams(sourceState, streams, upid);
   const sent = running
@@ -104,11 +111,7 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
   const handoverAtMs = sent ? await killSourceAfterHandover(sourceState, guest, ended, sent) : 0;
   await ended;
   removeMigrationKey(services.paths, vmid);
-  await releaseSource(migration, guest, {
-    copied: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [] : [volid])),
-    replicated: volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : [])),
-    moment,
-  });
+  await releaseSource(migration, guest, { ...sources, moment }, volumesUndo);
   if (sent) task.log(summaryText(sent.memory, handoverAtMs + (await readResumeDelayMs(sourceState, upid))));
   task.log(msg('migration.moved')`VM ${vmid} is on node '${target}'`);
   if (sent) await removeSourceConntrack(await sent.addresses);
