@@ -4,12 +4,14 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { readMembers } from '../../../packages/server/src/cluster/members-document.ts';
 import { clusterTls } from '../../../packages/server/src/cluster/pki/cluster-certificates.ts';
 import { EtcdClient } from '../../../packages/server/src/config-store/etcd/client.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { readPidFile } from '../../../packages/server/src/host/process/pidfile.ts';
 import { signalProcess, waitForExit } from '../../../packages/server/src/host/process/terminate.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
+import { killTaskWhen } from '../../support/cluster/kill-task.ts';
 import { projectRoot } from '../../support/node/node.ts';
 
 const waitOptions = { timeout: 40_000, interval: 250 };
@@ -111,6 +113,39 @@ describe('cluster membership changes', () => {
     await second.cli('pvecm', 'leave');
     await joinCluster(second, first);
     expect(await second.cli('qm', 'config', '101')).toContain('memory: 64');
+    await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
+  });
+
+  test('stays a member if its leave is killed before the cluster has heard of it', async () => {
+    await killTaskWhen(
+      second,
+      ['pvecm', 'leave'],
+      second,
+      (store) => store.removed !== undefined || !store.isClustered,
+    );
+    await vi.waitFor(
+      async () => expect((await membershipStatus(second)).state).not.toBe('removed'),
+      waitOptions,
+    );
+    // On a loaded machine, the request may have got through.
+    const isMember = (await first.cli('pvecm', 'nodes')).includes('pve2');
+    expect((await membershipStatus(second)).state).toBe(isMember ? 'member' : 'alone');
+    if (!isMember) await joinCluster(second, first);
+    await second.cli('qm', 'set', '101', '--onboot', '1');
+  });
+
+  test('completes a leave that is killed after the cluster has accepted it', async () => {
+    // A node that was removed by the others would drop its HA configuration.
+    await second.cli('ha-manager', 'add', 'vm:101', '--state', 'ignored');
+    await killTaskWhen(second, ['pvecm', 'leave'], first, (store) => {
+      const member = readMembers(store)?.nodes.pve2;
+      return !member || member.leaving !== undefined;
+    });
+    await vi.waitFor(async () => expect((await membershipStatus(second)).state).toBe('alone'), waitOptions);
+    expect(await second.cli('qm', 'config', '101')).toContain('onboot: 1');
+    expect(await second.cli('ha-manager', 'config')).toContain('vm:101');
+    await second.cli('ha-manager', 'remove', 'vm:101');
+    await joinCluster(second, first);
     await vi.waitFor(async () => expect((await membershipStatus(first)).behind).toEqual([]), waitOptions);
   });
 

@@ -16,17 +16,34 @@ import { requestNode } from './rpc/node-request.ts';
 const timeout = 2000;
 
 /** Returns whether the node with this CA digest was removed. A node that rejoins gets a new CA. */
-export const isFormerMember = ({ removed = {} }: Members, authority: string): boolean =>
-  Object.values(removed).some((formerMember) => formerMember.authority === authority);
+export const isFormerMember = ({ removed = {} }: Members, authority: string, withGuests = false): boolean =>
+  Object.values(removed).some(
+    (former) => former.authority === authority && (!withGuests || former.withGuests),
+  );
+
+interface Asker {
+  readonly paths: DataPaths;
+  readonly settings: { readonly node: string };
+}
+type Nodes = Readonly<Record<string, NodeAddress>>;
+
+/** Returns the digest of this node's CA, which identifies its present membership. */
+export function ownAuthority(paths: DataPaths): string | undefined {
+  const authority = readTextIfPresent(clusterFiles(paths).authority);
+  return authority === undefined ? undefined : authorityDigest(authority);
+}
 
 /** Asks the other nodes whether this node was removed. Returns false if none of them responds. */
-export async function wasRemoved(
-  { paths, settings }: { readonly paths: DataPaths; readonly settings: { readonly node: string } },
-  nodes: Readonly<Record<string, NodeAddress>>,
-): Promise<boolean> {
-  const authority = readTextIfPresent(clusterFiles(paths).authority);
+export const wasRemoved = (asker: Asker, nodes: Nodes): Promise<boolean> => askAboutRemoval(asker, nodes, '');
+
+/** Like `wasRemoved`, but true only if the cluster has also forgotten the guests. Earlier releases never confirm it. */
+export const hasLeftWithGuests = (asker: Asker, nodes: Nodes): Promise<boolean> =>
+  askAboutRemoval(asker, nodes, '&with-guests=1');
+
+async function askAboutRemoval({ paths, settings }: Asker, nodes: Nodes, query: string): Promise<boolean> {
+  const authority = ownAuthority(paths);
   if (authority === undefined) return false;
-  const url = `/api2/json/cluster/config/former?authority=${authorityDigest(authority)}`;
+  const url = `/api2/json/cluster/config/former?authority=${authority}${query}`;
   const others = Object.entries(nodes).filter(([name]) => name !== settings.node);
   const results = await Promise.all(
     others.map(async ([, node]) => {

@@ -7,7 +7,7 @@ import { catalog, identifyDocument } from '../config-store/catalog/catalog.ts';
 import type { Write } from '../config-store/store.ts';
 import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
-import { rememberAddress, wasRemoved } from './former-member.ts';
+import { hasLeftWithGuests, rememberAddress, wasRemoved } from './former-member.ts';
 import { type Members, votersOf } from './members-document.ts';
 import { readServedCertificate } from './pki/served-certificate.ts';
 import { ForwardingTokens } from './rpc/forwarding-token.ts';
@@ -25,6 +25,8 @@ export interface LeaveOptions {
   readonly recoverable?: ReadonlySet<number>;
   /** Further guests whose config this node keeps, unless the other nodes turn out to be alive. */
   readonly recoverableIfLost?: readonly number[];
+  /** Called before a member is marked as removed. */
+  readonly beforeMark?: () => void;
   /** Called if the cluster may recover this node's guests, as after a failure. Rejects to prevent the leave. */
   readonly assertRecoveryIsSafe?: () => Promise<void>;
   /** Called if the cluster may recover this node's guests. The writes are applied atomically with the leave. */
@@ -44,6 +46,7 @@ export async function detachFromCluster(
     force,
     recoverable = new Set(),
     recoverableIfLost = [],
+    beforeMark,
     assertRecoveryIsSafe,
     writesAfterRemoval,
     writesForDropped,
@@ -64,6 +67,7 @@ export async function detachFromCluster(
   if (Object.keys(others).length > 0 && asks) {
     // An outdated replica could lack a guest that has just arrived, or still have one that has moved away.
     if (!force && !isRemoved) await store.catchUp();
+    if (!isRemoved) beforeMark?.();
     // Stop replicating first. The cluster is about to delete the configs of this node's guests, and the
     // local copies must survive.
     await store.setRemoved(true);
@@ -77,7 +81,8 @@ export async function detachFromCluster(
     }
   }
   // The cluster recovers the guests of a node that it has removed or lost. HA would start them here a second time.
-  const mayBeRecovered = isRemoved || isUnnoticed;
+  const mayBeRecovered =
+    (isRemoved || isUnnoticed) && !(isConfirmed && (await hasLeftWithGuests(parts, others)));
   if (mayBeRecovered) await assertRecoveryIsSafe?.();
   const keptGuests = new Set([...recoverable, ...(areOthersLost ? recoverableIfLost : [])]);
   // Two sides that manage one Ceph cluster would not share its lock. The node keeps its copies in /etc/ceph.

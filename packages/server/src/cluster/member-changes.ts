@@ -68,9 +68,13 @@ export async function forgetMembers(store: ConfigStore, names: readonly string[]
     removedNodes.map(([name, member]) => rememberAddress(name, member)),
   );
   await changeMembers(store, ({ nodes, witness, removed = {}, ...rest }) => {
-    const added = former.map(([name, { authority }]): [string, FormerMember] => [
+    const added = former.map(([name, { authority, leaving }]): [string, FormerMember] => [
       name,
-      { authority: authority === undefined ? '' : authorityDigest(authority), time },
+      {
+        authority: authority === undefined ? '' : authorityDigest(authority),
+        time,
+        ...(leaving === 'left' && { withGuests: true }),
+      },
     ]);
     // Another node may have recorded the removal already.
     const kept = Object.entries(removed).filter(([name]) => !added.some(([addedName]) => addedName === name));

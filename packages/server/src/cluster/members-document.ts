@@ -51,6 +51,8 @@ export interface FormerMember {
   readonly authority: string;
   /** Removal time in seconds since the epoch. */
   readonly time: number;
+  /** Set if the node has left on its own request, so that the cluster has forgotten its guests. */
+  readonly withGuests?: true;
 }
 
 export interface Members {

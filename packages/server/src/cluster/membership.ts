@@ -268,6 +268,25 @@ export class Membership {
   }
 
   /**
+   * Returns whether the cluster has not begun to remove this node. It reads etcd into a temporary copy, because a
+   * node that is marked as removed must not replicate. Rejects without quorum.
+   */
+  async isStillMember(): Promise<boolean> {
+    const { store, paths, settings } = this.parts;
+    let isMember = false;
+    await withCluster(ownConnection(paths, store.endpoints), clusterTls(paths), async (cluster) => {
+      const self = readMembers(cluster)?.nodes[settings.node];
+      isMember = self !== undefined && self.leaving === undefined;
+    });
+    return isMember;
+  }
+
+  /** Clears the mark of a leave that has not reached the cluster. */
+  cancelLeave(): Promise<void> {
+    return this.parts.store.setRemoved(false);
+  }
+
+  /**
    * Deletes the cluster state that a standalone node does not need: cluster documents, etcd data and
    * certificates.
    */
@@ -298,9 +317,9 @@ export class Membership {
   }
 
   /** Returns whether the node with this CA digest was removed from the cluster. */
-  hasRemoved(authority: string): boolean {
+  hasRemoved(authority: string, withGuests = false): boolean {
     const { members } = this;
-    return members !== undefined && isFormerMember(members, authority);
+    return members !== undefined && isFormerMember(members, authority, withGuests);
   }
 
   /** Members that may still trust a removed node because they were offline during its removal. */

@@ -34,6 +34,7 @@ import { diskHandlers } from '../api/handlers/storage/disks.ts';
 import { sanHandlers } from '../api/handlers/storage/san.ts';
 import { osdUndos } from '../ceph/osd/create.ts';
 import { acmeUndos } from '../node/certificates/acme/dns-challenge.ts';
+import { leaveUndos } from '../node/join/interrupted-leave.ts';
 import { joinUndos } from '../node/join/join-task.ts';
 import { sanUndos } from '../node/san/setup.ts';
 import type { Services } from '../node/services.ts';
@@ -48,6 +49,7 @@ export function registerAdministration({ table, undos, services }: Core): void {
 
 function administrationUndos(undos: UndoTable, services: Services): void {
   joinUndos(undos, services);
+  leaveUndos(undos, services);
   acmeUndos(undos, services);
   diskUndos(undos);
   sanUndos(undos, services);

@@ -81,6 +81,9 @@ export const clusterIsRemovedNode = defineMethod({
       pattern: '[0-9a-f]{64}',
       description: 'SHA-256 fingerprint of the authority of that node.',
     }),
+    'with-guests': Type.Optional(
+      Type.Boolean({ description: 'Return 1 only if the node has left together with its guests.' }),
+    ),
   }),
   returns: Bit('1: the node was removed.'),
   permission: { user: 'world' },

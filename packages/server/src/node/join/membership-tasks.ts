@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { abandonFrozenGuests, guardStatus } from '../../cluster/fencing/guard.ts';
+import { ownAuthority } from '../../cluster/former-member.ts';
 import { backUpNewMembership } from '../../config-store/backups.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
@@ -35,6 +36,11 @@ export async function createCluster(
   await backUpNewMembership(services.paths, task);
 }
 
+/** Arguments: `{ authority, force }`. See interrupted-leave.ts. */
+export const settleLeaveUndo = 'cluster.settle-leave';
+
+export type LeaveLog = Pick<TaskContext, 'user' | 'log' | 'warn'>;
+
 export async function leaveCluster(
   services: Services,
   { force = false, override }: { readonly force?: boolean; readonly override?: boolean },
@@ -48,36 +54,49 @@ export async function leaveCluster(
       checkNodeRemoval(services, { name: settings.node, how: 'left', override }, report),
     );
   task.log(msg('cluster.leaving')`'${settings.node}' leaves the cluster; its guests keep running`);
+  await becomeStandalone(services, force, task, () =>
+    task.undo(settleLeaveUndo, { authority: ownAuthority(services.paths) ?? '', force: force ? 1 : 0 }),
+  );
+}
+
+export async function becomeStandalone(
+  services: Services,
+  force: boolean,
+  task: LeaveLog,
+  beforeMark = () => {},
+): Promise<void> {
+  const { membership } = services;
   // If the other nodes are lost, the replicas on this node are the last copies of their guests. Keep the
   // configs of those guests, because recovery needs them.
   const recoverable = force ? replicatedGuests(services) : new Set<number>();
   const onSharedStorage = force ? guestsOnSharedStorage(services) : [];
-  const managed = [
-    ...readConfiguration(
-      { resources: services.store.get(haPaths.resources)?.text },
-      () => undefined,
-    ).services.keys(),
-  ].map(vmidOf);
   const backup = await membership.leave({
     force,
     recoverable,
     recoverableIfLost: onSharedStorage,
+    beforeMark,
     assertRecoveryIsSafe: () => assertGuardedGuestsStopped(services),
     writesAfterRemoval: () => onbootResets(services, task),
     writesForDropped: (isDropped) => separationWrites(services, ({ path }) => isDropped(path)),
   });
-  // Remove the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and
-  // a recoverable guest could never start, because a standalone node cannot fence the lost node.
-  for (const vmid of managed)
-    if (guestOwner(services.store, vmid)?.node !== settings.node)
-      await purgeResource(services.store, vmid, task.user);
-  await endMaintenance(services.store, settings.node, task.user);
+  await cleanUpHa(services, task.user);
   task.log(
     msg('cluster.left')`This node runs alone now. The configuration of the cluster is kept in ${backup}`,
   );
   for (const notice of keptReplicaNotices(services)) task.log(notice);
   for (const notice of keptGuestNotices(services, onSharedStorage)) task.log(notice);
   await backUpNewMembership(services.paths, task);
+}
+
+/**
+ * Removes the guests of other nodes from HA. A new guest with the same VMID would inherit the resource, and a
+ * recoverable guest could never start, because a standalone node cannot fence the lost node.
+ */
+export async function cleanUpHa({ store, settings }: Services, user: string): Promise<void> {
+  const { services } = readConfiguration({ resources: store.get(haPaths.resources)?.text }, () => undefined);
+  for (const vmid of [...services.keys()].map(vmidOf))
+    if (guestOwner(store, vmid)?.node !== settings.node) await purgeResource(store, vmid, user);
+  await endMaintenance(store, settings.node, user);
 }
 
 /** A leave ends the guard, but the other nodes rely on it to stop the guests before they start them. */

@@ -19,6 +19,7 @@ import {
   checkClusterCreation,
   checkNodeRemoval,
 } from '../../../node/join/change-checks.ts';
+import { withLeaveLock } from '../../../node/join/interrupted-leave.ts';
 import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
 import { resolveLinks, resolveRenumbering, selfOf } from '../../../node/join/links.ts';
 import { createCluster, leaveCluster, leaveFormerCluster } from '../../../node/join/membership-tasks.ts';
@@ -45,7 +46,7 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
       { hostname, fingerprint, password, otp, resolve, force, 'join-token': token, ...links },
       task,
     ) => {
-      await leaveFormerCluster(services, task);
+      await withLeaveLock(services, () => leaveFormerCluster(services, task));
       const target = { hostname, fingerprint, password, otp, token };
       const request = {
         target,
@@ -58,7 +59,7 @@ export function clusterTaskHandlers(table: HandlerTable, services: Services): vo
   });
   table.onTask(clusterLeave, {
     check: () => membership.assertMember(),
-    run: (params, task) => leaveCluster(services, params, task),
+    run: (params, task) => withLeaveLock(services, () => leaveCluster(services, params, task)),
   });
 }
 

@@ -120,7 +120,9 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
     assertValidJoinToken(store, settings.node, token);
     return previewForApplicant(services, splitList(addresses), port);
   });
-  table.on(clusterIsRemovedNode, ({ authority }) => (membership.hasRemoved(authority) ? 1 : 0));
+  table.on(clusterIsRemovedNode, ({ authority, 'with-guests': withGuests }) =>
+    membership.hasRemoved(authority, withGuests) ? 1 : 0,
+  );
   table.on(clusterMembershipState, async (): Promise<ResultOf<typeof clusterMembershipState>> => {
     const { members, removed, notUpToDate } = membership;
     if (!members) return { state: 'alone', behind: [] };
@@ -151,13 +153,16 @@ export function clusterConfigHandlers(table: HandlerTable, services: DaemonServi
   };
   table.on(
     clusterRemoveNode,
-    async (params) => {
+    async (params, { signal }) => {
       const { node, 'with-guests': withGuests } = params;
       await assertRemovable(params);
       // Do not wait for offline nodes. They learn of the removal when they come back.
       const offline = peers.offline();
-      const remove = () =>
-        membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
+      const remove = () => {
+        // A node whose leave was interrupted becomes a member again, and would then lose the configs of its guests.
+        if (withGuests) signal.throwIfAborted();
+        return membership.remove(node, withGuests ? 'left' : 'removed', (name) => !offline.includes(name));
+      };
       await (withGuests ? removeWithGuests(services, node, remove) : remove());
       await renewSharedKeys(services.store);
       return null;

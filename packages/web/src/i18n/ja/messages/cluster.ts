@@ -79,6 +79,7 @@ export const cluster = {
   'cluster.recoverStorageOffline': 'ディスク {1} があるストレージ「{0}」は、このノードで使用できません。',
   'cluster.recoverUnconfirmed':
     'ノード「{0}」の電源が切れていることを確認し、このオプションを指定してください。',
+  'cluster.leaveUndecided': 'クラスタがこのノードを削除したかどうかは、まだ確認できていません。',
   'cluster.cannotLeave':
     'クラスタのほかのノードが離脱を受け付けませんでした: {0}。ほかのノードをもう使用しない場合は、pvecm leave --force を実行してください。',
   'cluster.removalGoesOn':
