@@ -162,8 +162,8 @@ USAGE:
                              by then
   sudo ./ryokan cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]
                         [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
-                             Shows a plan, then updates one node at a time: migrates its guests, installs the updates,
-                             reboots and verifies it, and migrates the guests back. Stops at the first failure
+                             Shows a plan, then updates one node at a time: installs the updates and verifies it. If it
+                             must reboot, its guests migrate away and back. Stops at the first failure
 END
     witness) cat <<'END' ;;
 USAGE:
@@ -343,8 +343,8 @@ print_help_all() {
                              by then
   sudo ./ryokan cluster update [plan|status|stop|resume|cancel] [--data DIR] [--nodes LIST] [--reboot auto|always|never]
                         [--shutdown-guests] [--allow-removals] [--no-refresh] [--yes] [--detach] [--output-format text|json]
-                             Shows a plan, then updates one node at a time: migrates its guests, installs the updates,
-                             reboots and verifies it, and migrates the guests back. Stops at the first failure
+                             Shows a plan, then updates one node at a time: installs the updates and verifies it. If it
+                             must reboot, its guests migrate away and back. Stops at the first failure
 
   sudo ./ryokan witness [ADDRESS] [--fingerprint FINGERPRINT] [--join-token TOKEN] [--address ADDR] [--name NAME]
                         [--detach|--service] [--data DIR]
