@@ -74,7 +74,7 @@ export class FailoverOutlook {
     if (manager?.disarm) return msg('ha.isDisarmed')`High availability is disarmed`;
     if (status?.state === 'error') return errorStateReason(sid);
     if (status?.state === 'freeze')
-      return msg('ha.isFrozen')`It is frozen until node '${node}' has restarted`;
+      return msg('ha.isFrozen')`HA has put it on hold until node '${node}' is back`;
     const rest = this.onlineNodesExcept(node);
     if (present.nodes.length > 1 && !present.isQuorum(rest))
       return msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`;

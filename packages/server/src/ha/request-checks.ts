@@ -107,7 +107,7 @@ function inactionReason(services: HaServices, sid: string): AnyText | undefined 
   // A node that is back reports an active agent, and the manager thaws its services within a second.
   const isOnline = ha.env.nodes().some(({ name, online }) => name === status.node && online);
   if (!isOnline || ha.env.agentStatus(status.node)?.mode === 'restart')
-    return msg('ha.isFrozen')`It is frozen until node '${status.node}' has restarted`;
+    return msg('ha.isFrozen')`HA has put it on hold until node '${status.node}' is back`;
   return undefined;
 }
 

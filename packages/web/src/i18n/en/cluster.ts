@@ -81,7 +81,7 @@ export const cluster = {
   'cluster.runAlone': 'Run alone',
   'cluster.startNodes': 'Start the offline nodes or restore their network connection: {{nodes}}.',
   'cluster.stillWorks':
-    'Running guests continue to run, and you can still view everything and use consoles. Stopped guests start if only this node can run them. {{todo}}',
+    'HA guests are frozen. Other guests continue to run, and you can still view everything and use their consoles. Stopped guests start if only this node can run them. {{todo}}',
   'cluster.synchronizing': 'Synchronizing',
   'cluster.tokenHelp': "To get the values for joining, run 'pvecm token' on a node of the cluster.",
   'cluster.typeName': 'To confirm, enter the name of the node: {{node}}',

@@ -88,7 +88,7 @@ export const guest = {
   'freeze.advice':
     'The guest continues when the node reconnects, unless another node has taken it over. Check the cluster network and the other nodes.',
   'freeze.continued': 'The guest continued without a restart.',
-  'haState.frozen': 'Frozen',
+  'haState.frozen': 'On hold',
   'haState.ignored': 'Ignored',
   'haState.maintenance': 'Maintenance',
   'haState.migrating': 'Migrating',

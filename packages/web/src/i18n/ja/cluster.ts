@@ -83,7 +83,7 @@ export const cluster = {
   'cluster.runAlone': '単独で動作',
   'cluster.startNodes': 'オフラインのノードを起動するか、ネットワーク接続を復旧してください: {{nodes}}',
   'cluster.stillWorks':
-    '実行中のゲストは動作を続けます。表示とコンソールも引き続き使用できます。停止中のゲストは、このノードでしか実行できないものだけ起動できます。{{todo}}',
+    'HA ゲストは凍結されます。それ以外の実行中のゲストは動作を続けます。表示とコンソールも引き続き使用できます。停止中のゲストは、このノードでしか実行できないものだけ起動できます。{{todo}}',
   'cluster.synchronizing': '同期中',
   'cluster.tokenHelp': '参加に必要な値は、クラスタのノードで pvecm token を実行すると表示されます。',
   'cluster.typeName': '確認のため、ノード名を入力してください: {{node}}',

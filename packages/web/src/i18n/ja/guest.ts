@@ -89,7 +89,7 @@ export const guest = {
   'freeze.advice':
     'ほかのノードに引き継がれていなければ、ノードが再接続した時点でゲストは再開します。クラスタのネットワークとほかのノードを確認してください。',
   'freeze.continued': 'ゲストは再起動せずに再開しました。',
-  'haState.frozen': '凍結中',
+  'haState.frozen': '保留中',
   'haState.ignored': '管理対象外',
   'haState.maintenance': 'メンテナンス中',
   'haState.migrating': 'マイグレーション中',
