@@ -28,8 +28,8 @@ let nodes: [LabNode, LabNode, LabNode];
 
 const get = async (node: LabNode, path: string) =>
   JSON.parse(await node.cli(['pvesh', 'get', path, '--output-format', 'json']));
-const service = async () =>
-  (await get(nodes[0], '/cluster/ha/status/current')).find(({ sid }: { sid?: string }) => sid === 'vm:100');
+const service = async (node = nodes[0]) =>
+  (await get(node, '/cluster/ha/status/current')).find(({ sid }: { sid?: string }) => sid === 'vm:100');
 const guestPid = async () => (await get(nodes[2], '/nodes/pve3/qemu/100/status/current')).pid;
 const change = (node: LabNode) =>
   eventually(() =>
@@ -134,6 +134,12 @@ test(
       await sleep(outageMs);
       expect(await guardPhase()).toBe('frozen');
       expect(daemonLog().slice(logStart)).not.toMatch(/etcd starts again|kill -CONT/);
+      await eventually(async () =>
+        expect(await service(nodes[2])).toMatchObject({ state: 'started', 'ha-frozen': 1 }),
+      );
+      expect(await nodes[2].cli(['qm', 'status', '100'])).toBe('status: prelaunch\n');
+      expect(await nodes[2].cli(['list'])).toContain('running (frozen)');
+      expect(await nodes[2].cli(['ha-manager', 'status'])).toMatch(/vm:100 has been frozen .* lost contact/);
     } finally {
       await Promise.all(nodes.map((node) => node.setCable('up')));
     }
@@ -141,20 +147,60 @@ test(
     await eventually(async () => expect(await guardPhase()).toBe('alive'));
     process.stdout.write(`thawed ${Math.round(performance.now() - begin)} ms after the switches returned\n`);
     await expectSameProcess(pid);
+    await eventually(async () => {
+      expect(await service()).toMatchObject({ 'ha-frozen': 0 });
+      expect(JSON.stringify(await get(nodes[0], '/cluster/timeline'))).toMatch(
+        /'vm:100' was frozen for \d+ s and continues/,
+      );
+      expect(await nodes[2].cli(['notification', 'history', '--output-format', 'json'])).toMatch(
+        /were frozen for \d+ s/,
+      );
+    });
+    expect((await service())['ha-freeze-seconds']).toBeGreaterThanOrEqual(outageMs / 1000 - 11);
   },
   outageMs + 180_000,
 );
 
 test('waits for a missing node after a power failure, until the user asks for the recovery', async () => {
+  expect(await get(nodes[0], '/nodes/pve2/quorum-impact')).toEqual({});
   await Promise.all(nodes.map((node) => node.cutPower()));
   await Promise.all([nodes[0].start(), nodes[1].start()]);
   // Without the wait, the guest would be recovered about 20 s after the quorum has returned.
   await eventually(async () => expect((await service())['recovery-in']).toBeLessThan(92));
   expect(await service()).toMatchObject({ node: 'pve3' });
   expect(await nodes[1].cli(['ha-manager', 'status'])).toContain('ha-manager recover-now');
+  expect((await get(nodes[0], '/nodes/pve2/quorum-impact')).warning).toContain('start these first: pve3');
   await nodes[1].cli(['ha-manager', 'recover-now']);
   await vi.waitFor(async () => expect((await service()).node).not.toBe('pve3'), {
     timeout: 45_000,
     interval: 500,
   });
 });
+
+test.runIf(process.env.RYOKAN_OUTAGE_SECONDS)(
+  'arms HA again after a node has lost power during its network trial',
+  async () => {
+    const expectFencing = (state: string, timeout: number) =>
+      vi.waitFor(
+        async () => expect(await nodes[0].cli(['ha-manager', 'status'])).toContain(`fencing ${state}`),
+        { timeout, interval: 1000 },
+      );
+    await nodes[2].start();
+    await eventually(() =>
+      nodes[2].cli(['pvesh', 'create', '/nodes/pve3/network', '--iface', 'vmbr9', '--type', 'bridge']),
+    );
+    await change(nodes[2]);
+    await nodes[2].cli([
+      'pvesh',
+      'set',
+      '/nodes/pve3/network',
+      '--confirmation-code',
+      'x'.repeat(24),
+      '--detach',
+    ]);
+    await expectFencing('disarmed', 60_000);
+    await nodes[2].cutPower();
+    await expectFencing('armed', 180_000);
+  },
+  400_000,
+);
