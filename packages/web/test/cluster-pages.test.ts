@@ -15,3 +15,15 @@ test.each(clusterPages)('finds no problems on the page $name', (scenario) =>
     expect([...faults, ...(await page.pageErrors()).map(String)]).toEqual([]);
   }),
 );
+
+test('warns in the reboot dialog if the cluster would lose its quorum', () =>
+  withServer(20, async (server) => {
+    const { page } = await open(server, '/node/pve1/summary');
+    const data = { warning: "Without node 'pve1', the cluster loses its quorum." };
+    await page.route('**/nodes/pve1/quorum-impact*', (route) => route.fulfill({ json: { data } }));
+    await page.getByRole('button', { name: 'Power', exact: true }).click();
+    await page.getByRole('menuitem', { name: 'Reboot' }).click();
+    await expect
+      .poll(() => page.getByRole('dialog').textContent(), { timeout: 20_000 })
+      .toContain(data.warning);
+  }));
