@@ -2,6 +2,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
 import type { GuardStatus } from '../../cluster/fencing/guard.ts';
+import * as guardProcess from '../../cluster/fencing/guard.ts';
 import * as outbox from '../../notifications/outbox.ts';
 import { type Freeze, FreezeWatch } from './freeze-watch.ts';
 
@@ -30,8 +31,8 @@ async function node() {
       watch = newWatch();
     },
     /** Runs five checks while the guard reports this phase and a freeze between these seconds since boot. */
-    async see(phase: GuardStatus['phase'], from: number, until: number) {
-      guard = partial({ phase, frozenAt: from * 1000, frozenUntil: until * 1000 });
+    async see(phase: GuardStatus['phase'] | undefined, from: number, until: number) {
+      guard = phase && partial<GuardStatus>({ phase, frozenAt: from * 1000, frozenUntil: until * 1000 });
       for (let count = 0; count < 5; count++) await watch.check();
     },
     messages: () => notify.mock.calls.map(([, { subject, text }]) => `${subject}\n${text}`),
@@ -60,6 +61,14 @@ test('reports a freeze that has ended before the daemon saw it', async () => {
   const { see, messages } = await node();
   await see('alive', 10, 17);
   expect(messages()).toEqual([expect.stringContaining('frozen for 7 s')]);
+});
+
+test('keeps showing the freeze while the guard does not respond', async () => {
+  const { state, see } = await node();
+  vi.spyOn(guardProcess, 'isGuardRunning').mockReturnValue(true);
+  await see('frozen', 10, 30);
+  await see(undefined, 0, 0);
+  expect(state.shown?.phase).toBe('frozen');
 });
 
 test('continues the freeze when a new guard adopts the guests', async () => {

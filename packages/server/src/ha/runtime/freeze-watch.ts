@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
-import type { GuardStatus } from '../../cluster/fencing/guard.ts';
+import { type GuardStatus, isGuardRunning } from '../../cluster/fencing/guard.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { uptime } from '../../host/process/procfs.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
@@ -66,6 +66,8 @@ export class FreezeWatch {
   async check(): Promise<void> {
     this.load();
     const guard = this.parts.guard();
+    // A guard that is slow to respond may still keep the guests frozen.
+    if (!guard && isGuardRunning(this.parts.services.paths)) return;
     const isFrozen = guard?.phase === 'frozen';
     this.checksSinceFrozen = isFrozen ? 0 : this.checksSinceFrozen + 1;
     if (guard?.frozenAt && guard.frozenUntil) await this.follow(guard.frozenAt, guard.frozenUntil, isFrozen);
