@@ -50,6 +50,8 @@
 #define KILL_INTERVAL (20 * MILLISECOND)
 /* Timeout for the heartbeat process to confirm an `end` request. */
 #define END_TIMEOUT (4 * SECOND)
+/* Time for a killed guest to leave its I/O, which waits until the kernel has reconnected to the storage and is rejected. */
+#define EXIT_TIMEOUT (120 * SECOND)
 /* Time for the heartbeat process to log the reason for a reset. */
 #define LOG_TIME (250 * MILLISECOND)
 
@@ -106,6 +108,8 @@ static int64_t not_before;
 static int64_t last_fed;
 /* The machine is reset at this time if an HA guest is still running. */
 static int64_t reset_at;
+/* In phase FROZEN: the time by which the guests that were taken over must have exited, or 0. */
+static int64_t exit_by;
 /* Set when the host may still hold pending writes of a killed guest. Only a reset discards them. */
 static bool must_reset;
 /* Set while NFS traffic must be blocked. Only a thaw or a reset ends that. */
@@ -390,6 +394,7 @@ static void expire(const char *reason, int64_t latest) {
   }
   phase = FROZEN;
   frozen_at = frozen_until = now();
+  exit_by = 0;
   reset_at = latest;
   is_contained = false;
   freeze_guests();
@@ -539,6 +544,16 @@ static void mark_if_active(unsigned vmid, enum method method) {
     mark_for_kill(vmid, method);
 }
 
+/* A frozen guest that is killed never runs again, and the method FREEZE says that its queued writes are harmless. */
+static bool may_wait_for_exit(void) {
+  for (size_t at = 0; at < guest_count; at++)
+    if (guests[at].kill_pending && !(guests[at].frozen && guests[at].method == FREEZE))
+      return false;
+  if (exit_by == 0)
+    exit_by = now() + EXIT_TIMEOUT;
+  return now() < exit_by;
+}
+
 /* Handles `REVISION VMID...`: like `handle_fence`, but the frozen guests that are not listed stay frozen. */
 static void handle_release(char *text) {
   long long revision = strtoll(text, &text, 10);
@@ -561,7 +576,7 @@ static void handle_release(char *text) {
   if (!any_kill_pending()) {
     char line[32];
     send_to_heartbeat(line, (size_t)snprintf(line, sizeof line, "released %lld\n", revision));
-  } else if (is_contained) {
+  } else if (is_contained && !may_wait_for_exit()) {
     is_contained = false;
     reset_at = now() + watchdog_timeout * SECOND;
     log_line("this node was fenced: killing the HA guests that were taken over");

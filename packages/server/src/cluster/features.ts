@@ -20,6 +20,7 @@ import type { Member, Members } from './members-document.ts';
  * - `selftest`: the node builds and removes the temporary files of a self-test.
  * - `ha-freeze`: the node acknowledges pings, and can take over a guest whose frozen instance still holds image locks.
  * - `tpm-qcow2`: the node starts a VM whose TPM state is a qcow2 image.
+ * - `krbd-fence`: the node blocklists the recorded kernel clients of a Ceph image before it starts an HA guest.
  */
 export const ownFeatures = [
   'news',
@@ -34,6 +35,7 @@ export const ownFeatures = [
   'selftest',
   'ha-freeze',
   'tpm-qcow2',
+  'krbd-fence',
 ] as const;
 
 /**

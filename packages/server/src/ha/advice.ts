@@ -5,11 +5,15 @@ import { limits } from '../cluster/fencing/keys.ts';
 import { type Members, readMembers, votersOf } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { readMounts } from '../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
-import { fenceMethod, resetDeadlineSeconds, ridesOutOutages } from './runtime/fence-method.ts';
+import {
+  fenceMethod,
+  readKernelClients,
+  resetDeadlineSeconds,
+  ridesOutOutages,
+} from './runtime/fence-method.ts';
 import { singleLinkAdvice } from './single-link.ts';
 
 export async function adviceFor(
@@ -23,7 +27,7 @@ export async function adviceFor(
   const seconds = ridesOutOutages(services.store) ? resetDeadlineSeconds(services.store) : limits.deadline;
   const reset =
     guestOwner(services.store, vmid) &&
-    fenceMethod(services, vmid, await readMounts()) === 'reset' &&
+    fenceMethod(services, vmid, await readKernelClients()) === 'reset' &&
     msg(
       'ha.adviceReset',
     )`The writes of guest ${vmid} to its shared storage cannot be held back. After ${seconds} s without contact with the cluster, its node is reset with all of its guests, and a failover waits for that. The datacenter option 'ha' sets this time (reset-deadline)`;

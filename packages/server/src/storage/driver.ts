@@ -343,7 +343,7 @@ export interface StorageDriver {
    */
   release?(vmid: number): Promise<void>;
   /**
-   * Fences every process that has the image open. The writes of those processes are rejected, and their locks
+   * Fences the processes and other nodes that have the image open. Their writes are rejected, and their locks
    * do not block the next user of the image. Absent if the backend cannot fence a single image.
    */
   seize?(name: string): Promise<void>;

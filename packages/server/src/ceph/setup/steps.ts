@@ -111,7 +111,7 @@ export const steps: Readonly<Record<SetupStep, (context: StepContext) => Promise
       size: copies,
       min_size: copies - 1,
       add_storages: true,
-      // Containers need krbd, with which HA could not lock a failed node out of the disks of its VMs.
+      // Containers need krbd, which would move the disks of the VMs to the kernel client too.
       content: 'images',
       ...scaling,
       crush_rule: isSingleNode(nodes) ? singleNodeRule : hostRule,

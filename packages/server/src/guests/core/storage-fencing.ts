@@ -7,19 +7,17 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
-import { isOn } from '../../storage/storage-config.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { type GuestType, readGuest } from './guest-store.ts';
+import { readGuest } from './guest-store.ts';
 import { attachedVolumesIn } from './owned-volumes.ts';
 import { isAttachedElsewhere } from './snapshots/shared-disks.ts';
 
 /** An attempt can time out while Ceph still waits for the OSDs of the failed node. */
 const maxAttempts = 3;
 
-/** Returns whether a failed node only freezes such a guest, so that nothing else stops its queued writes. */
-export const reliesOnStorageFence = (type: GuestType, storage: StorageConfig): boolean =>
-  type === 'qemu' && storage.type === 'rbd' && !isOn(storage.properties.krbd);
+/** Returns whether a failed node may only freeze the guests on a storage, so that nothing else stops their queued writes. */
+export const reliesOnStorageFence = (storage: StorageConfig): boolean => storage.type === 'rbd';
 
 /**
  * Fences a guest's disks. A transaction must have decided the guest's start or new owner, so that no other node is
@@ -54,7 +52,7 @@ async function attemptFences(
     (error: unknown): undefined => {
       log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
       const config = storage.configs().find(({ storage: id }) => volid.startsWith(`${id}:`));
-      if (config && reliesOnStorageFence(rules.type, config)) failures.push(notFencedError(volid, error));
+      if (config && reliesOnStorageFence(config)) failures.push(notFencedError(volid, error));
     };
   const fenceOf = async (volid: string) => {
     const { storage: storageId, name } = parseVolumeId(volid);

@@ -2,13 +2,16 @@
 import { closeSync, constants, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { ownFeatures } from '../../cluster/features.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { claimPidFile } from '../../host/process/pidfile.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { recordNfsPort } from '../../storage/nfs/server-ports.ts';
-import { fenceMethod } from './fence-method.ts';
+import { fenceMethod, type KernelClients } from './fence-method.ts';
+
+const idle: KernelClients = { mounts: [], unfenceableImages: new Set() };
 
 test.each([
   ['with the page cache', constants.O_RDWR, true],
@@ -33,7 +36,7 @@ test.each([
   const storage = {
     config: () => ({ storage: 'nas', type: 'dir', shared: true, properties: { shared: '1' } }),
   };
-  expect(fenceMethod(testServices({ store, paths, storage }), 100, [])).toBe(needsReset ? 'reset' : 'kill');
+  expect(fenceMethod(testServices({ store, paths, storage }), 100, idle)).toBe(needsReset ? 'reset' : 'kill');
 });
 
 test('covers the target of a disk move before the config names it', async () => {
@@ -49,10 +52,10 @@ test('covers the target of a disk move before the config names it', async () => 
       { path: 'nodes/pve1/qemu-server/100.conf', text: 'scsi0: lvmthin:vm-100-disk-0,cache=writeback\n' },
     ],
   );
-  expect(fenceMethod(services, 100, [])).toBe('kill');
+  expect(fenceMethod(services, 100, idle)).toBe('kill');
   const move = { disk: 'scsi0', volid: 'cifs:100/vm-100-disk-0.raw' };
   writeFileSync(qemuRunPaths(paths, 100).diskSwitch, JSON.stringify(move));
-  expect(fenceMethod(services, 100, [])).toBe('reset');
+  expect(fenceMethod(services, 100, idle)).toBe('reset');
 });
 
 const nfs = 'nfs4 hard,proto=tcp';
@@ -69,7 +72,11 @@ test.each([
   ['rbd', '', '', '', 'freeze'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0', 'reset'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0,ro=1', 'freeze'],
-  ['rbd', 'krbd', '', '', 'reset'],
+  ['rbd', 'older-node', '', '', 'freeze'],
+  ['rbd', 'krbd', '', '', 'freeze'],
+  ['rbd', 'krbd older-node', '', '', 'reset'],
+  ['rbd', 'krbd', '', 'scsi1: nas:base-1-disk-0/vm-100-shared-client', 'reset'],
+  ['rbd', '', '', 'scsi1: nas:vm-100-shared-client', 'reset'],
   ['cifs', '', 'cifs hard', '', 'reset'],
   ['nfs', '', nfs, '', 'hold'],
   ['nfs', '', nfs, 'hostpci0: 0000:01:00.0', 'reset'],
@@ -90,7 +97,7 @@ test.each([
       port: 8006,
       fingerprint: '',
       publicKey: '',
-      features: ['ha-freeze'],
+      features: flag.includes('older-node') ? ['ha-freeze'] : ownFeatures,
     };
     const store = new MemoryStore();
     await store.commit(
@@ -104,7 +111,7 @@ test.each([
     );
     const storage = {
       configs: () => [],
-      config: () => ({ storage: 'nas', type, properties: { [flag]: '1', server: flag } }),
+      config: () => ({ storage: 'nas', type, properties: { [flag.split(' ')[0] ?? '']: '1', server: flag } }),
     };
     const [fileSystem = '', options = ''] = mount.split(' ');
     const mounts = [
@@ -117,6 +124,7 @@ test.each([
         isReadOnlyFileSystem: false,
       },
     ];
-    expect(fenceMethod(testServices({ store, storage }), 100, mounts)).toBe(method);
+    const kernel = { ...idle, mounts, unfenceableImages: new Set(['rbd/vm-100-shared-client']) };
+    expect(fenceMethod(testServices({ store, storage }), 100, kernel)).toBe(method);
   },
 );

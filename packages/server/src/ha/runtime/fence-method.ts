@@ -5,7 +5,7 @@
  */
 import { posix } from 'node:path';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { everyNodeHas } from '../../cluster/features.ts';
+import { everyNodeHas, type Feature } from '../../cluster/features.ts';
 import { announceMethod, type FenceMethod } from '../../cluster/fencing/guard.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
@@ -13,16 +13,23 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disks.ts';
-import { reliesOnStorageFence } from '../../guests/core/storage-fencing.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import { nfsPortsOf } from '../../storage/nfs/server-ports.ts';
-import { isShared, mountPointOf } from '../../storage/storage-config.ts';
+import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
+import { unfenceableImages } from '../../storage/tools/rbd-sysfs.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'paths'> & { readonly settings: NodeSettings };
 type Disk = ReturnType<Guest['disks']>[number];
+
+/** How this node's kernel is connected to the storages. */
+export interface KernelClients {
+  readonly mounts: readonly Mount[];
+  /** The Ceph images that are mapped through a shared client. */
+  readonly unfenceableImages: ReadonlySet<string>;
+}
 
 /** Matches the cache modes that use the host's page cache. */
 const cachedMode = /(?:^|,)cache=(?!(?:none|directsync)(?:,|$))/;
@@ -33,11 +40,18 @@ const independentDevice = /^(?:hostpci|virtiofs)\d+$/;
 const heldPort = 2049;
 const defaultResetDeadlineSeconds = 60;
 
-/** Returns false while a node runs a release that kills its guests and knows no pings. */
-export function ridesOutOutages(store: Pick<ConfigStore, 'get'>): boolean {
+function clusterHas(store: Pick<ConfigStore, 'get'>, feature: Feature): boolean {
   const members = readMembers(store);
-  return members !== undefined && everyNodeHas(members, 'ha-freeze');
+  return members !== undefined && everyNodeHas(members, feature);
 }
+
+/** Returns false while a node runs a release that kills its guests and knows no pings. */
+export const ridesOutOutages = (store: Pick<ConfigStore, 'get'>): boolean => clusterHas(store, 'ha-freeze');
+
+export const readKernelClients = async (): Promise<KernelClients> => ({
+  mounts: await readMounts(),
+  unfenceableImages: await unfenceableImages(),
+});
 
 /** Returns the deadline of a node that runs a guest with the method `reset`. */
 export function resetDeadlineSeconds(store: ConfigStore): number {
@@ -49,14 +63,14 @@ export function resetDeadlineSeconds(store: ConfigStore): number {
 /** Makes the guard cover the disks that a guest is about to open, even if the daemon is down. */
 export async function announceFenceMethod(services: Services, vmid: number): Promise<void> {
   if (haGuests(services.store).has(vmid))
-    await announceMethod(services.paths, vmid, fenceMethod(services, vmid, await readMounts()));
+    await announceMethod(services.paths, vmid, fenceMethod(services, vmid, await readKernelClients()));
 }
 
 /** Never touches a storage, which may be hanging. */
 export function fenceMethod(
   services: Services,
   vmid: number,
-  mounts: readonly Mount[],
+  kernel: KernelClients,
   isAttachedElsewhere = attachedElsewhereLookup(services),
 ): FenceMethod {
   try {
@@ -71,8 +85,8 @@ export function fenceMethod(
     if (!ridesOutOutages(services.store))
       return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
     const methods = shared.map((disk): FenceMethod => {
-      if (!reliesOnStorageFence(guest.driver.type, storageOf(services, disk)))
-        return diskMethod(services, guest, disk, mounts);
+      if (storageOf(services, disk).type !== 'rbd') return diskMethod(services, guest, disk, kernel.mounts);
+      if (!canBlocklist(services, guest, disk, kernel)) return 'reset';
       const isReadOnly = readOnlyOption.test(guest.config.properties[disk.key] ?? '');
       // Fencing a disk that two guests use would lock out the other guest too.
       return !isReadOnly && isAttachedElsewhere(vmid, disk.volid) ? 'reset' : 'freeze';
@@ -88,6 +102,15 @@ export function fenceMethod(
 }
 
 const storageOf = ({ storage }: Services, { volid }: Disk) => storage.config(parseVolumeId(volid).storage);
+
+/** Returns whether the node that takes a guest over finds the client of its Ceph image, and may blocklist it. */
+function canBlocklist(services: Services, guest: Guest, disk: Disk, kernel: KernelClients): boolean {
+  const { pool = 'rbd', namespace = '', krbd } = storageOf(services, disk).properties;
+  // The name of a linked clone begins with its base.
+  const image = posix.join(pool, namespace, posix.basename(parseVolumeId(disk.volid).name));
+  if (kernel.unfenceableImages.has(image)) return false;
+  return (guest.driver.type === 'qemu' && !isOn(krbd)) || clusterHas(services.store, 'krbd-fence');
+}
 
 function diskMethod(services: Services, guest: Guest, disk: Disk, mounts: readonly Mount[]): FenceMethod {
   const config = storageOf(services, disk);

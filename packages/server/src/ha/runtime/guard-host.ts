@@ -21,9 +21,8 @@ import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disk
 import { isGuestRunning } from '../../guests/drivers.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
-import { readMounts } from '../../host/mount-table.ts';
 import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
-import { fenceMethod, resetDeadlineSeconds, ridesOutOutages } from './fence-method.ts';
+import { fenceMethod, readKernelClients, resetDeadlineSeconds, ridesOutOutages } from './fence-method.ts';
 import type { GuardHost } from './protection.ts';
 import type { HaRuntimeServices } from './services.ts';
 import { assertWatchdogTested, isLabWatchdog, watchdogSeconds } from './watchdog-test.ts';
@@ -115,13 +114,13 @@ export class LocalGuardHost implements GuardHost {
   async setGuests(vmids: readonly number[]): Promise<void> {
     const { services } = this;
     if (!this.isClustered()) await abandonFrozenGuests(services.paths);
-    const mounts = await readMounts();
+    const kernel = await readKernelClients();
     const running = new Set(vmids.filter(this.isRunning));
     const isAttachedElsewhere = attachedElsewhereLookup(services);
     // A guest that arrives before the next round gets the method that is always safe.
     const methodOf = (vmid: number): FenceMethod =>
       running.has(vmid) || this.isOwner(vmid)
-        ? fenceMethod(services, vmid, mounts, isAttachedElsewhere)
+        ? fenceMethod(services, vmid, kernel, isAttachedElsewhere)
         : 'reset';
     const methods = new Map(vmids.map((vmid) => [vmid, methodOf(vmid)]));
     this.unfreezable = Object.fromEntries(

@@ -1,38 +1,29 @@
 /**
  * Maps Ceph images as block devices with the kernel client. The links in /dev/rbd do not name the cluster, so two
- * clusters with the same pool and image names would share them. Mappings are therefore found in sysfs
- * (Documentation/ABI/testing/sysfs-bus-rbd), and linked under the same paths as in Proxmox VE.
+ * clusters with the same pool and image names would share them. Mappings are therefore found in sysfs,
+ * and linked under the same paths as in Proxmox VE.
  */
 import { randomBytes } from 'node:crypto';
-import { readFile, rename, rm, symlink } from 'node:fs/promises';
+import { readlink, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { makePublicFolders, readDirOrEmpty } from '../../host/files.ts';
+import { makePublicFolders } from '../../host/files.ts';
+import { type Mapping, type MappingTarget, readMappings } from '../tools/rbd-sysfs.ts';
 import { grantDeviceToGuestUser } from './device.ts';
+import type { ImageClients } from './rbd-clients.ts';
 
 export interface MappedPool {
   readonly pool: string;
   readonly namespace: string;
-  /** Additional arguments for `rbd map`. */
-  readonly mapArguments: readonly string[];
+  readonly clients: ImageClients;
   rbd(args: readonly string[]): Promise<string>;
   /** Queries the cluster for its fsid. */
   clusterId(): Promise<string>;
 }
 
-/** An image or one of its snapshots. The IDs tell it from an earlier one with the same name. */
-export interface MappingTarget {
-  /** `image` or `image@snapshot`. */
-  readonly name: string;
-  readonly imageId: string;
-  readonly snapshotId?: string;
-}
-
-interface Mapping extends MappingTarget {
-  readonly device: string;
-  readonly clusterId: string;
-}
+const isRecordable = ({ hasOwnClient, snapshotId }: Mapping): boolean =>
+  hasOwnClient && snapshotId === undefined;
 
 export class KernelMappings {
   private clusterId: string | undefined;
@@ -53,7 +44,7 @@ export class KernelMappings {
     return join(this.root, 'dev/rbd-pve', this.clusterId, this.specOf(name));
   }
 
-  /** Maps the target unless it is mapped, and points its link to the device. */
+  /** Maps the target unless it is mapped, and points its link to the device. A fence finds every linked mapping. */
   async map(target: MappingTarget): Promise<void> {
     const { name, imageId, snapshotId } = target;
     // A mapping keeps its name when another node renames the image and creates a new one with that name.
@@ -61,7 +52,15 @@ export class KernelMappings {
       (await this.mappings((other) => other === name)).find(
         (mapping) => mapping.imageId === imageId && mapping.snapshotId === snapshotId,
       );
-    if (!(await find())) await this.ceph.rbd(['map', this.specOf(name), ...this.ceph.mapArguments]);
+    const link = this.path(name);
+    const present = await find();
+    const isUsable = present !== undefined && (await this.isConnected(present));
+    if (!isUsable) {
+      if (present) await this.unmapDevice(present);
+      await rm(link, { force: true });
+      // A fence blocklists a whole client, so each image needs its own.
+      await this.ceph.rbd(['map', this.specOf(name), '--options', 'noshare']);
+    }
     const mapping = await find();
     if (!mapping) {
       throw new RyokanError(
@@ -71,12 +70,26 @@ export class KernelMappings {
         )`The device ${this.path(name)} did not appear. Check 'dmesg' and 'systemctl status systemd-udevd'.`,
       );
     }
-    const link = this.path(name);
+    if (isRecordable(mapping) && (await readlink(link).catch(() => '')) !== mapping.device)
+      await this.ceph.clients.record(mapping, mapping.address);
     const staged = `${link}.${randomBytes(4).toString('hex')}`;
     await makePublicFolders(dirname(link));
     await symlink(mapping.device, staged);
     await rename(staged, link);
     await grantDeviceToGuestUser(link);
+  }
+
+  /** A mapping that another node has fenced remains in the kernel, and fails all I/O. Snapshots have no watch. */
+  private async isConnected({ name, snapshotId, address }: Mapping): Promise<boolean> {
+    if (snapshotId !== undefined) return true;
+    return (await this.ceph.clients.watchers(name)).some((watcher) => watcher.address === address);
+  }
+
+  private async unmapDevice(mapping: Mapping): Promise<void> {
+    await this.ceph.rbd(['unmap', mapping.device]);
+    // The next image to be mapped gets the same device number.
+    await rm(this.path(mapping.name), { force: true });
+    if (isRecordable(mapping)) await this.ceph.clients.forget(mapping, mapping.address);
   }
 
   /**
@@ -85,43 +98,21 @@ export class KernelMappings {
    */
   async unmap(matches: (name: string) => boolean): Promise<void> {
     const errors: unknown[] = [];
-    for (const { device, name } of await this.mappings(matches)) {
-      try {
-        await this.ceph.rbd(['unmap', device]);
-        // The next image to be mapped gets the same device number.
-        await rm(this.path(name), { force: true });
-      } catch (error) {
-        errors.push(error);
-      }
-    }
+    for (const mapping of await this.mappings(matches))
+      await this.unmapDevice(mapping).catch((error: unknown) => errors.push(error));
     if (errors.length > 0) throw errors[0];
   }
 
-  async isMapped(name: string): Promise<boolean> {
-    return (await this.mappings((other) => other === name)).length > 0;
+  /** Returns the addresses of the clients through which this node has mapped an image. */
+  async addressesOf(name: string): Promise<string[]> {
+    return (await this.mappings((other) => other === name)).map(({ address }) => address);
   }
 
   /** Returns the matching mappings of this pool. Contacts the cluster only if there are candidates. */
   private async mappings(matches: (name: string) => boolean): Promise<Mapping[]> {
-    const devices = join(this.root, 'sys/bus/rbd/devices');
-    const found: Mapping[] = [];
-    for (const number of readDirOrEmpty(devices).sort()) {
-      // Reading fails if the device is being unmapped. Kernels before 4.19 have no `pool_ns`.
-      const read = async (file: string) =>
-        (await readFile(join(devices, number, file), 'utf8').catch(() => '')).trim();
-      if ((await read('pool')) !== this.ceph.pool || (await read('pool_ns')) !== this.ceph.namespace)
-        continue;
-      const [image, snapshot] = [await read('name'), await read('current_snap')];
-      const name = snapshot === '-' ? image : `${image}@${snapshot}`;
-      if (!matches(name)) continue;
-      found.push({
-        name,
-        device: join(this.root, `dev/rbd${number}`),
-        clusterId: await read('cluster_fsid'),
-        imageId: await read('image_id'),
-        ...(snapshot === '-' ? {} : { snapshotId: await read('snap_id') }),
-      });
-    }
+    const found = (await readMappings(this.root, matches)).filter(
+      ({ spec, name }) => spec === this.specOf(name),
+    );
     if (found.length > 0) await this.identifyCluster();
     return found.filter(({ clusterId }) => clusterId === this.clusterId);
   }

@@ -1,16 +1,17 @@
 /**
- * Checks the kernel client against a fake `rbd` command and sysfs. test/integration/storage uses a real cluster.
+ * Checks the kernel client against a fake `rbd` command and sysfs. test/lab/krbd-fence.test.ts uses the real ones.
  *
  * @module-tag safety
  */
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, readFile, readlink, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { tpmStatePath } from '../../guests/qemu/resources/tpm.ts';
 import { testServices } from '../../node/testing/services.ts';
 import type { StorageDriver } from '../driver.ts';
+import { unfenceableImages } from '../tools/rbd-sysfs.ts';
 import { createRbdDriver } from './rbd.ts';
 
 const disk = 'vm-100-disk-0';
@@ -27,13 +28,18 @@ case $1 in
   fsid) echo '{"fsid":"'$(cat fsid)'"}' ;;
   info) echo '{"id":"'$(cat id)'","size":4096,"features":["layering"],"flags":[]}' ;;
   snap) cat snapshots 2>/dev/null || echo '[{"id":4,"name":"one"}]' ;;
-  status) cat status 2>/dev/null || echo '{"watchers":[]}' ;;
+  status) cat status 2>/dev/null || echo '{"watchers":['$(cat $devices/*/watch 2>/dev/null | paste -sd,)']}' ;;
+  listxattr) ls records ;;
+  setxattr) touch records/$3 ;;
+  rmxattr) rm records/$3 ;;
   lock) cat locks 2>/dev/null || echo '[]' ;;
   df) cat usage 2>/dev/null || echo '{"pools":[{"name":"guests","stats":{"stored":0,"max_avail":4096}}]}' ;;
   ls|trash) . ./listing ;;
   map) number=0; while [ -e dev/rbd$number ]; do number=$((number + 1)); done
     touch dev/rbd$number; mkdir $devices/$number; cd $devices/$number
     cp ${home}/fsid cluster_fsid; cp ${home}/id image_id; echo guests > pool; echo > pool_ns
+    address=client$(wc -l < ${home}/calls); echo $address > client_addr; echo '{"address":"'$address'"}' > watch
+    echo "monitor name=admin,$4 guests" > config_info
     image=\${2#*/}; echo \${image%@*} > name
     case $2 in *@*) echo \${2#*@} > current_snap; echo 4 > snap_id ;; *) echo - > current_snap ;; esac ;;
   unmap) [ -s $2 ] && echo 'rbd: unmap failed: (16) Device or resource busy' >&2 && exit 16
@@ -43,8 +49,10 @@ esac
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'ryokan-ceph-'));
-  for (const name of ['rbd', 'ceph']) await writeFile(join(root, name), program(root), { mode: 0o755 });
-  for (const name of ['dev', 'sys/bus/rbd/devices']) await mkdir(join(root, name), { recursive: true });
+  for (const name of ['rbd', 'ceph', 'rados'])
+    await writeFile(join(root, name), program(root), { mode: 0o755 });
+  for (const name of ['dev', 'records', 'sys/bus/rbd/devices'])
+    await mkdir(join(root, name), { recursive: true });
   await writeFile(join(root, 'id'), '10ab');
   vi.stubEnv('PATH', `${root}:${process.env.PATH}`);
 });
@@ -194,15 +202,82 @@ it('fences the holder of the lock even if its watch has expired', async () => {
   ]);
 });
 
-it('unmaps a leftover device of this node before it fences the image', async () => {
-  const driver = await driverOf('aaaa', '0');
-  await driver.mapDevice?.(disk);
+const blocklisted = async () => (await calls()).match(/(?<=blocklist add )\S+/g) ?? [];
+const records = () => readdir(join(root, 'records'));
+const attribute = (name: string) => join(root, 'sys/bus/rbd/devices/0', name);
+
+it('records the client of a mapping until it is unmapped', async () => {
+  const driver = await driverOf('aaaa');
+  await deviceOf(driver);
+  const address = (await readFile(attribute('client_addr'), 'utf8')).trim();
+  expect(await records()).toEqual([`ryokan.client.${address}`]);
+  expect(await unfenceableImages(root)).toEqual(new Set());
+  await driver.release?.(100);
+  expect(await records()).toEqual([]);
+});
+
+it('offers no device until its client is recorded', async () => {
+  const driver = await driverOf('aaaa');
+  await writeFile(join(root, 'fail-setxattr'), '');
+  await expect(deviceOf(driver)).rejects.toThrow();
+  await expect(readlink(driver.path(disk))).rejects.toThrow(/ENOENT/);
+  await rm(join(root, 'fail-setxattr'));
+  expect(await deviceOf(driver)).toBe('rbd0');
+  expect(await records()).toHaveLength(1);
+});
+
+it('fences a recorded client that has neither a watch nor the lock, but no mapping of this node', async () => {
+  const driver = await driverOf('aaaa');
+  await deviceOf(driver);
+  const own = await records();
+  await writeFile(join(root, 'records/ryokan.client.failed'), '');
   await driver.seize?.(disk);
-  expect(mapped()).toEqual([]);
+  expect(await blocklisted()).toEqual(['failed']);
+  expect(await records()).toEqual(own);
+});
+
+it('keeps the record of a client that could not be blocklisted', async () => {
+  await writeFile(join(root, 'records/ryokan.client.failed'), '');
+  await writeFile(join(root, 'fail-osd'), '');
+  await expect((await driverOf('aaaa')).seize?.(disk)).rejects.toThrow();
+  expect(await records()).toEqual(['ryokan.client.failed']);
 });
 
 it.each([
-  ['unmap', ['watcher', 'locker']],
+  ['1', ['librbd']],
+  ['0', ['kernel', 'librbd']],
+])('with krbd %s, fences these clients without a record: %s', async (krbd, expected) => {
+  const watchers = '{"address":"kernel","cookie":18446462598732840961},{"address":"librbd","cookie":94000}';
+  await writeFile(join(root, 'status'), `{"watchers":[${watchers}]}`);
+  await writeFile(join(root, 'locks'), '[{"id":"auto 18446462598732840961","address":"kernel"}]');
+  await (await driverOf('aaaa', krbd)).seize?.(disk);
+  expect(await blocklisted()).toEqual(expected);
+});
+
+it('replaces a mapping that another node has fenced', async () => {
+  const driver = await driverOf('aaaa');
+  await deviceOf(driver);
+  const before = await records();
+  await rm(attribute('watch'));
+  await deviceOf(driver);
+  expect(mapped()).toEqual([0]);
+  expect(await records()).toHaveLength(1);
+  expect(await records()).not.toEqual(before);
+});
+
+it('uses a mapping of an earlier release without recording its shared client', async () => {
+  const driver = await driverOf('aaaa');
+  await deviceOf(driver);
+  await writeFile(attribute('config_info'), 'monitor name=admin guests');
+  for (const path of [driver.path(disk), ...(await records()).map((name) => join(root, 'records', name))])
+    await rm(path);
+  expect(await deviceOf(driver)).toBe('rbd0');
+  expect(await records()).toEqual([]);
+  expect(await unfenceableImages(root)).toEqual(new Set([`guests/${disk}`]));
+});
+
+it.each([
+  ['listxattr', ['watcher', 'locker']],
   ['lock', ['watcher']],
   ['status', ['locker']],
   ['osd', ['watcher', 'locker']],
@@ -210,7 +285,6 @@ it.each([
   await writeFile(join(root, 'status'), '{"watchers":[{"address":"watcher"}]}');
   await writeFile(join(root, 'locks'), '[{"address":"locker"}]');
   const driver = await driverOf('aaaa', '0');
-  await driver.mapDevice?.(disk);
   await writeFile(join(root, `fail-${command}`), '');
   await expect(driver.seize?.(disk)).rejects.toThrow();
   expect((await calls()).match(/(?<=blocklist add )\S+(?= 31536000)/g)).toEqual(expected);

@@ -25,10 +25,8 @@ import {
   type FlatVolume,
   unlessTaken,
 } from './block-base.ts';
+import { type ImageClient, ImageClients } from './rbd-clients.ts';
 import { KernelMappings } from './rbd-mappings.ts';
-
-/** Ceph's default of an hour is too short: a frozen node's kernel client resends its writes whenever the network returns. */
-const blocklistSeconds = 365 * 24 * 3600;
 
 /** `systemRoot` replaces the directory that contains `sys` and `dev` in tests. */
 export const createRbdDriver = (
@@ -94,6 +92,7 @@ class CephPool implements FlatBackend {
   private readonly pool: string;
   private readonly client: CephClient;
   private readonly usesKrbd: boolean;
+  private readonly clients: ImageClients;
   private readonly mappings: KernelMappings;
 
   constructor(
@@ -106,10 +105,10 @@ class CephPool implements FlatBackend {
     this.pool = pool;
     this.client = new CephClient(config, host);
     this.usesKrbd = isOn(krbd);
-    // `seize` blocklists a whole client, so each image that can be fenced needs its own.
-    const mapArguments = this.usesKrbd ? [] : ['--options', 'noshare'];
+    const clients = new ImageClients(this.client, pool, namespace);
+    this.clients = clients;
     this.mappings = new KernelMappings(
-      { pool, namespace, mapArguments, rbd: (args) => this.rbd(args), clusterId: () => this.clusterId() },
+      { pool, namespace, clients, rbd: (args) => this.rbd(args), clusterId: () => this.clusterId() },
       systemRoot,
     );
     this.snapshots = new CephSnapshots(this);
@@ -254,30 +253,33 @@ class CephPool implements FlatBackend {
     await this.mappings.unmap((mapped) => mapped.split('@')[0] === file);
   }
 
-  /** Fencing is unavailable with krbd, because a single kernel client serves all guests on a node. */
-  get seize(): ((file: string) => Promise<void>) | undefined {
-    return this.usesKrbd ? undefined : (file) => this.blocklistClients(file);
-  }
-
   /** Blocklists every client that it can find, even if a step fails, and then rejects with the first error. */
-  private async blocklistClients(file: string): Promise<void> {
+  async seize(file: string): Promise<void> {
     const errors: unknown[] = [];
-    const recordError = (error: unknown): string[] => {
+    const recordError = <T>(error: unknown): T[] => {
       errors.push(error);
       return [];
     };
-    // A blocklisted mapping on this node would be reused, and would fail all I/O. If it cannot be unmapped, that is
-    // still safer than a second writer.
-    await this.unmap(file).catch(recordError);
+    const image = this.imageInfo(file).then(({ id = '' }) => ({ name: file, imageId: id }));
     // The watch of a node that is cut off expires after 30 s, but its lock remains.
-    const clients = await Promise.all([
-      this.watchers(file).catch(recordError),
-      this.lockHolders(file).catch(recordError),
+    const [recorded, watchers, lockHolders, own] = await Promise.all([
+      image.then((identity) => this.clients.recorded(identity)).catch(recordError<string>),
+      this.clients.watchers(file).catch(recordError<ImageClient>),
+      this.clients.lockHolders(file).catch(recordError<ImageClient>),
+      this.mappings.addressesOf(file),
     ]);
-    for (const address of new Set(clients.flat()))
-      await this.client
-        .run('ceph', ['osd', 'blocklist', 'add', address, String(blocklistSeconds)])
-        .catch(recordError);
+    // With krbd, a kernel client without a record may serve all guests of a healthy node. If its node fails, it resets.
+    const others = [...watchers, ...lockHolders].filter(({ isKernel }) => !(isKernel && this.usesKrbd));
+    for (const address of new Set([...recorded, ...others.map((client) => client.address)])) {
+      // A mapping of this node may still be flushing the writes of the guest's last run.
+      if (own.includes(address)) continue;
+      try {
+        await this.clients.blocklist(address);
+        if (recorded.includes(address)) await this.clients.forget(await image, address);
+      } catch (error) {
+        errors.push(error);
+      }
+    }
     if (errors.length > 0) throw errors[0];
   }
 
@@ -286,29 +288,18 @@ class CephPool implements FlatBackend {
     const lastWrite = Date.parse(modified) / 1000 || undefined;
     // An idle mapping of this node is a client too, and rbd-mirror watches every mirrored image.
     // `rbd rm` tells those apart from other clients.
-    if (mirroring?.state === 'enabled' || (await this.mappings.isMapped(file))) return { lastWrite };
-    return { clients: await this.watchers(file), lockHolders: await this.lockHolders(file), lastWrite };
+    if (mirroring?.state === 'enabled' || (await this.mappings.addressesOf(file)).length > 0)
+      return { lastWrite };
+    const addressesOf = (clients: readonly ImageClient[]) => clients.map(({ address }) => address);
+    const clients = addressesOf(await this.clients.watchers(file));
+    return { clients, lockHolders: addressesOf(await this.clients.lockHolders(file)), lastWrite };
   }
 
   /** `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed. */
   private async assertNotOpen(file: string): Promise<void> {
-    if ((await this.watchers(file)).length === 0) return;
+    if ((await this.clients.watchers(file)).length === 0) return;
     // rbd-mirror watches every mirrored image, and `rbd rm` ignores its watch.
     if ((await this.imageInfo(file)).mirroring?.state !== 'enabled') throw imageInUseError(undefined);
-  }
-
-  /** Returns the addresses of the clients that have the image open. */
-  private async watchers(file: string): Promise<string[]> {
-    const text = await this.rbd(['status', '--format', 'json', this.nameOf(file)]);
-    const { watchers = [] } = JSON.parse(text) as { watchers?: readonly { readonly address: string }[] };
-    return watchers.map(({ address }) => address);
-  }
-
-  private async lockHolders(file: string): Promise<string[]> {
-    const text = await this.rbd(['lock', 'ls', '--format', 'json', this.nameOf(file)]);
-    // Old clients print an object instead of an array.
-    const locks = Object.values(JSON.parse(text) as Record<string, { readonly address: string }>);
-    return locks.map(({ address }) => address);
   }
 
   get path(): ((file: string) => string) | undefined {

@@ -1,4 +1,4 @@
-/** Runs `ceph` and `rbd` with the monitors and keyring of a storage, and translates their errors. */
+/** Runs `ceph`, `rbd` and `rados` with the monitors and keyring of a storage, and translates their errors. */
 
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -41,6 +41,8 @@ function keyTypeOf(keyring: string): number | undefined {
 
 const authenticationFailure =
   /handle_auth_bad_method|RADOS permission (?:denied|error)|couldn't connect to the cluster.*\((?:1|13)\)|error parsing file|failed to load .*keyring/s;
+
+type CephProgram = 'ceph' | 'rbd' | 'rados';
 
 export class CephClient {
   private readonly properties: StorageConfig['properties'];
@@ -114,7 +116,7 @@ export class CephClient {
     await writeFileAtomic(path, text, { mode: 0o400, ...(owner ? { owner } : {}) });
   }
 
-  async run(program: 'ceph' | 'rbd', args: readonly string[]): Promise<string> {
+  async run(program: CephProgram, args: readonly string[]): Promise<string> {
     return (await this.execute(program, args, [0])).stdout;
   }
 
@@ -143,7 +145,7 @@ export class CephClient {
   }
 
   private async execute(
-    program: 'ceph' | 'rbd',
+    program: CephProgram,
     args: readonly string[],
     okCodes: number[],
   ): Promise<RunResult> {
