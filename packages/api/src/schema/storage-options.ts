@@ -348,6 +348,13 @@ export const storageServerOptions = {
   'on-volume-remove': Optional(
     PropertyString(volumeRemovalFields, { description: 'Actions when a volume is removed (LVM).' }),
   ),
+  'persistent-reservations': Optional(
+    Type.Boolean({
+      default: false,
+      description:
+        'HA locks a failed node out of the LUN instead of resetting it (LVM on iSCSI). Only `pvesm san test-reservations` turns this on.',
+    }),
+  ),
   tagged_only: Optional(
     Type.Boolean({ description: 'Only use logical volumes with a tag `pve-vm-<VMID>` (LVM).' }),
   ),

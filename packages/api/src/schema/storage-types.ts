@@ -65,7 +65,15 @@ export const storageTypes = {
     content: disks,
     defaultContent: disks,
     required: ['vgname'],
-    options: ['base', 'shared', 'saferemove', 'on-volume-remove', 'tagged_only', 'snapshot-as-volume-chain'],
+    options: [
+      'base',
+      'shared',
+      'persistent-reservations',
+      'saferemove',
+      'on-volume-remove',
+      'tagged_only',
+      'snapshot-as-volume-chain',
+    ],
   },
   zfspool: {
     title: 'ZFS',

@@ -21,6 +21,7 @@ import type { Member, Members } from './members-document.ts';
  * - `ha-freeze`: the node acknowledges pings, and can take over a guest whose frozen instance still holds image locks.
  * - `tpm-qcow2`: the node starts a VM whose TPM state is a qcow2 image.
  * - `krbd-fence`: the node blocklists the recorded kernel clients of a Ceph image before it starts an HA guest.
+ * - `san-reservations`: the node registers with reserved LUNs, and locks a failed node out of them.
  */
 export const ownFeatures = [
   'news',
@@ -36,6 +37,7 @@ export const ownFeatures = [
   'ha-freeze',
   'tpm-qcow2',
   'krbd-fence',
+  'san-reservations',
 ] as const;
 
 /**

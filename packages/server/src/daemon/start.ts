@@ -27,6 +27,7 @@ import { haPaths } from '../ha/configuration.ts';
 import { isMaintenanceRequested } from '../ha/documents.ts';
 import { isShuttingDown } from '../ha/kept-running.ts';
 import { keepHaArmed } from '../ha/pause.ts';
+import { keepReservations } from '../ha/runtime/reservation-keeper.ts';
 import { secureVmLogs } from '../host/data-folder.ts';
 import { every } from '../host/every.ts';
 import { readTextIfPresent } from '../host/files.ts';
@@ -174,6 +175,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('SDN addresses', () => watchAddresses(services)),
     fromStarter('port forwarding', () => watchPortForwards(services)),
     fromStarter('multipath', () => watchMultipath(services)),
+    fromStarter('SAN reservations', () => keepReservations(services)),
     fromStarter('auto-activation', () => watchAutoActivation(services)),
     fromStarter('Ceph', () => followCephConfig(services)),
     // The sweeps run before the sockets open. Otherwise a sweep could mistake a new upload for a leftover

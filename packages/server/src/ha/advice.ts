@@ -1,11 +1,13 @@
 /** Returns warnings to show before a guest is added to HA. None of them prevents adding it. */
 
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { limits } from '../cluster/fencing/keys.ts';
 import { type Members, readMembers, votersOf } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
+import { usesReservations } from '../storage/san/reservations.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
 import {
@@ -25,9 +27,14 @@ export async function adviceFor(
   if (!members)
     return [msg('ha.adviceNoCluster')`This node is not in a cluster, so no other node can start the guest`];
   const seconds = ridesOutOutages(services.store) ? resetDeadlineSeconds(services.store) : limits.deadline;
+  // The node covers these volumes once the guest runs under HA.
+  const coveredVolumes = {
+    has: (volid: string) => usesReservations(services.storage.config(parseVolumeId(volid).storage)),
+  };
   const reset =
     guestOwner(services.store, vmid) &&
-    fenceMethod(services, vmid, await readKernelClients()) === 'reset' &&
+    fenceMethod(services, vmid, { ...(await readKernelClients(services.paths)), coveredVolumes }) ===
+      'reset' &&
     msg(
       'ha.adviceReset',
     )`The writes of guest ${vmid} to its shared storage cannot be held back. After ${seconds} s without contact with the cluster, its node is reset with all of its guests, and a failover waits for that. The datacenter option 'ha' sets this time (reset-deadline)`;

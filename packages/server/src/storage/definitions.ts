@@ -22,6 +22,7 @@ import {
 } from './driver-host.ts';
 import { findStorageType, requireStorageType, type StorageType, storageTypes } from './registry.ts';
 import { isWithin, readStorageConfig, withAbsolutePath, withStoredPath } from './relative-paths.ts';
+import { reservationOption, usesReservations } from './san/reservations.ts';
 import {
   defaultStorageConfig,
   formatStorageConfig,
@@ -102,6 +103,15 @@ function extractSecrets(values: PropertyValues): ReturnType<typeof withoutSecret
   };
 }
 
+function assertNoReservations(config: StorageConfig): void {
+  if (!usesReservations(config)) return;
+  throw new ParameterError({
+    [reservationOption]: msg(
+      'san.arrayUntested',
+    )`The array must pass a test first. 'pvesm san test-reservations ${config.storage}' runs it and sets this option.`,
+  });
+}
+
 function assertMasterKeyHasEncryptionKey({ properties }: StorageConfig): void {
   if (properties['master-pubkey'] === undefined || properties['encryption-key'] !== undefined) return;
   throw new ParameterError({
@@ -136,6 +146,7 @@ export async function createDefinition(
   properties.content ??= type.defaultContent.join(',') || 'none';
   const config: StorageConfig = { storage, type: typeName, properties };
   assertSafePath(config);
+  assertNoReservations(config);
   assertDeduplicationEnabled(config);
   assertMasterKeyHasEncryptionKey(config);
   assertStorageIdUnused(parseStorageConfigStrict(currentText(context)), storage);
@@ -159,12 +170,14 @@ export interface DefinitionChange {
   /** Properties to remove. */
   readonly remove: readonly string[];
   readonly digest?: string;
+  /** Allows turning on persistent reservations. */
+  readonly isArrayTested?: boolean;
 }
 
 export async function updateDefinition(
   context: DefinitionContext,
   storage: string,
-  { values, remove, digest }: DefinitionChange,
+  { values, remove, digest, isArrayTested }: DefinitionChange,
 ): Promise<StorageConfig> {
   const { plain, fresh } = extractSecrets(values);
   const set = toProperties(plain);
@@ -181,6 +194,7 @@ export async function updateDefinition(
       }
     }
     assertSupportedOptions(config.type, type, values);
+    if (!isArrayTested && !usesReservations(config)) assertNoReservations({ ...config, properties: set });
     const kept = Object.entries(config.properties).filter(([key]) => !remove.includes(key));
     return { ...config, properties: { ...Object.fromEntries(kept), ...set } };
   };

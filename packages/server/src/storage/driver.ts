@@ -440,6 +440,8 @@ export interface DriverHost {
    * `release` calls this before it prepares an image.
    */
   claimVolumes?(vmid: number): Promise<void>;
+  /** Returns whether this node uses persistent reservations on a LUN. */
+  isRegisteredWith?(wwid: string): boolean;
   /** Directory for the driver's runtime files. It may not exist yet. */
   readonly runFolder: string;
   /** Directory for what the driver must remember on this node across reboots. It may not exist yet. */

@@ -131,6 +131,7 @@ const texts: Readonly<Record<string, Key>> = {
   sanrescan: 'task.sanrescan',
   sansetup: 'task.sansetup',
   sangrow: 'task.sangrow',
+  sanreserve: 'task.sanreserve',
   lvmthincreate: 'task.lvmthincreate',
   lvmthinremove: 'task.lvmthinremove',
   zfscreate: 'task.zfscreate',

@@ -338,3 +338,18 @@ export const sanGrow = defineMethod({
   extension: true,
   cli: { command: 'pvesm san grow', args: ['storage'] },
 });
+
+export const sanTestReservations = defineMethod({
+  id: 'san.testReservations',
+  verb: 'POST',
+  path: `${base}/test-reservations`,
+  description:
+    'Tests that the array can lock a node out of an LVM storage on iSCSI, and then sets its option `persistent-reservations`. No guest of this node may be using the storage.',
+  params: Type.Object({ node: Node(), storage: StorageId('The LVM storage.') }),
+  returns: Type.String(),
+  permission: { and: [allocate, modify] },
+  proxyTo: 'node',
+  task: { type: 'sanreserve', id: 'storage' },
+  extension: true,
+  cli: { command: 'pvesm san test-reservations', args: ['storage'] },
+});

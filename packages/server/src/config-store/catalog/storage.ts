@@ -1,7 +1,7 @@
 /** Storages, their keys, and records about their volumes. */
 import { Type } from '@ryokan/api/schema/types.ts';
 import { defineDocument } from './define.ts';
-import { ofNode, secret, setting } from './policies.ts';
+import { ofNode, secret, setting, workingState } from './policies.ts';
 
 const credential = { ...secret, onJoin: 'merge' } as const;
 const setAside = {
@@ -32,6 +32,22 @@ export const storageDocuments = {
     ...setting,
     onJoin: 'replace',
     shown: { to: ['Sys.Audit'] },
+  }),
+  /** A node's key for persistent reservations, and for each of its LUNs the volumes that rely on the fence. */
+  sanRegistration: defineDocument({
+    path: 'san-registrations/{node}',
+    ...workingState,
+    scope: 'membership',
+    onLeave: 'drop',
+    onRestore: 'keep-newer',
+    file: 'read-only',
+    schema: Type.Object({
+      key: Type.String({ pattern: '^0x[0-9a-f]{1,16}$' }),
+      luns: Type.Record(Type.String(), Type.Array(Type.String())),
+      /** The other nodes register with this LUN while the node tests its array. */
+      testedLun: Type.Optional(Type.String()),
+    }),
+    onDamage: 'refuse',
   }),
   storagePassword: defineDocument({ path: 'priv/storage/{storage}.pw', ...credential }),
   storageEncryptionKey: defineDocument({ path: 'priv/storage/{storage}.enc', ...credential }),

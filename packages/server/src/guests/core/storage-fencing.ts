@@ -6,7 +6,9 @@
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
+import { fenceVolume, usersOfVolume, usesReservations } from '../../storage/san/reservations.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { readGuest } from './guest-store.ts';
@@ -17,7 +19,8 @@ import { isAttachedElsewhere } from './snapshots/shared-disks.ts';
 const maxAttempts = 3;
 
 /** Returns whether a failed node may only freeze the guests on a storage, so that nothing else stops their queued writes. */
-export const reliesOnStorageFence = (storage: StorageConfig): boolean => storage.type === 'rbd';
+export const reliesOnStorageFence = (storage: StorageConfig): boolean =>
+  storage.type === 'rbd' || usesReservations(storage);
 
 /**
  * Fences a guest's disks. A transaction must have decided the guest's start or new owner, so that no other node is
@@ -52,10 +55,18 @@ async function attemptFences(
     (error: unknown): undefined => {
       log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
       const config = storage.configs().find(({ storage: id }) => volid.startsWith(`${id}:`));
-      if (config && reliesOnStorageFence(config)) failures.push(notFencedError(volid, error));
+      if (config && reliesOnStorageFence(config))
+        failures.push((config.type === 'rbd' ? notFencedError : lunNotFencedError)(volid, error));
     };
   const fenceOf = async (volid: string) => {
     const { storage: storageId, name } = parseVolumeId(volid);
+    // The registrations decide, because the option may have been turned off since the other node froze the guest.
+    if (usersOfVolume(services, volid).length > 0)
+      return () =>
+        storage
+          .driver(storageId)
+          .then(() => fenceVolume(services, volid, (node) => isOnline(services, node)))
+          .catch((error: unknown) => void failures.push(lunNotFencedError(volid, error)));
     const driver = await storage.driver(storageId);
     if (!driver.seize || isAttachedElsewhere(services, vmid, volid)) return undefined;
     return () => driver.seize?.(name).catch(noteFailure(volid));
@@ -67,6 +78,18 @@ async function attemptFences(
   await Promise.all(fences.map((fence) => fence?.()));
   return failures;
 }
+
+function isOnline({ store }: GuestServices, node: string): boolean {
+  const state = catalog.haManagerStatus.read(store)?.node_status?.[node];
+  return state === 'online' || state === 'maintenance';
+}
+
+const lunNotFencedError = (volid: string, cause: unknown): RyokanError =>
+  new RyokanError(
+    'state',
+    msg('ha.lunNotFenced')`Another node may still write to the disk '${volid}'. The cause: ${textOf(cause)}`,
+    { cause },
+  );
 
 const notFencedError = (volid: string, cause: unknown): RyokanError =>
   new RyokanError(

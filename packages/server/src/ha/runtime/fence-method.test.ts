@@ -11,7 +11,7 @@ import { testServices } from '../../node/testing/services.ts';
 import { recordNfsPort } from '../../storage/nfs/server-ports.ts';
 import { fenceMethod, type KernelClients } from './fence-method.ts';
 
-const idle: KernelClients = { mounts: [], unfenceableImages: new Set() };
+const idle: KernelClients = { mounts: [], unfenceableImages: new Set(), coveredVolumes: new Set() };
 
 test.each([
   ['with the page cache', constants.O_RDWR, true],
@@ -69,6 +69,9 @@ test.each([
   ['lvmthin', '', '', '[PENDING]\nscsi1: /dev/sdb,shared=1', 'reset'],
   ['lvmthin', '', '', '[PENDING]\nhostpci0: 0000:01:00.0', 'freeze'],
   ['lvm', 'shared', '', '', 'reset'],
+  ['lvm', 'shared covered', '', '', 'freeze'],
+  ['lvm', 'shared covered older-node', '', '', 'reset'],
+  ['lvm', 'shared covered', '', 'scsi1: nas:vm-100-disk-1', 'reset'],
   ['rbd', '', '', '', 'freeze'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0', 'reset'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0,ro=1', 'freeze'],
@@ -124,7 +127,11 @@ test.each([
         isReadOnlyFileSystem: false,
       },
     ];
-    const kernel = { ...idle, mounts, unfenceableImages: new Set(['rbd/vm-100-shared-client']) };
+    const kernel = {
+      mounts,
+      coveredVolumes: new Set(flag.includes('covered') ? ['nas:vm-100-disk-0'] : []),
+      unfenceableImages: new Set(['rbd/vm-100-shared-client']),
+    };
     expect(fenceMethod(testServices({ store, storage }), 100, kernel)).toBe(method);
   },
 );

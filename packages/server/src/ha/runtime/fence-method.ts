@@ -17,9 +17,11 @@ import { guestDriver } from '../../guests/drivers.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
+import type { DataPaths } from '../../host/paths.ts';
 import { nfsPortsOf } from '../../storage/nfs/server-ports.ts';
 import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
 import { unfenceableImages } from '../../storage/tools/rbd-sysfs.ts';
+import { coveredVolumes } from './reservation-keeper.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'paths'> & { readonly settings: NodeSettings };
 type Disk = ReturnType<Guest['disks']>[number];
@@ -29,6 +31,8 @@ export interface KernelClients {
   readonly mounts: readonly Mount[];
   /** The Ceph images that are mapped through a shared client. */
   readonly unfenceableImages: ReadonlySet<string>;
+  /** The volumes for which the next owner removes this node's reservation key. */
+  readonly coveredVolumes: Pick<ReadonlySet<string>, 'has'>;
 }
 
 /** Matches the cache modes that use the host's page cache. */
@@ -48,9 +52,10 @@ function clusterHas(store: Pick<ConfigStore, 'get'>, feature: Feature): boolean 
 /** Returns false while a node runs a release that kills its guests and knows no pings. */
 export const ridesOutOutages = (store: Pick<ConfigStore, 'get'>): boolean => clusterHas(store, 'ha-freeze');
 
-export const readKernelClients = async (): Promise<KernelClients> => ({
+export const readKernelClients = async (paths: DataPaths): Promise<KernelClients> => ({
   mounts: await readMounts(),
   unfenceableImages: await unfenceableImages(),
+  coveredVolumes: coveredVolumes(paths),
 });
 
 /** Returns the deadline of a node that runs a guest with the method `reset`. */
@@ -63,7 +68,11 @@ export function resetDeadlineSeconds(store: ConfigStore): number {
 /** Makes the guard cover the disks that a guest is about to open, even if the daemon is down. */
 export async function announceFenceMethod(services: Services, vmid: number): Promise<void> {
   if (haGuests(services.store).has(vmid))
-    await announceMethod(services.paths, vmid, fenceMethod(services, vmid, await readKernelClients()));
+    await announceMethod(
+      services.paths,
+      vmid,
+      fenceMethod(services, vmid, await readKernelClients(services.paths)),
+    );
 }
 
 /** Never touches a storage, which may be hanging. */
@@ -85,6 +94,8 @@ export function fenceMethod(
     if (!ridesOutOutages(services.store))
       return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
     const methods = shared.map((disk): FenceMethod => {
+      if (kernel.coveredVolumes.has(disk.volid))
+        return clusterHas(services.store, 'san-reservations') ? 'freeze' : 'reset';
       if (storageOf(services, disk).type !== 'rbd') return diskMethod(services, guest, disk, kernel.mounts);
       if (!canBlocklist(services, guest, disk, kernel)) return 'reset';
       const isReadOnly = readOnlyOption.test(guest.config.properties[disk.key] ?? '');

@@ -114,7 +114,7 @@ export class LocalGuardHost implements GuardHost {
   async setGuests(vmids: readonly number[]): Promise<void> {
     const { services } = this;
     if (!this.isClustered()) await abandonFrozenGuests(services.paths);
-    const kernel = await readKernelClients();
+    const kernel = await readKernelClients(services.paths);
     const running = new Set(vmids.filter(this.isRunning));
     const isAttachedElsewhere = attachedElsewhereLookup(services);
     // A guest that arrives before the next round gets the method that is always safe.

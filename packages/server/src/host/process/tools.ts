@@ -22,6 +22,7 @@ const packages = {
   smbclient: ['smbclient'],
   'open-iscsi': ['iscsiadm'],
   'multipath-tools': ['multipath', 'multipathd'],
+  'sg3-utils': ['sg_persist'],
   'nvme-cli': ['nvme'],
   'libiscsi-bin': ['iscsi-ls'],
   smartmontools: ['smartctl'],

@@ -3,6 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { Logger } from '../../host/log.ts';
 import { assertStorageFoldersAllowed, containsStateDir, type FolderContext } from '../allowed-directories.ts';
 import type { StorageConfig, StorageDriver } from '../driver.ts';
@@ -12,6 +13,7 @@ import { findStorageType, type StorageTypes } from '../registry.ts';
 import { readStorageConfig } from '../relative-paths.ts';
 import { waitForBaseLun } from '../san/base-lun.ts';
 import { targetOf } from '../san/configured.ts';
+import { usesReservations, waitForRegistration } from '../san/reservations.ts';
 import { isForNode, isOn, mountsItself, storageConfigPath } from '../storage-config.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
@@ -119,7 +121,9 @@ export class DriverCache {
       );
     }
     const claimVolumes = async (vmid: number) => this.context.claims?.claim(vmid);
-    const host = { ...driverHost(this.context, config.storage), claimVolumes };
+    const isRegisteredWith = (wwid: string) =>
+      catalog.sanRegistration.read(this.context.store, this.context.node)?.luns[wwid] !== undefined;
+    const host = { ...driverHost(this.context, config.storage), claimVolumes, isRegisteredWith };
     const createFor = (fileSystem: string | undefined) =>
       fileSystem && type.createOnNetwork
         ? type.createOnNetwork(config, host, fileSystem)
@@ -160,7 +164,8 @@ export class DriverCache {
   }
 
   /** Activates the iSCSI or NVMe storage that an LVM volume group is based on, if there is one. */
-  private async activateBase(running: CachedDriver, { properties: { base } }: StorageConfig): Promise<void> {
+  private async activateBase(running: CachedDriver, config: StorageConfig): Promise<void> {
+    const { base } = config.properties;
     if (base === undefined) return;
     const { storage } = parseVolumeId(base);
     const provider = this.config(storage);
@@ -168,5 +173,6 @@ export class DriverCache {
     await this.driver(storage);
     // Waits only once, so that a LUN that stays absent does not delay every status query.
     if (running.activatedAt === 0) await waitForBaseLun(base, targetOf(provider));
+    if (usesReservations(config)) await waitForRegistration(this.context.paths.root, config);
   }
 }

@@ -12,7 +12,7 @@ import { isVolumeOf } from '../san/configured.ts';
 import { IscsiSessions } from '../san/iscsi-sessions.ts';
 import { ensureMap } from '../san/multipathd.ts';
 import { withPort } from '../san/portals.ts';
-import { devicesOf, isOfTarget, readSanDevices, type SanDevice } from '../san/topology.ts';
+import { devicesOf, holdersOf, isOfTarget, readSanDevices, type SanDevice } from '../san/topology.ts';
 import { isOn } from '../storage-config.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
@@ -33,7 +33,7 @@ class IscsiTarget implements LunBackend {
 
   constructor(
     { properties }: StorageConfig,
-    host: DriverHost,
+    private readonly host: DriverHost,
     private readonly root: string,
   ) {
     this.target = properties.target ?? '';
@@ -43,7 +43,17 @@ class IscsiTarget implements LunBackend {
 
   async activate(): Promise<void> {
     await restrictAutoActivation(this.root);
-    await this.sessions.connect();
+    await this.sessions.connect(!this.hasBusyRegisteredLun());
+  }
+
+  /** multipathd uses a new path before it can be registered, and a reserved LUN would reject the guests' writes. */
+  private hasBusyRegisteredLun(): boolean {
+    return readSanDevices(this.root).some(
+      (lun) =>
+        isOfTarget(lun, this.target) &&
+        this.host.isRegisteredWith?.(lun.wwid) &&
+        holdersOf(lun.device, this.root).length > 0,
+    );
   }
 
   deactivate(): Promise<void> {

@@ -74,3 +74,13 @@ it('rescans an existing session, but not for every process', async () => {
   await connect();
   expect(await calls()).toEqual(['rescan 9001']);
 });
+
+it('adds no path to an existing session until the caller allows it', async () => {
+  await set('node', listing(first, second));
+  const sessions = new IscsiSessions(target, first, join(folder, 'run'));
+  await set('session', `tcp: [9001] ${first},1 ${target} (non-flash)\n`);
+  await sessions.connect(false);
+  expect(await calls()).not.toContain(`login ${second}`);
+  await sessions.connect(true);
+  expect(await calls()).toContain(`login ${second}`);
+});

@@ -21,9 +21,9 @@ export class IscsiSessions {
   ) {}
 
   /** Logs in and finds new or resized LUNs. Rejects only if no portal accepts the login. */
-  async connect(): Promise<void> {
+  async connect(mayAddPaths = true): Promise<void> {
     const sessions = await this.sessions();
-    const mayDiscover = (await this.isDue('discovery')) || sessions.length === 0;
+    const mayDiscover = (mayAddPaths && (await this.isDue('discovery'))) || sessions.length === 0;
     const hasLoggedIn = mayDiscover && (await this.logIn(sessions.map(({ portal }) => portal)));
     const mayRescan = sessions.length > 0 && (await this.isDue('rescan'));
     for (const { id } of mayRescan ? sessions : []) {

@@ -138,6 +138,7 @@ export const frame = {
   'task.nvmedisconnect': '{{id}} – Disconnect NVMe controller',
   'task.sanrescan': 'Rescan SAN',
   'task.sansetup': '{{id}} – Set up SAN storage',
+  'task.sanreserve': '{{id}} – Test SAN reservations',
   'task.sangrow': '{{id}} – Extend SAN storage',
   'task.lvmthincreate': '{{id}} – Create thin pool',
   'task.lvmthinremove': '{{id}} – Remove thin pool',

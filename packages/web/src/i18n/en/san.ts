@@ -30,6 +30,9 @@ export const san = {
   'san.pathList': 'Paths',
   'san.showPaths': 'Show paths',
   'san.rescan': 'Rescan',
+  'san.testReservations': 'Test reservations',
+  'san.testReservationsBody':
+    'Locks this node out of {{storage}} for a moment. If the array passes, HA guests on the storage freeze in an outage instead of resetting their node. Hosts outside the cluster must not write to the LUN.',
   'san.grow': 'Grow storage',
   'san.growBody':
     'Enlarge the LUN on the array first. {{storage}} is extended once every node sees the new size.',

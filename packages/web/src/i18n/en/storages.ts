@@ -44,6 +44,9 @@ export const storages = {
   'storageOption.keyringHelp': 'Default: the keyring in /etc/ceph on the node.',
   'storageOption.fsName': 'File system',
   'storageOption.fuse': 'Mount with FUSE',
+  'storageOption.reservations': 'Persistent reservations',
+  'storageOption.reservationsHelp':
+    'To turn this on, choose Test reservations under Multipath in the disks of a node.',
   'storageOption.krbd': 'Use the kernel client (KRBD)',
   'storageOption.krbdHelp': 'Required for containers.',
   'storageOption.monhost': 'Monitors',

@@ -138,6 +138,7 @@ export const frame = {
   'task.nvmedisconnect': '{{id}} – NVMe コントローラの切断',
   'task.sanrescan': 'SAN の再スキャン',
   'task.sansetup': '{{id}} – SAN ストレージのセットアップ',
+  'task.sanreserve': '{{id}} – SAN の永続予約のテスト',
   'task.sangrow': '{{id}} – SAN ストレージの拡張',
   'task.lvmthincreate': '{{id}} – シンプールの作成',
   'task.lvmthinremove': '{{id}} – シンプールの削除',

@@ -33,6 +33,9 @@ export const san = {
   'san.pathList': 'パス',
   'san.showPaths': 'パスを表示',
   'san.rescan': '再スキャン',
+  'san.testReservations': '永続予約をテスト',
+  'san.testReservationsBody':
+    'このノードから {{storage}} への書き込みを一時的に遮断します。テストに合格すると、このストレージ上の HA ゲストは障害時にノードをリセットせず、凍結されるようになります。クラスタ外のホストは、この LUN に書き込まないでください。',
   'san.grow': 'ストレージを拡張',
   'san.growBody':
     '先にストレージ装置で LUN を拡張してください。すべてのノードが新しいサイズを認識すると、「{{storage}}」を拡張します。',

@@ -45,6 +45,9 @@ export const storages = {
   'storageOption.keyringHelp': '既定値: ノードの /etc/ceph にあるキーリング',
   'storageOption.fsName': 'ファイルシステム',
   'storageOption.fuse': 'FUSE でマウント',
+  'storageOption.reservations': '永続予約',
+  'storageOption.reservationsHelp':
+    '有効にするには、ノードのディスクの「マルチパス」で「永続予約をテスト」を選択します。',
   'storageOption.krbd': 'カーネルのクライアント (KRBD) を使用',
   'storageOption.krbdHelp': 'コンテナに必要です。',
   'storageOption.monhost': 'モニタ',

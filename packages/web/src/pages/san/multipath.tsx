@@ -8,6 +8,7 @@ import {
   sanLuns,
   sanReport,
   sanRescan,
+  sanTestReservations,
 } from '@ryokan/api/methods/storage/san.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
@@ -44,6 +45,7 @@ export default function Multipath({ node }: { node: string }) {
   const format = useFormat();
   const answer = useCall(sanReport, { node }, { everyMs: 5000 });
   const [shown, setShown] = useState<string>();
+  const [testing, setTesting] = useState<string>();
   const [growing, setGrowing] = useState<string>();
   const mayChange = hasAreaPrivilege('storage', 'Datastore.Allocate');
   const columns: Column<Lun>[] = [
@@ -83,7 +85,10 @@ export default function Multipath({ node }: { node: string }) {
   const entries = ({ wwid, 'used-by-storage': storage }: Lun): MenuEntry[] => [
     { key: 'paths', label: t('san.showPaths'), onClick: () => setShown(wwid) },
     ...(storage && mayChange
-      ? [{ key: 'grow', label: t('san.grow'), onClick: () => setGrowing(storage) }]
+      ? [
+          { key: 'grow', label: t('san.grow'), onClick: () => setGrowing(storage) },
+          { key: 'reservations', label: t('san.testReservations'), onClick: () => setTesting(storage) },
+        ]
       : []),
   ];
   const rescan = () => void run(t('san.rescan'), () => api.call(sanRescan, { node }));
@@ -116,6 +121,17 @@ export default function Multipath({ node }: { node: string }) {
             empty={report.error ? null : <Empty title={t('san.none')}>{t('san.noneBody')}</Empty>}
           />
           {shown ? <PathsDialog node={node} wwid={shown} onClose={() => setShown(undefined)} /> : null}
+          {testing ? (
+            <ConfirmDialog
+              danger={false}
+              title={t('san.testReservations')}
+              confirm={t('san.testReservations')}
+              request={requestOf(sanTestReservations, { node, storage: testing })}
+              onClose={() => setTesting(undefined)}
+            >
+              <p>{t('san.testReservationsBody', { storage: testing })}</p>
+            </ConfirmDialog>
+          ) : null}
           {growing ? (
             <ConfirmDialog
               danger={false}

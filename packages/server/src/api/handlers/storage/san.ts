@@ -28,6 +28,7 @@ import {
   sanReport,
   sanRescan,
   sanSetup,
+  sanTestReservations,
 } from '@ryokan/api/methods/storage/san.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
@@ -41,6 +42,7 @@ import { listLuns } from '../../../node/san/luns.ts';
 import { probe } from '../../../node/san/probe.ts';
 import { rescan } from '../../../node/san/rescan.ts';
 import { checkSetup, setUpSan } from '../../../node/san/setup.ts';
+import { requireReservationPeers, testReservations } from '../../../node/san/test-reservations.ts';
 import type { Services } from '../../../node/services.ts';
 import { assertOwnsSan } from '../../../storage/san/apply.ts';
 import { readClusterStatus } from '../../../storage/san/cluster-status.ts';
@@ -159,6 +161,10 @@ function taskHandlers(table: HandlerTable, services: Services): void {
       checkSetup(services, request);
     },
     run: (request, task) => setUpSan(services, request, clientOf(task), task),
+  });
+  table.onTask(sanTestReservations, {
+    check: ({ storage }) => void requireReservationPeers(services, storage),
+    run: ({ storage }, task) => testReservations(services, storage, task),
   });
   table.onTask(sanGrow, {
     check: ({ storage }) => void services.storage.config(storage),

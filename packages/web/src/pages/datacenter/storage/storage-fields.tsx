@@ -76,6 +76,7 @@ const optionTexts: Readonly<Record<Exclude<StorageOption, OptionWithoutField>, F
   'fill-limit': { label: 'storageOption.fillLimit', help: 'storageOption.fillLimitHelp', unit: '%' },
   saferemove: { label: 'storageOption.saferemove' },
   'on-volume-remove': { label: 'storageOption.onVolumeRemove', placeholder: 'discard=1', mono },
+  'persistent-reservations': { label: 'storageOption.reservations', help: 'storageOption.reservationsHelp' },
   tagged_only: { label: 'storageOption.taggedOnly' },
   shared: { label: 'storage.shared', help: 'storageOption.sharedHelp' },
   'immutable-days': {
@@ -107,6 +108,7 @@ const advanced = new Set<StorageOption>([
   ...(['nocow', 'snapshot-as-volume-chain', 'port', 'region', 'prefix', 'immutable-days'] as const),
   ...([
     'on-volume-remove',
+    'persistent-reservations',
     'virtual-hosted',
     'proxy',
     'fuse',

@@ -1,0 +1,140 @@
+/**
+ * Fences the LUN of a shared LVM storage with persistent reservations. Each node registers a key and publishes the volumes
+ * for which it relies on the fence. Before another node starts a guest on such a volume, it removes that key.
+ * ha/runtime/reservation-keeper.ts maintains both. See docs/decisions/0022-riding-out-outages.md.
+ */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../../cluster/members-document.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { readTextIfPresent } from '../../host/files.ts';
+import { storageTimeoutFactor } from '../../util/slowdown.ts';
+import { waitUntil } from '../../util/wait-until.ts';
+import type { StorageConfig } from '../driver.ts';
+import { isOn } from '../storage-config.ts';
+import { isVolumeOf, type SanContext } from './configured.ts';
+import { ReservationPath } from './reservation-commands.ts';
+import { readSanDevices, type SanDevice } from './topology.ts';
+
+export const reservationOption = 'persistent-reservations';
+/** "RY" in ASCII. It tells the keys of nodes from those of other hosts. */
+export const keyPrefix = '0x5259';
+/** A healthy node withdraws a volume about a second after its guest has stopped. */
+const withdrawalTimeoutMs = 15_000;
+const registrationTimeoutMs = 15_000;
+
+export type Registration = NonNullable<ReturnType<typeof catalog.sanRegistration.read>>;
+
+export const usesReservations = ({ properties }: StorageConfig): boolean =>
+  isOn(properties[reservationOption]);
+
+export const keyOf = (node: string): string =>
+  keyPrefix + createHash('sha256').update(node).digest('hex').slice(0, 12);
+
+const allRegistrations = (store: ConfigStore): [string, Registration][] =>
+  catalog.sanRegistration.list(store).flatMap(({ path, text }) => {
+    const node = catalog.sanRegistration.match(path)?.node ?? '';
+    const registration = catalog.sanRegistration.parse(text, node);
+    return registration ? [[node, registration]] : [];
+  });
+
+/** Returns the registrations of the cluster's members, by name. */
+export const readRegistrations = (store: ConfigStore): Map<string, Registration> =>
+  new Map(allRegistrations(store).filter(([node]) => readMembers(store)?.nodes[node]));
+
+/** Only iSCSI is supported: the paths of other transports come and go by themselves, and would be used unregistered. */
+export const baseLunOf = ({ properties: { base } }: StorageConfig, luns: readonly SanDevice[]) =>
+  base === undefined ? undefined : luns.find((lun) => lun.transport === 'iscsi' && isVolumeOf(lun, base));
+
+export const usablePathsOf = ({ paths }: SanDevice): ReservationPath[] =>
+  paths.filter(({ isUsable }) => isUsable).map(({ device }) => new ReservationPath(device));
+
+/** Tries one path after the other, because a path that has just failed still counts as usable. */
+export async function onAnyPath<T>(lun: SanDevice | undefined, work: (path: ReservationPath) => Promise<T>) {
+  let failure: unknown = new RyokanError(
+    'state',
+    msg('san.lunUnreachable')`This node has no path to the LUN.`,
+  );
+  for (const path of lun ? usablePathsOf(lun) : []) {
+    try {
+      return await work(path);
+    } catch (error) {
+      failure = error;
+    }
+  }
+  throw failure;
+}
+
+/** The daemon lists the paths that it has registered in this file, as lines of `WWID DEVICE`. */
+export const registeredPathsFile = (dataFolder: string): string => join(dataFolder, 'run/registered-paths');
+
+export const readRegisteredPaths = (dataFolder: string): string[] =>
+  (readTextIfPresent(registeredPathsFile(dataFolder)) ?? '').split('\n');
+
+/** Throws 'state' unless the daemon registers all paths of the storage in time. The array may reject their writes until then. */
+export async function waitForRegistration(dataFolder: string, config: StorageConfig): Promise<void> {
+  const isRegistered = () => {
+    const [lun, registered] = [baseLunOf(config, readSanDevices()), readRegisteredPaths(dataFolder)];
+    // LVM reports a LUN that is missing.
+    return !lun || usablePathsOf(lun).every(({ device }) => registered.includes(`${lun.wwid} ${device}`));
+  };
+  const timeoutMs = registrationTimeoutMs * storageTimeoutFactor();
+  if (await waitUntil(isRegistered, { intervalMs: 200, timeoutMs })) return;
+  throw new RyokanError(
+    'state',
+    msg(
+      'san.notRegistered',
+    )`storage '${config.storage}' is offline: this node is not registered with its LUN. A node that was locked out registers again once it has a quorum and its former guests have exited. For other causes, see the log of the daemon.`,
+  );
+}
+
+/** Returns the other nodes that rely on the fence for a volume, even if they have been removed from the cluster. */
+export const usersOfVolume = ({ store, settings }: Pick<SanContext, 'store' | 'settings'>, volid: string) =>
+  allRegistrations(store).flatMap(([node, { key, luns }]) =>
+    Object.keys(luns)
+      .filter((wwid) => node !== settings.node && luns[wwid]?.includes(volid))
+      .map((wwid) => ({ node, key, wwid })),
+  );
+
+/**
+ * Makes sure that no other node can still write to a volume. A node that `isOnline` withdraws the volume itself, because
+ * its other guests would lose the LUN too. Any other node is locked out.
+ */
+export async function fenceVolume(
+  { store, settings }: Pick<SanContext, 'store' | 'settings'>,
+  volid: string,
+  isOnline: (node: string) => boolean,
+): Promise<void> {
+  const users = () => usersOfVolume({ store, settings }, volid);
+  const timeoutMs = withdrawalTimeoutMs * storageTimeoutFactor();
+  await waitUntil(() => !users().some(({ node }) => isOnline(node)), { intervalMs: 100, timeoutMs });
+  for (const { node, key, wwid } of users()) {
+    if (isOnline(node))
+      throw new RyokanError(
+        'state',
+        msg(
+          'san.volumeStillOpen',
+        )`Node '${node}' still has the volume open. Restore its paths, or reboot it.`,
+      );
+    const lun = readSanDevices().find((candidate) => candidate.wwid === wwid);
+    await onAnyPath(lun, (path) => lockOut(path, keyOf(settings.node), key, node));
+  }
+}
+
+async function lockOut(path: ReservationPath, key: string, victim: string, node: string): Promise<void> {
+  // The first failover reserves the LUN. Until then, a path that is not registered yet can write.
+  if (await path.reserve(key)) {
+    // A conflict means that the victim has no key, or that this node has just lost its own.
+    await path.preempt(key, victim);
+    if (!(await path.keys()).includes(victim) && (await path.reservation()) === 'registrants') return;
+  }
+  throw new RyokanError(
+    'state',
+    msg(
+      'san.notLockedOut',
+    )`The array has not locked out node '${node}'. Check the keys and the reservation of /dev/${path.device} with 'sg_persist'.`,
+  );
+}
