@@ -52,6 +52,16 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     [...server('network/sdn/compiler/ network/sdn/routing/ network/sdn/runtime/'), ...support('lab/sdn/')],
   ],
   [labs('late-writes'), ['packages/guard/']],
+  [labs('krbd-fence san-reservations'), ['test/lab/inside/fencing-node.ts', ...support('lab/fencing/')]],
+  [labs('krbd-fence san-reservations'), server('guests/core/storage-fencing.ts')],
+  [
+    labs('krbd-fence'),
+    server('storage/drivers/rbd-clients.ts storage/drivers/rbd-mappings.ts storage/tools/rbd-sysfs.ts'),
+  ],
+  [
+    labs('san-reservations'),
+    server('ha/runtime/reservation-keeper.ts node/san/test-reservations.ts storage/san/'),
+  ],
   [labs('journal'), server('node/logs/')],
   [labs('node-system'), server('node/system/ node/power.ts')],
   [labs('opentelemetry'), server('metrics/exporters/')],

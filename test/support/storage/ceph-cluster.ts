@@ -117,7 +117,8 @@ paxos_propose_interval = 0.1
     await run('monmaptool', ['--create', '--addv', 'a', addresses, '--fsid', fsid, map]);
     for (const name of ['mon', 'mgr', 'osd']) await mkdir(join(folder, name));
     const common = ['--conf', configuration, '-i'];
-    await run('ceph-mon', [...common, 'a', '--mkfs', '--monmap', map, '--keyring', join(folder, 'keyring')]);
+    const mkfs = [...common, 'a', '--mkfs', '--monmap', map, '--keyring', join(folder, 'keyring')];
+    await run(...this.inNetwork('ceph-mon', mkfs));
     this.daemon('ceph-mon', [...common, 'a']);
     await waitFor(
       () =>
