@@ -34,6 +34,13 @@ bool hold_nfs(bool wanted);
 /* Returns whether an earlier guard has left NFS blocked. Waits for nft, so it is only for the startup. */
 bool is_nfs_held(void);
 
+/* flush.c */
+enum flush { FLUSH_NONE, FLUSH_RUNNING, FLUSH_DONE };
+/* Starts writing out the page cache, without waiting. No other flush may be running. */
+void begin_flush(void);
+/* Returns FLUSH_DONE once for each flush that has succeeded. */
+enum flush poll_flush(void);
+
 /* watchdog.c */
 struct watchdog {
   int fd;

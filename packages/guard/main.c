@@ -52,6 +52,8 @@
 #define END_TIMEOUT (4 * SECOND)
 /* Time for a killed guest to leave its I/O, which waits until the kernel has reconnected to the storage and is rejected. */
 #define EXIT_TIMEOUT (120 * SECOND)
+/* Time within which a node that an administrator has fenced must release all guests, or is reset. */
+#define RELEASE_TIMEOUT (60 * SECOND)
 /* Time for the heartbeat process to log the reason for a reset. */
 #define LOG_TIME (250 * MILLISECOND)
 
@@ -68,11 +70,19 @@ static const char *const phase_names[] = {"waiting", "alive", "frozen", "killing
 /* What happens to a guest at the deadline. HOLD is FREEZE with the node's NFS traffic blocked. */
 enum method { KILL = 0, RESET = '!', FREEZE = '*', HOLD = '~' };
 
+/* Why this node starts no HA guest any more. The later cause replaces the earlier one. */
+enum resignation { NOT_RESIGNED, DISK_FAILED, FENCE_ORDERED };
+static const char *const resignation_names[] = {"", "disk", "fenced"};
+
+/* Whether the page cache may hold writes of a guest to a shared storage. */
+enum cache { CLEAN, DIRTY, FLUSHING };
+
 struct guest {
   unsigned vmid;
   enum method method;
   /* Whether it ran at the last heartbeat. If it has exited since, its writes may still be queued. */
   bool may_have_writes;
+  enum cache cache;
   bool frozen;
   /* In phase FROZEN: its processes or held writes may continue only if no other node has owned it since the freeze. */
   bool needs_proof;
@@ -119,6 +129,9 @@ static bool is_contained;
 /* Beginning and end of the last freeze, for the status. While it lasts, its end is the present. */
 static int64_t frozen_at;
 static int64_t frozen_until;
+static enum resignation resignation;
+/* Applies to FENCE_ORDERED. It is 0 once all guests have been released. */
+static int64_t release_by;
 static bool is_realtime;
 static bool is_locked;
 
@@ -264,6 +277,8 @@ static void list_guest(unsigned vmid, enum method method) {
     return;
   /* A guest that has just migrated away has flushed its writes. */
   guest->may_have_writes = guest->may_have_writes && guest->method == method;
+  if (guest->method != method)
+    guest->cache = CLEAN;
   guest->method = method;
   guest->listed = true;
 }
@@ -430,6 +445,59 @@ static void abandon(void) {
     kill_all("the frozen guests cannot continue");
 }
 
+/* ---- resignation ---- */
+
+static void resign(enum resignation cause) {
+  if (cause <= resignation)
+    return;
+  resignation = cause;
+  if (cause == DISK_FAILED) {
+    log_line("the system disk has failed: no HA guest starts here any more");
+    return;
+  }
+  release_by = now() + RELEASE_TIMEOUT;
+  if (phase == ALIVE || phase == FROZEN)
+    kill_all("an administrator has fenced this node");
+}
+
+/* Marks the guests as CLEAN whose exit was followed by a whole flush. */
+static void flush_exited_guests(void) {
+  enum flush flush = poll_flush();
+  bool is_due = false;
+  for (size_t at = 0; flush != FLUSH_RUNNING && at < guest_count; at++) {
+    struct guest *guest = &guests[at];
+    if (guest->cache == FLUSHING && flush == FLUSH_DONE)
+      guest->cache = CLEAN;
+    else if (guest->cache != CLEAN && !guest_has_processes(guest->vmid)) {
+      guest->cache = FLUSHING;
+      is_due = true;
+    }
+  }
+  if (is_due)
+    begin_flush();
+}
+
+/* Tells the heartbeat process which guests can have no effect here, as checked after the heartbeat at `revision`. */
+static void release_guests(long long revision) {
+  static char line[LINE];
+  size_t length = (size_t)sprintf(line, "resigned %s %lld", resignation_names[resignation], revision);
+  size_t released = 0;
+  flush_exited_guests();
+  for (size_t at = 0; at < guest_count && length < sizeof line - 16; at++)
+    if (guests[at].cache == CLEAN && !is_active(&guests[at])) {
+      length += (size_t)sprintf(line + length, " %u", guests[at].vmid);
+      released++;
+    }
+  line[length++] = '\n';
+  send_to_heartbeat(line, length);
+  if (released == guest_count)
+    release_by = 0;
+  else if (release_by > 0 && now() >= release_by) {
+    must_reset = true;
+    kill_all("the writes of stopped guests were not flushed in time");
+  }
+}
+
 /* ---- incoming messages ---- */
 
 static bool arm_watchdog(void) {
@@ -525,8 +593,13 @@ static void handle_heartbeat(struct lease lease, bool has_proof) {
     char line[32];
     send_to_heartbeat(line, (size_t)snprintf(line, sizeof line, "running %lld\n", lease.revision));
   }
-  for (size_t at = 0; phase == ALIVE && at < guest_count; at++)
+  for (size_t at = 0; phase == ALIVE && at < guest_count; at++) {
     guests[at].may_have_writes = queues_writes(&guests[at]) && guest_has_processes(guests[at].vmid);
+    if (guests[at].may_have_writes)
+      guests[at].cache = DIRTY;
+  }
+  if (phase == ALIVE && lease.revision > 0 && resignation != NOT_RESIGNED)
+    release_guests(lease.revision);
 }
 
 /* Other nodes may already have taken over the guests in `list`. */
@@ -604,6 +677,10 @@ static void handle_heartbeat_line(char *line) {
     handle_fence(line + 6);
   else if (strncmp(line, "release ", 8) == 0)
     handle_release(line + 8);
+  else if (strcmp(line, "resign disk") == 0)
+    resign(DISK_FAILED);
+  else if (strcmp(line, "resign fenced") == 0)
+    resign(FENCE_ORDERED);
   else if (strcmp(line, "ended") == 0)
     ending_until = 0;
   advance_reset();
@@ -629,10 +706,11 @@ static void answer(struct stream *client, const char *format, ...) {
 
 static void report(struct stream *client) {
   int64_t age = last_sent ? (now() - last_sent) / MILLISECOND : -1;
+  const char *phase_name = phase == ALIVE && resignation != NOT_RESIGNED ? "resigned" : phase_names[phase];
   answer(client,
          "{\"phase\":\"%s\",\"heartbeatAge\":%lld,\"guests\":%zu,\"watchdog\":\"%s\",\"timeout\":%d,\"problem\":\"%s\","
          "\"resetLastTime\":%s,\"realtime\":%s,\"locked\":%s,\"frozenAt\":%lld,\"frozenUntil\":%lld}\n",
-         phase_names[phase], (long long)age, guest_count, watchdog.open ? watchdog.identity : "", watchdog.timeout,
+         phase_name, (long long)age, guest_count, watchdog.open ? watchdog.identity : "", watchdog.timeout,
          watchdog_problem, watchdog.caused_boot ? "true" : "false", is_realtime ? "true" : "false",
          is_locked ? "true" : "false", (long long)(frozen_at / MILLISECOND), (long long)(frozen_until / MILLISECOND));
 }
@@ -641,6 +719,8 @@ static void admit(struct stream *client, const char *word) {
   unsigned long vmid = strtoul(word, NULL, 10);
   if (phase != ALIVE || is_ending || now() >= expires_at)
     answer(client, "this node has no contact with the majority of the cluster\n");
+  else if (resignation != NOT_RESIGNED)
+    answer(client, "this node runs no further HA guests until it has rebooted\n");
   else if (vmid == 0 || !add_guest((unsigned)vmid))
     answer(client, "too many HA guests\n");
   else

@@ -8,11 +8,10 @@ import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
-import { cgroupMounts } from '@ryokan/server/host/process/cgroup.ts';
-import { controlGroupName } from '@ryokan/server/host/process/cgroup-name.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { canRun } from '../../cluster/can-run.ts';
+import { pidsOf } from '../../support/cluster/guest-processes.ts';
 import { newLabFolder } from '../../support/cluster/lab-folder.ts';
 import { projectRoot, ryokanProgram } from '../../support/node/node.ts';
 import { sleep } from '../../support/node/wait.ts';
@@ -24,18 +23,6 @@ const [first, second] = new LabCluster(folder, 2).nodes as [LabNode, LabNode];
 const [shared, replicated, withoutHa] = [100, 101, 102];
 const eventually = <T>(check: () => T | Promise<T>) => vi.waitFor(check, { timeout: 90_000, interval: 500 });
 
-function pidsOf(node: LabNode, vmid: number): number[] {
-  const { v1, v2 } = cgroupMounts();
-  const group = join(v1.cpu ?? v2?.path ?? '', controlGroupName(dataPaths(node.data), node.name));
-  try {
-    return readFileSync(join(group, String(vmid), 'cgroup.procs'), 'utf8')
-      .split('\n')
-      .filter(Boolean)
-      .map(Number);
-  } catch {
-    return [];
-  }
-}
 const hostsOf = (vmid: number) =>
   [first, second].filter((node) => pidsOf(node, vmid).some(canRun)).map(({ name }) => name);
 const runsOn = (vmid: number, ...nodes: string[]) => eventually(() => expect(hostsOf(vmid)).toEqual(nodes));

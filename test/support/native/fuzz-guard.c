@@ -15,6 +15,8 @@ void thaw_guest(unsigned vmid) { (void)vmid; }
 bool guest_is_frozen(unsigned vmid) { return vmid % 5 == 0; }
 bool hold_nfs(bool wanted) { return wanted; }
 bool is_nfs_held(void) { return false; }
+void begin_flush(void) {}
+enum flush poll_flush(void) { return below(3); }
 const char *open_watchdog(struct watchdog *device, const char *path, int timeout) { return (void)device, (void)timeout, path; }
 void feed_watchdog(struct watchdog *device) { (void)device; }
 bool close_watchdog(struct watchdog *device) { return device; }
@@ -23,7 +25,8 @@ int enter(int argc, char **argv) { return (void)argv, argc; }
 
 static void fuzz_once(void) {
   static const char *const words[] = {"guests", "announce ", "abandon", "enter ", "status", "end open", "end fenced", "sent ", "thaw ", "release ",
-                                      "acknowledged ", "limit ", "kill ", "fenced", "ended", " 100", " 101!", " 102*", " 103~", " "};
+                                      "acknowledged ", "limit ", "kill ", "fenced", "ended", "resign disk", "resign fenced",
+                                      " 100", " 101!", " 102*", " 103~", " "};
   static char line[LINE];
   /* A heartbeat process that seems to run keeps the guard from starting one. */
   heartbeat = 1;
@@ -49,6 +52,7 @@ static void fuzz_once(void) {
   if (client->fd >= 0) close(client->fd);
   if (below(100) == 0) guest_count = 0;
   is_ending = false;
+  if (below(10) == 0) resignation = NOT_RESIGNED;
   close(ends[1]);
   free(text);
 }

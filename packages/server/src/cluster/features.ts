@@ -19,6 +19,7 @@ import type { Member, Members } from './members-document.ts';
  * - `ceph`: the node copies the configuration of the managed Ceph cluster to /etc/ceph, and asks Ceph before it reboots.
  * - `selftest`: the node builds and removes the temporary files of a self-test.
  * - `ha-freeze`: the node acknowledges pings, and can take over a guest whose frozen instance still holds image locks.
+ * - `ha-resign`: the node obeys `ha-manager fence`, and its manager recovers the guests that a node has released.
  * - `tpm-qcow2`: the node starts a VM whose TPM state is a qcow2 image.
  * - `krbd-fence`: the node blocklists the recorded kernel clients of a Ceph image before it starts an HA guest.
  * - `san-reservations`: the node registers with reserved LUNs, and locks a failed node out of them.
@@ -35,6 +36,7 @@ export const ownFeatures = [
   'ceph',
   'selftest',
   'ha-freeze',
+  'ha-resign',
   'tpm-qcow2',
   'krbd-fence',
   'san-reservations',

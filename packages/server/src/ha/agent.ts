@@ -144,6 +144,9 @@ export class Agent {
       return this.env.ending() ? isFrozen : Object.values(manager.service_status).every(isAtRest);
     const mode = this.mode();
     if (mode === 'active') return false;
+    // The manager does not freeze the services of a node that has resigned, and the agent could not start them.
+    if (this.env.ending() && this.env.resignationOf?.(this.env.node))
+      return !services.some(([sid]) => this.env.isRunning(sid));
     // The guard stays until the guests have stopped, so that the others can recover them if the node never returns.
     if (this.env.ending() === 'cluster')
       return isFrozen && !services.some(([sid]) => this.env.isRunning(sid));

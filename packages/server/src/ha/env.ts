@@ -12,6 +12,7 @@
  * be safe to repeat.
  */
 import type { AnyText } from '@ryokan/api/text.ts';
+import type { ResignationCause } from '../cluster/fencing/keys.ts';
 import type { Configuration } from './configuration.ts';
 import type { Load } from './placement/load.ts';
 import type { NodeFailure } from './runtime/failure-report.ts';
@@ -55,6 +56,8 @@ export interface CommonEnv {
    * that is not active yet. Simulated nodes have no such obstacles.
    */
   startObstacle?(sid: Sid): AnyText | undefined;
+  /** Returns why a node that is online starts no HA guest any more. Undefined for a node that works. */
+  resignationOf?(node: string): ResignationCause | undefined;
   log(level: 'info' | 'warning' | 'error', text: string): void;
 }
 
@@ -79,6 +82,8 @@ export interface ManagerEnv extends CommonEnv {
    * is not proof. Calling this method may initiate a storage fence.
    */
   isFenced(node: string): boolean;
+  /** Returns whether a node that has resigned has proven of this one guest what a fence proves of all. */
+  isReleased?(sid: Sid, node: string): boolean;
   /** Returns whether the node was fenced by its own clean shutdown, which replicates its guests a last time. */
   hasLeftCleanly(node: string): boolean;
   /** Returns whether the guard of a node covers the guest. Otherwise `takeOver` refuses to recover it. */
@@ -100,8 +105,8 @@ export interface ManagerEnv extends CommonEnv {
   writeManagerStatus(status: ManagerStatus, revision: number, handledCommands: number): Promise<boolean>;
   /**
    * Atomically moves a guest's config from a fenced node to another node and increments the guest's epoch.
-   * Fails unless the guest still belongs to `from`, its epoch is still `epoch`, and `from` is still fenced.
-   * The lock of a task that died with the node is cleared if that is safe (failover-locks.ts).
+   * Fails unless the guest still belongs to `from`, its epoch is still `epoch`, and `from` is still fenced or
+   * has released the guest. The lock of a task that died with the node is cleared if that is safe (failover-locks.ts).
    */
   takeOver(move: Move): Promise<boolean>;
   /**
@@ -145,6 +150,7 @@ export interface NodeLiveness {
   readonly online: boolean;
   /** True if the node's agent is not running. Its guard may still send heartbeats. */
   readonly isAgentDown?: boolean;
+  readonly hasResigned?: boolean;
   /** False if the node's daemon does not respond to this node. */
   readonly isConnected?: boolean;
 }

@@ -37,8 +37,9 @@ export class FailoverOutlook {
 
   /** The guard keeps a node from being fenced while its daemon is down, so no node would restart the guest. */
   private unwatchedReason({ node = '' }: Pick<ServiceConfig, 'node'>): AnyText | undefined {
-    if (!this.present.nodes.some(({ name, online, isAgentDown }) => name === node && online && isAgentDown))
-      return undefined;
+    const { online, isAgentDown, hasResigned } = this.present.nodes.find(({ name }) => name === node) ?? {};
+    // Other nodes restart the guests of a node that has resigned.
+    if (!online || !isAgentDown || hasResigned) return undefined;
     return msg(
       'ha.isUnwatched',
     )`The HA agent of node '${node}' does not respond, so the guest is not restarted if it stops. Start Ryokan on that node`;

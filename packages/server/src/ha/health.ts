@@ -8,6 +8,7 @@ import { readableSize } from '../util/readable-size.ts';
 import { vmidOf } from './configuration.ts';
 import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
 import type { HaClusterState } from './forecast.ts';
+import { resignationAdvice, resignationText } from './resignation/texts.ts';
 import type { HighAvailability } from './service.ts';
 
 export const haProtectionCheck = ({ env }: HighAvailability): HealthCheck => ({
@@ -30,7 +31,16 @@ function failureOf({ managerStatus }: HaClusterState, sid: string): 'error' | 'r
   return state === 'error' || state === 'recovery' ? state : undefined;
 }
 
-/** Reports the guests in the states error and recovery, also on a single node. */
+const resignationFindings = ({ nodes, beatOf }: HaClusterState): Finding[] =>
+  nodes.flatMap(({ name, hasResigned }) => {
+    const cause = hasResigned ? beatOf?.(name)?.resigned?.cause : undefined;
+    if (!cause) return [];
+    const details = { subject: `node/${name}`, remedy: resignationAdvice(name, cause) } as const;
+    const severity = cause === 'disk' ? 'danger' : 'warning';
+    return finding(`ha-resigned-${name}`, severity, resignationText(name, cause), details);
+  });
+
+/** Reports the nodes that have resigned, and the guests in the states error and recovery, also on a single node. */
 export const failedGuestsCheck = (state: () => HaClusterState, nameOf: GuestNameOf): HealthCheck => ({
   id: 'ha-guests',
   scope: 'cluster',
@@ -38,9 +48,9 @@ export const failedGuestsCheck = (state: () => HaClusterState, nameOf: GuestName
   async run() {
     const present = state();
     const failed = [...present.configuration.services.values()].filter(({ sid }) => failureOf(present, sid));
-    if (failed.length === 0) return [];
+    const findings = resignationFindings(present);
+    if (failed.length === 0) return findings;
     const outlook = new FailoverOutlook(present);
-    const findings: Finding[] = [];
     for (const [index, { sid, node }] of failed.entries()) {
       if (index % guestsPerTurn === guestsPerTurn - 1) await nextTurn();
       findings.push(

@@ -5,6 +5,7 @@
 
 import type { TextsByProperty } from '@ryokan/api/text.ts';
 import type { FenceMethod } from '../cluster/fencing/guard.ts';
+import type { ResignationCause } from '../cluster/fencing/keys.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
@@ -102,6 +103,8 @@ export interface ManagerStatus {
   readonly waiting_until?: Readonly<Record<string, number>>;
   /** Ryokan extension. How long the managers have waited for each node that has been missing since an outage. */
   readonly waited_seconds?: Readonly<Record<string, number>>;
+  /** Ryokan extension. The resignations that a manager has reported, by node. */
+  readonly resigned?: Readonly<Record<string, ResignationCause>>;
 }
 
 export type AgentState = 'wait_for_agent_lock' | 'active' | 'lost_agent_lock' | 'maintenance';

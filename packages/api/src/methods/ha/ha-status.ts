@@ -39,7 +39,11 @@ export const haStatus = defineMethod({
       node: Type.String(),
       status: Type.String({ description: 'Status line as printed by ha-manager.' }),
       quorate: Optional(Bit()),
-      advice: Optional(Type.String({ description: 'Warning about the quorum, such as a missing witness.' })),
+      advice: Optional(
+        Type.String({
+          description: 'Warning about the quorum or a node, such as a missing witness or a failed disk.',
+        }),
+      ),
       timestamp: Optional(Type.Integer({ renderer: 'timestamp' })),
       sid: Optional(Type.String()),
       state: Optional(Type.String({ description: 'State of a resource, or of a node.' })),
@@ -126,6 +130,19 @@ export const haRecoverNow = defineMethod({
   permission: changes,
   extension: true,
   cli: { command: 'ha-manager recover-now' },
+});
+
+export const haFence = defineMethod({
+  id: 'ha.fence',
+  verb: 'POST',
+  path: '/cluster/ha/status/fence',
+  description:
+    'Fences a node that still sends heartbeats but cannot work. Its HA guests are stopped without a shutdown and recovered on other nodes. The node may reset, and runs no HA guests until it has rebooted.',
+  params: Type.Object({ node: Format('pve-node', { description: 'The node to fence.' }) }),
+  returns: Null(),
+  permission: { and: [changes, { perm: '/nodes/{node}', privs: ['Sys.PowerMgmt'] }] },
+  extension: true,
+  cli: { command: 'ha-manager fence', args: ['node'] },
 });
 
 export const haMaintenance = defineMethod({

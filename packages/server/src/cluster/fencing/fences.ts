@@ -8,6 +8,7 @@
 import type { EtcdClient } from '../../config-store/etcd/client.ts';
 import {
   type Compare,
+  decode,
   encode,
   type TransactionRequest,
   type TransactionResponse,
@@ -26,6 +27,13 @@ const sameFence = (node: string, created: number): Compare => ({
   target: 'CREATE',
   result: 'EQUAL',
   create_revision: `${created}`,
+});
+
+const claimOlderThan = (vmid: number, revision: number): Compare => ({
+  key: encode(claimKey(vmid)),
+  target: 'MOD',
+  result: 'LESS',
+  mod_revision: `${revision}`,
 });
 
 export interface TakeOver {
@@ -51,7 +59,7 @@ export class Fences {
    */
   async confirm({ vmid, from, to, isArrival }: TakeOver): Promise<string | undefined> {
     const fence = this.liveness.fences.get(from);
-    if (!fence) return `node '${from}' is not fenced`;
+    if (!fence) return this.confirmRelease({ vmid, from, to });
     if (!this.liveness.guarded(from).has(vmid))
       return `the guard of node '${from}' did not know of it, so it may still run there`;
     const { by, time, created } = fence;
@@ -63,16 +71,7 @@ export class Fences {
         compare: [
           sameFence(from, created),
           unchanged(keys.fence(from), known.revision),
-          ...(isArrival
-            ? []
-            : [
-                {
-                  key: encode(claimKey(vmid)),
-                  target: 'MOD',
-                  result: 'LESS',
-                  mod_revision: `${created}`,
-                } as const,
-              ]),
+          ...(isArrival ? [] : [claimOlderThan(vmid, created)]),
           // A fence of the target would be older than the new epoch, so the guest could not leave that node.
           unchanged(keys.fence(to), 0),
         ],
@@ -87,6 +86,32 @@ export class Fences {
       known = { revision: toNumber(stored.mod_revision), taken: takenGuests(stored) };
     }
     return `a fence has changed, or it was started on or moved to node '${from}' after that node was fenced`;
+  }
+
+  private async confirmRelease({ vmid, from, to }: TakeOver): Promise<string | undefined> {
+    const resignation = this.liveness.beats.get(from)?.beat.resigned;
+    if (!resignation?.released.includes(vmid)) return `node '${from}' is not fenced`;
+    const response = await this.transact({
+      compare: [claimOlderThan(vmid, resignation.asOf + 1), unchanged(keys.fence(to), 0)],
+      success: [put(keys.lastRelease, `${vmid}`)],
+      failure: [],
+    });
+    if (!response) return 'the cluster does not respond';
+    return response.succeeded
+      ? undefined
+      : `node '${to}' is fenced, or it was started on or moved to node '${from}' after that node had released it`;
+  }
+
+  /** Tells the node's present heartbeat process to resign. The node's next heartbeats show whether it has. */
+  async orderFence(node: string): Promise<void> {
+    const response = await this.transact({ compare: [], success: [read(keys.terms(node))], failure: [] });
+    const id = decode(response?.responses?.[0]?.response_range?.kvs?.[0]?.value);
+    if (id) await this.transact({ compare: [], success: [put(keys.fenceOrder(node), id)], failure: [] });
+  }
+
+  /** Keeps a node that has not received the order from obeying it when it returns. */
+  async cancelFenceOrder(node: string): Promise<void> {
+    await this.transact({ compare: [], success: [remove(keys.fenceOrder(node))], failure: [] });
   }
 
   /** Reads the owner of a guest from etcd. Returns undefined if there is none, or no response. */

@@ -36,8 +36,8 @@ const guardRevision = '4';
 export type FenceMethod = 'freeze' | 'hold' | 'kill' | 'reset';
 
 export interface GuardStatus {
-  /** In phase `alive`, heartbeats succeed and HA guests may run. */
-  readonly phase: 'waiting' | 'alive' | 'frozen' | 'killing' | 'idle';
+  /** In phase `alive`, heartbeats succeed and HA guests may run. In phase `resigned`, none may start. */
+  readonly phase: 'waiting' | 'alive' | 'resigned' | 'frozen' | 'killing' | 'idle';
   /** Time in ms since the last successful heartbeat was sent, or -1 if there has been none. */
   readonly heartbeatAge: number;
   readonly guests: number;

@@ -9,8 +9,10 @@ import type { DataPaths } from '../../host/paths.ts';
 import { keepServing, reportUnexpected } from '../../host/unexpected-errors.ts';
 import { etcdLeadership, SlowLeaderWatch } from '../etcd/slow-leader.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
+import { DiskProbe, probeIntervalMs, writeProbeFile } from './disk-probe.ts';
 import { recordDiscardedGuests } from './guard.ts';
 import { Heartbeat } from './heartbeat.ts';
+import { type Resignation, vmidsOf } from './keys.ts';
 import { PeerLiveness } from './peer-liveness.ts';
 import { PingSockets } from './ping-sockets.ts';
 import { type HeartbeatSettings, heartbeatSettings } from './settings.ts';
@@ -60,6 +62,12 @@ function watchUplinks(settings: () => HeartbeatSettings, liveness: PeerLiveness)
   return () => verdict;
 }
 
+/** Parses `CAUSE REVISION VMID...`. */
+function parseResignation(text: string): Resignation {
+  const [asOf = 0, ...released] = vmidsOf(text.replace(/^\w+/, ''));
+  return { cause: text.startsWith('fenced') ? 'fenced' : 'disk', asOf, released };
+}
+
 /** Runs until the guard closes stdin, and then exits the process. */
 export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
   const log = createGuardLog(join(paths.log, 'guard.log'));
@@ -106,6 +114,8 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
   const liveness = new PeerLiveness();
   const initial: HeartbeatSettings = settings;
   const sockets: PingSockets = new PingSockets(initial.node, (packet) => heartbeat.receive(packet));
+  const disk = new DiskProbe(() => writeProbeFile(join(paths.root, 'disk-probe')));
+  every('the check of the system disk', probeIntervalMs, () => disk.run());
   const heartbeat = new Heartbeat({
     node: settings.node,
     rules: () => settings ?? initial,
@@ -113,6 +123,7 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
     client: () => clients?.beat,
     liveness,
     isCutOff: watchUplinks(() => settings ?? initial, liveness),
+    hasDiskFailed: () => disk.hasFailed,
     clock: () => process.hrtime.bigint(),
     uptime: () => uptime() * 1000,
     guard: {
@@ -127,6 +138,7 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       kill: (guests) => sendToGuard(['kill', ...guests].join(' ')),
       fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
       release: (revision, guests) => sendToGuard(['release', revision, ...guests].join(' ')),
+      resign: (cause) => sendToGuard(`resign ${cause}`),
       log,
     },
   });
@@ -138,6 +150,7 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       else if (command === 'guests') heartbeat.guard(rest);
       else if (command === 'frozen') heartbeat.freeze(rest);
       else if (command === 'running') heartbeat.running(Number(rest));
+      else if (command === 'resigned') heartbeat.resigned(parseResignation(rest));
       else if (command === 'expired') heartbeat.expire();
       else if (command === 'gone') void heartbeat.rejoin();
       else if (command === 'released') void heartbeat.released(Number(rest));

@@ -14,6 +14,7 @@ const silentGuard = {
   limit: ignore,
   thaw: ignore,
   release: ignore,
+  resign: ignore,
   kill: ignore,
   fenced: ignore,
   log: ignore,

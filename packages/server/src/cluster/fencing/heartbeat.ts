@@ -20,6 +20,8 @@ import {
   limits,
   livenessPrefixes,
   put,
+  type Resignation,
+  type ResignationCause,
   read,
   readAll,
   remove,
@@ -65,6 +67,8 @@ export interface GuardMessages {
    * revision once the listed guests are gone.
    */
   release(fenceRevision: number, guests: readonly number[]): void;
+  /** Makes the guard refuse all starts. It then replies to each heartbeat with `resigned` and the released guests. */
+  resign(cause: ResignationCause): void;
   log(line: string): void;
 }
 
@@ -78,6 +82,7 @@ export interface HeartbeatOptions {
   readonly guard: GuardMessages;
   /** Returns whether this node has a quorum only because it is the sole voter, and has no network. */
   readonly isCutOff?: () => boolean;
+  readonly hasDiskFailed?: () => boolean;
   /** Monotonic clock in ns. */
   readonly clock: () => bigint;
   /** Time since boot in ms, including time spent suspended. */
@@ -97,7 +102,7 @@ const backdate = (ns: bigint, ms: number): bigint => ns - BigInt(ms) * 1_000_000
 /** The reads of a heartbeat that follow the `livenessPrefixes`. */
 const extraReads = (node: string) => [
   readAll(keys.terms('')),
-  ...[keys.graceEnd, keys.fence(node), keys.guarded(node)].map(read),
+  ...[keys.graceEnd, keys.fence(node), keys.guarded(node), keys.fenceOrder(node)].map(read),
 ];
 const nodeOfTerms = ({ key }: KeyValue): string => decode(key).slice(keys.terms('').length);
 
@@ -128,6 +133,7 @@ export class Heartbeat {
   #isFencing = false;
   /** Revision of the fence that was last reported to the guard. */
   #fence = 0;
+  #resignation: Resignation | undefined;
   #isOver = false;
   /** An end that etcd has not confirmed can still commit, and tells the others that this process acknowledges nothing. */
   #mayHaveEnded = false;
@@ -143,6 +149,7 @@ export class Heartbeat {
   async beat(): Promise<void> {
     if (this.#isOver) return;
     const { node, guard, liveness, rules } = this.#parts;
+    if (!this.#resignation && this.#parts.hasDiskFailed?.()) guard.resign('disk');
     const terms = this.#currentTerms();
     const sent = this.#parts.clock();
     const up = this.#parts.uptime();
@@ -174,7 +181,8 @@ export class Heartbeat {
     }
     // The response to a later heartbeat may have arrived first. What this one has read is outdated then.
     if (serial < this.#storedTerms.serial) return;
-    const [graceEnd, fence, guarded] = others.map(([found]) => found);
+    const [graceEnd, fence, guarded, order] = others.map(([found]) => found);
+    if (decode(order?.value) === terms.id) guard.resign('fenced');
     liveness.seeResponses(response.responses);
     this.#seeTerms(
       allTerms.find((found) => nodeOfTerms(found) === node),
@@ -215,6 +223,11 @@ export class Heartbeat {
   running(revision: number): void {
     this.#frozen = undefined;
     if (revision === this.#reported) this.#ranAt = revision;
+  }
+
+  /** Called when the guard has listed the released guests. The next heartbeat publishes them. */
+  resigned(resignation: Resignation): void {
+    this.#resignation = resignation;
   }
 
   /** Updates the list of guests that the guard protects. */
@@ -415,6 +428,7 @@ export class Heartbeat {
       returnedAt: this.#grace.returnedAt,
       ...(this.#ranAt === 0 ? {} : { ranAt: this.#ranAt }),
       ...(this.#isCutOff ? { isCutOff: true } : {}),
+      ...(this.#resignation ? { resigned: this.#resignation } : {}),
       ...(deducted === 0 ? {} : { deducted }),
       ...(before ? { last: { revision: before.revision, ago: Math.ceil(up - before.sent) } } : {}),
       ...(gaveUp.size === 0 ? {} : { gaveUp: Object.fromEntries(gaveUp) }),

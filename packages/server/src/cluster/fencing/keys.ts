@@ -6,6 +6,8 @@
  * - `fence/NODE`: the node is fenced. None of its guarded guests runs there, and none may start until the
  *   node removes this key. See fences.ts for how long a fence is valid.
  * - `terms/NODE`: ID of the terms in the node's heartbeats (terms.ts). Empty after a clean end.
+ * - `fence-order/NODE`: tells the heartbeat process that uses the terms with this ID to resign.
+ * - `last-release`: VMID of the last guest that was taken over from a resigned node. It only makes that check a write.
  * - `grace-end`: rewritten to end the grace after an outage (fence-grace.ts).
  * - `manager`: the node that runs the HA manager.
  */
@@ -29,6 +31,8 @@ export const keys = {
   guarded: (node: string): string => `${haPrefix}guarded/${node}`,
   fence: (node: string): string => `${haPrefix}fence/${node}`,
   terms: (node: string): string => `${haPrefix}terms/${node}`,
+  fenceOrder: (node: string): string => `${haPrefix}fence-order/${node}`,
+  lastRelease: `${haPrefix}last-release`,
   graceEnd: `${haPrefix}grace-end`,
   manager: `${haPrefix}manager`,
 } as const;
@@ -58,6 +62,18 @@ export interface Beat {
   readonly returnedAt?: number;
   /** Set while the sender is the only voter and has no network. See uplinks.ts. */
   readonly isCutOff?: true;
+  readonly resigned?: Resignation;
+}
+
+/** The node's system disk has failed, or an administrator has fenced the node. */
+export type ResignationCause = 'disk' | 'fenced';
+
+/** States that a node starts no HA guest any more. See docs/decisions/0022-riding-out-outages.md. */
+export interface Resignation {
+  readonly cause: ResignationCause;
+  /** The guests that had no process and no unwritten data on the node at some time after the revision `asOf`. */
+  readonly released: readonly number[];
+  readonly asOf: number;
 }
 
 export interface PingTerms {

@@ -66,6 +66,7 @@ class FrozenNode {
         thaw: (_at, _deadlineMs, _revision, { proven }) => this.messages.push(`thaw ${proven}`),
         fenced: (guests) => this.messages.push(`fenced ${guests}`),
         release: (_revision, guests) => this.messages.push(`release ${guests}`),
+        resign: () => {},
       },
     });
   }

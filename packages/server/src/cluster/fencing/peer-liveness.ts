@@ -16,7 +16,15 @@ import {
   toNumber,
   type WatchResponse,
 } from '../../config-store/etcd/wire.ts';
-import { type Beat, type Fence, haPrefix, livenessPrefixes, silenceLimit, vmidsOf } from './keys.ts';
+import {
+  type Beat,
+  type Fence,
+  haPrefix,
+  livenessPrefixes,
+  type Resignation,
+  silenceLimit,
+  vmidsOf,
+} from './keys.ts';
 
 export interface SeenBeat {
   readonly revision: number;
@@ -93,6 +101,12 @@ export class PeerLiveness {
     if (this.#fences.has(node)) return false;
     const seen = this.#beats.get(node);
     return seen && this.#clock() - seen.at < offlineAfterMs;
+  }
+
+  /** Returns the resignation of a node that is online. A node that has gone silent is fenced like any other. */
+  resignationOf(node: string): Resignation | undefined {
+    const resignation = this.#beats.get(node)?.beat.resigned;
+    return resignation && this.isOnline(node) ? resignation : undefined;
   }
 
   /** Returns the silent peers that would have to give up the node, or none if the other peers can fence it. */

@@ -71,6 +71,7 @@ class Node {
         },
         thaw: extend,
         release: () => {},
+        resign: () => {},
         fenced: () => void heartbeat.rejoin(),
         kill: () => {},
         log: () => {},

@@ -36,8 +36,8 @@ export class FailoverSteps {
   handleOfflineNode(sid: string, status: ServiceStatus): boolean {
     const { nodes } = this.view;
     const { node, state } = status;
-    if (!needsNode.has(state) || nodes.isOnline(node)) return false;
-    if (nodes.isLost(node) && !this.waitsForNode(sid, node))
+    if (!needsNode.has(state) || nodes.isOnlineFor(sid, node)) return false;
+    if (nodes.isLostFor(sid, node) && !this.waitsForNode(sid, node))
       this.orders.change(sid, 'fence', { ...inPlaceDetails(status), ...epochDetails(status) });
     return true;
   }
@@ -60,12 +60,12 @@ export class FailoverSteps {
     const isStopped =
       ['stopped', 'error', 'recovery'].includes(state) || status.unstarted_epoch !== undefined;
     if ((isStopped && !running) || ![node, owner].every((name) => nodes.members.includes(name))) return false;
-    if (nodes.isOnline(node)) {
+    if (nodes.isOnlineFor(sid, node)) {
       if (state !== 'request_stop') this.orders.change(sid, 'request_stop', persistentDetails(status));
       else if (this.orders.resultOf(sid, status)?.exit_code === 0) return false;
     } else {
       // A node without a guard is never fenced, so only the user can know that it is off.
-      if (env.isFenced(node) || !env.isGuardedOn(sid, node)) return false;
+      if (nodes.isFencedFor(sid, node) || !env.isGuardedOn(sid, node)) return false;
       if (state !== 'fence') this.orders.change(sid, 'fence', inPlaceDetails(status));
       const until = grace.fenceWaitsUntil(node);
       if (until !== undefined) this.waiting.set(sid, until);
@@ -80,20 +80,22 @@ export class FailoverSteps {
   freeze(sid: string, status: ServiceStatus): boolean {
     const { nodes } = this.view;
     const isSteady = ['request_start', 'started', 'request_stop', 'stopped'].includes(status.state);
-    if (!isSteady || !nodes.isOnline(status.node) || nodes.agentMode(status.node) !== 'restart') return false;
+    if (!isSteady || !nodes.isOnlineFor(sid, status.node) || nodes.agentMode(status.node) !== 'restart')
+      return false;
     this.orders.change(sid, 'freeze', inPlaceDetails(status));
     return true;
   }
 
   thaw(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { nodes } = this.view;
-    if (this.hasFailedWhileFrozen(status.node) && !this.waitsForNode(sid, status.node))
+    const hasFailed = nodes.hasReleased(sid, status.node) || this.hasFailedWhileFrozen(status.node);
+    if (hasFailed && !this.waitsForNode(sid, status.node))
       return this.orders.change(
         sid,
         config.state === 'started' ? 'fence' : 'stopped',
         inPlaceDetails(status),
       );
-    if (!nodes.isOnline(status.node) || nodes.agentMode(status.node) === 'restart') return;
+    if (!nodes.isOnlineFor(sid, status.node) || nodes.agentMode(status.node) === 'restart') return;
     this.orders.change(sid, resumedState(config, status), inPlaceDetails(status));
   }
 
@@ -113,38 +115,40 @@ export class FailoverSteps {
   }
 
   fence(sid: string, status: ServiceStatus, config: ServiceConfig): void {
-    const { nodes, env, options } = this.view;
+    const { nodes, options } = this.view;
     // The node was only briefly offline. Its agent restarts any guests that the guard killed in the meantime.
-    if (nodes.isOnline(status.node))
+    if (nodes.isOnlineFor(sid, status.node))
       return this.orders.change(sid, resumedState(config, status), inPlaceDetails(status));
-    if (!env.isFenced(status.node)) {
+    if (!nodes.isFencedFor(sid, status.node)) {
       // The node may never be fenced. The guest stays there, and the agent stops it when the node returns.
       if (config.state === 'disabled' && nodes.isLost(status.node, options.disarmWaitTime))
         this.orders.change(sid, 'stopped', { running: 1 });
       return;
     }
-    this.orders.log('info', `fencing: acknowledged - node '${status.node}' runs no HA guests`);
+    const proof = nodes.hasReleased(sid, status.node) ? `has released '${sid}'` : 'runs no HA guests';
+    this.orders.log('info', `fencing: acknowledged - node '${status.node}' ${proof}`);
     this.fenced.set(sid, status.node);
     this.orders.change(sid, 'recovery', { ...persistentDetails(status), ...epochDetails(status) });
   }
 
   /** Reassigns the services of fenced nodes to other nodes. */
   async recover(isDisarming: boolean): Promise<void> {
-    const { services, configuration, nodes, env } = this.view;
+    const { services, configuration, nodes } = this.view;
     const inState = (state: ServiceState) =>
       services.entries().flatMap(([sid, status]) => {
         const config = configuration.services.get(sid);
         return status.state === state && config?.node === status.node ? [{ sid, status, config }] : [];
       });
     for (const { sid, status, config } of inState('recovery')) {
-      if (nodes.isOnline(status.node))
+      if (nodes.isOnlineFor(sid, status.node))
         this.orders.change(sid, resumedState(config, status), persistentDetails(status));
       else await this.recoverService(sid, status, config);
     }
     if (isDisarming) return;
     // A stopped service skips the states fence and recovery. If no node can take it, it just stays stopped.
     for (const { sid, status, config } of inState('stopped')) {
-      if (config.state !== 'stopped' || !nodes.isLost(status.node) || !env.isFenced(status.node)) continue;
+      const isAbandoned = nodes.isLostFor(sid, status.node) && nodes.isFencedFor(sid, status.node);
+      if (config.state !== 'stopped' || !isAbandoned) continue;
       const target = this.recoveryNode(sid);
       if (target !== undefined) await this.takeOver(sid, status, config, target);
     }

@@ -50,7 +50,7 @@ export class ManagerRound {
 
   constructor(
     private readonly env: ManagerEnv,
-    before: Revised<ManagerStatus> | undefined,
+    private readonly before: Revised<ManagerStatus> | undefined,
     memory: ManagerMemory,
     options: ManagerOptions,
     grace: OutageGrace,
@@ -89,6 +89,7 @@ export class ManagerRound {
     await this.failover.recover(this.disarm !== undefined);
     if (!this.disarm) new Rebalancer(this.view).run();
     const { waiting } = this.failover;
+    const resigned = nodes.resignations(this.before?.value.resigned);
     return {
       status: {
         master_node: this.env.node,
@@ -98,10 +99,11 @@ export class ManagerRound {
         ...nodes.requests(),
         ...this.view.grace.toStatus(),
         ...(waiting.size > 0 ? { waiting_until: Object.fromEntries(waiting) } : {}),
+        ...(Object.keys(resigned).length > 0 ? { resigned } : {}),
         ...(this.disarm ? { disarm: this.withMaintenanceNodes(this.disarm) } : {}),
       },
       handledCommands: lines.length,
-      failures: this.failures(),
+      failures: this.failures(resigned),
     };
   }
 
@@ -120,16 +122,20 @@ export class ManagerRound {
     return { mode, state, ...(isEmpty ? {} : { maintenance_nodes: this.maintenanceNodes }) };
   }
 
-  /** Returns the nodes whose services were confirmed as fenced in this round. */
-  private failures(): NodeFailure[] {
+  /** Returns the nodes whose services were confirmed as fenced in this round, and those that have just resigned. */
+  private failures(resigned: NonNullable<ManagerStatus['resigned']>): NodeFailure[] {
     const { fenced } = this.failover;
-    return [...new Set(fenced.values())].map((node) => {
+    const news = Object.keys(resigned).filter(
+      (node) => resigned[node] !== this.before?.value.resigned?.[node],
+    );
+    return [...new Set([...fenced.values(), ...news])].map((node) => {
       const own = [...fenced].filter(([, from]) => from === node);
       const placeOf = (sid: string) => {
         const now = this.view.services.get(sid)?.node;
         return now === node ? undefined : now;
       };
-      return { node, services: new Map(own.map(([sid]) => [sid, placeOf(sid)])) };
+      const services = new Map(own.map(([sid]) => [sid, placeOf(sid)]));
+      return { node, services, resignation: this.env.resignationOf?.(node) };
     });
   }
 

@@ -87,6 +87,11 @@ export class Manager {
     if (!env.hasQuorum())
       return this.setRole(this.role === 'master' ? 'lost_manager_lock' : 'wait_for_quorum');
     if (!this.isNeeded()) return this.setRole('slave');
+    // The daemon of a node with a failed disk may still renew the lock, but cannot follow the config.
+    if (env.resignationOf?.(env.node)) {
+      await this.release();
+      return this.setRole('slave');
+    }
     if (!(await env.holdManagerLock())) return this.setRole('slave');
     const before = env.managerStatus();
     if (before && this.role !== 'master') this.grace.resume(before.value);

@@ -1,4 +1,5 @@
 /** The state of the nodes during one manager round. */
+import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { AgentMode, ManagerStatus, NodeState } from '../status.ts';
 import type { ManagerMemory, ManagerOptions } from './manager.ts';
@@ -51,6 +52,38 @@ export class NodeTable {
     return since !== undefined && this.env.now() - since >= delay;
   }
 
+  hasResigned(node: string): boolean {
+    return this.env.resignationOf?.(node) !== undefined;
+  }
+
+  /** Returns whether a node that has resigned has released the service, which makes the node lost and fenced for it. */
+  hasReleased(sid: string, node: string): boolean {
+    return this.env.isReleased?.(sid, node) ?? false;
+  }
+
+  /** Returns whether the node runs the service or could start it. */
+  isOnlineFor(sid: string, node: string): boolean {
+    return this.isOnline(node) && !this.hasReleased(sid, node);
+  }
+
+  isLostFor(sid: string, node: string): boolean {
+    return this.isLost(node) || this.hasReleased(sid, node);
+  }
+
+  isFencedFor(sid: string, node: string): boolean {
+    return this.env.isFenced(node) || this.hasReleased(sid, node);
+  }
+
+  /** Returns the resignations by node. A node that is offline keeps its entry, so that it is not reported twice. */
+  resignations(before: ManagerStatus['resigned'] = {}): Record<string, ResignationCause> {
+    return Object.fromEntries(
+      this.members.flatMap((node) => {
+        const cause = this.isOnline(node) ? this.env.resignationOf?.(node) : before[node];
+        return cause ? [[node, cause]] : [];
+      }),
+    );
+  }
+
   isAgentDown(node: string): boolean {
     return this.withoutAgent.includes(node);
   }
@@ -65,7 +98,9 @@ export class NodeTable {
 
   /** Nodes that may receive services. Recomputed on each access, because commands can change it. */
   get available(): readonly string[] {
-    return this.online.filter((node) => !this.isInMaintenance(node) && this.agentMode(node) === 'active');
+    return this.online.filter(
+      (node) => !this.isInMaintenance(node) && this.agentMode(node) === 'active' && !this.hasResigned(node),
+    );
   }
 
   request(node: string, maintenance: boolean): void {

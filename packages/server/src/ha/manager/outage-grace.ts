@@ -35,7 +35,7 @@ export class OutageGrace {
   private lostSince: number | undefined = Number.NEGATIVE_INFINITY;
   /** Nodes that have not responded since the quorum returned, each with the start of its wait. */
   private readonly awaited = new Map<string, WaitStart>();
-  /** Nodes that are offline for any reason. */
+  /** Nodes that are offline for any reason, or have resigned. */
   private readonly offline = new Map<string, WaitStart>();
   private outageEndedAt = Number.NEGATIVE_INFINITY;
   private hadFenceGrace = false;
@@ -66,7 +66,7 @@ export class OutageGrace {
     if (hasFenceGrace && !this.hadFenceGrace) restartWaits((node) => !this.awaited.has(node));
     this.hadFenceGrace = hasFenceGrace;
     for (const { name, online } of nodes)
-      if (online) this.offline.delete(name);
+      if (online && !env.resignationOf?.(name)) this.offline.delete(name);
       else if (!this.offline.has(name)) this.offline.set(name, this.startedAgo(0));
     this.forgetReturnedNodes();
   }
@@ -129,7 +129,8 @@ export class OutageGrace {
       this.endOf(this.awaited.get(node), isReplicated ? Math.max(graceSeconds, coldStartWait) : graceSeconds),
       losesWrites && !this.isEnded(node) ? this.endOf(this.offline.get(node), replicaWait) : undefined,
     ].filter((date) => date !== undefined);
-    return ends.length > 0 ? Math.max(...ends) : this.fenceWaitsUntil(node);
+    if (ends.length > 0) return Math.max(...ends);
+    return env.isReleased?.(sid, node) ? undefined : this.fenceWaitsUntil(node);
   }
 
   /** Returns the date until which the fence of `node` is postponed, or undefined if it is not. */

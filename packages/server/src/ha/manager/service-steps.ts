@@ -40,6 +40,7 @@ export class ServiceSteps {
     }
     if (status.state === 'error') return refuse('it is in state error');
     if (!nodes.isOnline(command.node)) return refuse(`node '${command.node}' is not online`);
+    if (nodes.hasResigned(command.node)) return refuse(`node '${command.node}' starts no HA guests any more`);
     if (nodes.isInMaintenance(command.node)) return refuse(`node '${command.node}' is in maintenance mode`);
     const group = placement.groupOf(command.sid);
     const refusal = placement.refusal(command.sid, command.node);
@@ -218,7 +219,8 @@ export class ServiceSteps {
   private moveToBetterNode(sid: string, status: ServiceStatus, config: ServiceConfig): void {
     const { services, nodes, placement } = this.view;
     const { node, maintenance_node: home } = status;
-    if (this.orders.hasJustFailed(sid)) return;
+    // A guest that still runs on a node with a failed disk might not survive a migration.
+    if (this.orders.hasJustFailed(sid) || nodes.hasResigned(node)) return;
     if (home !== undefined && nodes.available.includes(home)) {
       if (home === node) services.note(sid, { maintenance_node: undefined });
       else if (placement.refusal(sid, home) === undefined)
@@ -263,12 +265,11 @@ export class ServiceSteps {
   }
 
   private stopped(sid: string, status: ServiceStatus, config: ServiceConfig): void {
+    const isOnline = this.view.nodes.isOnlineFor(sid, status.node);
     // The node of a guest whose stop was never confirmed has returned.
-    if (status.running && this.view.nodes.isOnline(status.node))
-      return this.orders.change(sid, 'request_stop', persistentDetails(status));
+    if (status.running && isOnline) return this.orders.change(sid, 'request_stop', persistentDetails(status));
     const move = pendingMove(status);
-    if (move && this.view.nodes.isOnline(status.node))
-      return this.executeMoveCommand(sid, status, move[1], 'relocate');
+    if (move && isOnline) return this.executeMoveCommand(sid, status, move[1], 'relocate');
     if (status.cmd?.[0] === 'stop') this.view.services.note(sid, { cmd: move });
     if (config.state === 'started') this.orders.change(sid, 'request_start', persistentDetails(status));
   }

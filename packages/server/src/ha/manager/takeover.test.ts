@@ -1,11 +1,12 @@
 /**
- * Tests when a guest may leave its node, on the real fencing code: moved configs, replicas and a single voter.
+ * Tests when a guest may leave its node, on the real fencing code: moved configs, replicas, a single voter and a node that resigns.
  *
  * @module-tag safety
  */
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { execute } from '../simulator/commands.ts';
+import { FencingTrial } from '../simulator/fencing-trial.ts';
 import { readScenario } from '../simulator/scenario.ts';
 import { Simulation } from '../simulator/simulation.ts';
 import { timings } from '../simulator/timing.ts';
@@ -25,6 +26,7 @@ async function cluster({ nodes = ['node1', 'node2', 'node3'], voters, replicaWai
     cmdlist: '[]',
   };
   const { documents } = readScenario((name) => files[name]);
+  const emails: string[] = [];
   const simulation = new Simulation({
     documents: { ...documents, configuration: { ...documents.configuration, replicaWait } },
     nodes,
@@ -32,11 +34,12 @@ async function cluster({ nodes = ['node1', 'node2', 'node3'], voters, replicaWai
     timing: timings.ryokan,
     realFencing: true,
     replicaAge: (sid) => (sid === 'vm:101' ? 600 : undefined),
-    log: () => {},
+    log: ({ text }) => text.startsWith('email: ') && emails.push(text),
   });
   const { world } = simulation;
   const hosts = (sid: string) => [...(world.running.get(sid) ?? [])];
   const executing = (sid: string) => hosts(sid).filter((node) => !world.frozen.has(`${sid}@${node}`));
+  const trial = new FencingTrial(simulation);
   const killed: string[] = [];
   world.onKill = (sid) => killed.push(sid);
   world.onRun = (sid) => expect(executing(sid)).toHaveLength(1);
@@ -49,7 +52,7 @@ async function cluster({ nodes = ['node1', 'node2', 'node3'], voters, replicaWai
   const all = (command: string) => nodes.map((node) => command.replace('NODE', node));
   expect(await run(150, ...all('power NODE on'))).toBe('node2 node2');
   const waiting = () => Object.keys(world.documents.managerStatus?.value.waiting_until ?? {});
-  return { simulation, run, all, killed, waiting };
+  return { simulation, run, all, killed, waiting, trial, emails };
 }
 
 /** Freezes the guests in a switch outage, after which node2 stays cut off without a fence. */
@@ -173,4 +176,58 @@ it('fails over in the usual time if a node fails just after the new manager has 
   await run(3, 'skip-round node1 crm 3', 'network node1 on');
   expect(await run(22, 'power node2 off')).toMatch(/^node[13] -$/);
   expect(simulation.world.managerLock?.node).toBe('node1');
+});
+
+it('leaves the running guests of a node with a dead disk alone, and reports the node once', async () => {
+  const { simulation, run, trial, emails } = await cluster();
+  trial.killDisk('node2');
+  expect(await run(200)).toBe('node2 node2');
+  expect(simulation.world.documents.managerStatus?.value.service_status['vm:100']?.state).toBe('started');
+  expect(emails).toEqual(["email: The system disk of node 'node2' has failed"]);
+});
+
+it('recovers each guest of a node with a dead disk when it has stopped', async () => {
+  const { simulation, run, trial, killed } = await cluster();
+  trial.killDisk('node2');
+  simulation.world.stop('vm:100', 'node2');
+  expect(await run(20)).toBe('node1 node2');
+  simulation.world.stop('vm:101', 'node2');
+  expect(await run(40)).toBe('node1 -');
+  expect(await run(25)).toBe('node1 node3');
+  expect(killed).toEqual([]);
+});
+
+it('replaces a manager whose disk has died, and gives its node no guests', async () => {
+  const { simulation, run, trial } = await cluster({ replicaWait: 0 });
+  expect(simulation.world.managerLock?.node).toBe('node1');
+  trial.killDisk('node1');
+  await run(20);
+  expect(await run(25, 'power node2 off')).toBe('node3 node3');
+});
+
+it('starts a guest whose config is moved off a node with a dead disk only after it has stopped', async () => {
+  const { simulation, run, trial } = await cluster();
+  trial.killDisk('node2');
+  await run(20);
+  expect(await run(30, 'service vm:100 move-config node1')).toBe('node2 node2');
+  simulation.world.stop('vm:100', 'node2');
+  expect(await run(8)).toBe('node1 node2');
+});
+
+it('recovers the guests of a fenced node, which takes guests again after its reboot', async () => {
+  const { run, trial } = await cluster();
+  await trial.fence('node2', 'node1');
+  expect(await run(5)).toBe('node1 -');
+  expect(await run(5, 'crm node1 recover-now')).toBe('node1 node3');
+  expect(await run(20, 'service vm:100 migrate node2')).toBe('node1 node3');
+  await run(60, 'reboot node2');
+  expect(await run(20, 'service vm:100 migrate node2')).toBe('node2 node3');
+});
+
+it('starts a replicated guest from its own disks if its fenced node reboots within the wait', async () => {
+  const { run, trial } = await cluster({ replicaWait: 300 });
+  await trial.fence('node2', 'node1');
+  await run(5);
+  trial.replace('node2');
+  expect(await run(40)).toBe('node1 node2');
 });

@@ -4,9 +4,9 @@
  */
 import { uptime } from 'node:os';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { Fences } from '../../cluster/fencing/fences.ts';
-import type { Beat } from '../../cluster/fencing/keys.ts';
+import type { Beat, ResignationCause } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { clusterTls } from '../../cluster/pki/cluster-certificates.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
@@ -34,6 +34,7 @@ import { withoutSafeLock } from '../failover-locks.ts';
 import { ManagerLock } from '../manager/manager-lock.ts';
 import type { Load } from '../placement/load.ts';
 import { preflight, startObstacle, type Target } from '../preflight.ts';
+import { resignationText } from '../resignation/texts.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
 import { AgentLiveness } from './agent-liveness.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
@@ -66,9 +67,9 @@ export interface ClusterEnvParts {
 export class ClusterEnv implements Env {
   readonly node: string;
   readonly protection: Protection;
+  readonly fences: Fences;
   private readonly services: HaRuntimeServices;
   private readonly liveness: PeerLiveness;
-  private readonly fences: Fences;
   private readonly guardHost: LocalGuardHost;
   private readonly lock: ManagerLock;
   private readonly work: GuestActions;
@@ -195,6 +196,7 @@ export class ClusterEnv implements Env {
       name,
       online: this.isOnline(name),
       isAgentDown: this.isAgentDown(name),
+      hasResigned: this.resignationOf(name) !== undefined,
       isConnected: name === this.node || this.parts.isOnline(name),
     }));
   }
@@ -224,6 +226,9 @@ export class ClusterEnv implements Env {
 
   isFenced = (node: string): boolean => this.liveness.fences.has(node);
 
+  resignationOf = (node: string): ResignationCause | undefined => this.liveness.resignationOf(node)?.cause;
+  isReleased = (sid: Sid, node: string): boolean =>
+    this.liveness.resignationOf(node)?.released.includes(vmidOf(sid)) ?? false;
   hasLeftCleanly = (node: string): boolean => this.liveness.fences.get(node)?.by === node;
   hasReturned = (node: string): boolean => this.liveness.hasReturned(node);
   isCutOff = (): boolean => this.beatOf(this.node)?.isCutOff === true;
@@ -323,7 +328,7 @@ export class ClusterEnv implements Env {
     const { node: owner, state } = this.configuration().services.get(sid) ?? {};
     if (owner === undefined || owner === node) return undefined;
     const isUnstarted = this.managerStatus()?.value.service_status[sid]?.unstarted_epoch === this.epoch(sid);
-    if (this.isOnline(owner) && !isUnstarted)
+    if (this.isOnline(owner) && !isUnstarted && !this.isReleased(sid, owner))
       return preflight(this.services, vmidOf(sid), this.target(node), 'migration');
     // Nothing is gained by giving up the newest writes of a guest that is not going to start.
     if (state !== 'started' && this.hasLeftCleanly(owner) && this.replicaAge(sid, node) !== undefined)
@@ -346,7 +351,10 @@ export class ClusterEnv implements Env {
     preflight(this.services, vmidOf(sid), this.target(node), 'recovery');
 
   private target(node: string): Target {
-    return { node, isAgentDown: this.isAgentDown(node), readiness: this.agentStatus(node)?.readiness };
+    const reported = this.agentStatus(node)?.readiness;
+    const cause = this.resignationOf(node);
+    const problem = cause && withTexts({ problem: resignationText(node, cause) });
+    return { node, isAgentDown: this.isAgentDown(node), readiness: reported && { ...reported, ...problem } };
   }
 
   isGuardedOn = (sid: Sid, node: string): boolean => this.liveness.guarded(node).has(vmidOf(sid));

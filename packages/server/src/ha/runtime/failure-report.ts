@@ -3,33 +3,43 @@
  */
 
 import { msg } from '@ryokan/api/text.ts';
+import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { wording } from '../../notifications/templates/wording.ts';
 import type { Sid } from '../env.ts';
+import { resignationAdvice, resignationText } from '../resignation/texts.ts';
 
 export interface NodeFailure {
   readonly node: string;
   /** The failed node's services, each with its new node, or undefined if it has not been taken over yet. */
   readonly services: ReadonlyMap<Sid, string | undefined>;
+  /** Set if the node still sends heartbeats, and may run some of its guests. */
+  readonly resignation?: ResignationCause | undefined;
 }
 
-export function failureEvent({ node, services }: NodeFailure, time: number): NotificationEvent {
+export function failureEvent({ node, services, resignation }: NodeFailure, time: number): NotificationEvent {
   const lines = [...services].map(([sid, target]) =>
     target === undefined
       ? msg('notice.notTakenOver')`${sid} has not been taken over yet`
       : msg('notice.takenOver')`${sid} is now on node '${target}'`,
   );
+  const status = resignation ? String(resignationText(node, resignation)) : `Node '${node}' has been fenced`;
+  const subject = resignation
+    ? resignationText(node, resignation)
+    : msg('notice.fence')`FENCE: Node '${node}' failed`;
+  const explanation = resignation
+    ? resignationAdvice(node, resignation)
+    : msg(
+        'notice.fenceBody',
+      )`Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`;
   return {
     severity: 'error',
     time,
     fields: { type: 'fencing', hostname: node },
-    data: { 'failed-node': node, 'fence-prefix': 'FENCE', 'fence-status': `Node '${node}' has been fenced` },
-    ...wording(msg('notice.fence')`FENCE: Node '${node}' failed`, [
-      ...lines,
-      '',
-      msg(
-        'notice.fenceBody',
-      )`Node '${node}' no longer responds and has been fenced: none of its HA guests is running there.`,
+    data: { 'failed-node': node, 'fence-prefix': 'FENCE', 'fence-status': status },
+    ...wording(subject, [
+      ...(lines.length > 0 ? [...lines, ''] : []),
+      explanation,
       '',
       msg('notice.fenceAdvice')`'ha-manager status' shows the current state.`,
     ]),

@@ -14,6 +14,7 @@ const shownSeconds = 3 * 86_400;
 const sameFailureSeconds = 120;
 
 export async function recordFailover(store: ConfigStore, { node, services }: NodeFailure): Promise<void> {
+  if (services.size === 0) return;
   const time = Math.floor(Date.now() / 1000);
   const edit = (text: string | undefined) => {
     const earlier = catalog.lastFailovers.parse(text) ?? {};

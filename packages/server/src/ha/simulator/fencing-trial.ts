@@ -1,5 +1,7 @@
 /** The steps and checks of a random run that concern fencing and have no scenario command. */
+import { Fences } from '../../cluster/fencing/fences.ts';
 import { keys } from '../../cluster/fencing/keys.ts';
+import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { withoutPendingOrders } from '../restored-status.ts';
 import type { ManagerStatus } from '../status.ts';
 import type { Simulation } from './simulation.ts';
@@ -15,6 +17,8 @@ export class FencingTrial {
   private readonly lastOutage = new Map<string, number>();
   /** The instances, as `SID@NODE`, whose owner was changed past HA or whose history a restore has replaced. */
   private readonly unprovable = new Set<string>();
+  /** The nodes that an administrator has fenced, and that have not been rebooted by `replace`. */
+  private readonly ordered = new Set<string>();
   private backup: ManagerStatus | undefined;
 
   constructor(private readonly simulation: Simulation) {
@@ -26,6 +30,7 @@ export class FencingTrial {
       onRun(sid, node);
     };
     world.onKill = (sid, node) => {
+      if (this.ordered.has(node)) return;
       this.noteOutages();
       const isFenced = simulation.etcd?.keys.data.has(keys.fence(node)) ?? true;
       if (!isFenced && !this.unprovable.has(`${sid}@${node}`))
@@ -39,6 +44,31 @@ export class FencingTrial {
   noteOutages(): void {
     const { world } = this;
     for (const name of world.nodes.keys()) if (!world.hasQuorum(name)) this.lastOutage.set(name, world.time);
+  }
+
+  /** The daemon survives, which is the harder case: it keeps its locks, but can no longer follow the config. */
+  killDisk(node: string): void {
+    const { world } = this;
+    Object.assign(world.node(node), { diskFailedAt: world.time, writable: false, updated: false });
+  }
+
+  /** Runs `ha-manager fence` on the node `by`, and lets the time pass for which that command waits. */
+  async fence(node: string, by: string): Promise<void> {
+    const { simulation, world } = this;
+    const fences = new Fences(() => simulation.etcd?.client(by), new PeerLiveness());
+    this.ordered.add(node);
+    for (let attempt = 0; attempt < 3; attempt++) {
+      await fences.orderFence(node);
+      await simulation.runUntil(world.time + world.timing.round);
+    }
+    await fences.cancelFenceOrder(node);
+  }
+
+  /** Reboots a node that has resigned, with a working disk. */
+  replace(node: string): void {
+    this.noteOutages();
+    for (const isOn of [false, true]) this.simulation.power(node, isOn);
+    this.ordered.delete(node);
   }
 
   /** Delays the responses to all heartbeats. */
@@ -109,17 +139,32 @@ export class FencingTrial {
     world.run(sid, target);
   }
 
-  /** Powers off a node of the healed cluster, and throws unless HA recovers its guests. */
-  async assertFailover(node: string): Promise<void> {
+  /**
+   * Fails a node of the healed cluster, and throws unless HA recovers its guests. A dead disk takes every second
+   * guest with it, and the others must keep running where they are.
+   */
+  async assertFailover(node: string, failure: 'power' | 'disk' | 'fence', by: string): Promise<void> {
     const { world, simulation } = this;
-    const guests = [...world.running.keys()].filter((sid) => world.isRunning(sid, node));
-    simulation.power(node, false);
+    const all = [...world.running.keys()].filter((sid) => world.isRunning(sid, node));
+    const guests = all.filter((_sid, index) => failure !== 'disk' || index % 2 === 0);
+    if (failure === 'power') simulation.power(node, false);
+    else if (failure === 'fence') await this.fence(node, by);
+    else {
+      this.killDisk(node);
+      for (const sid of guests) world.stop(sid, node);
+    }
     await simulation.runUntil(world.time + failoverSeconds);
+    for (const sid of all)
+      if (world.isRunning(sid, node) === guests.includes(sid))
+        throw new Error(`${sid} ${guests.includes(sid) ? 'still runs' : 'has lost its process'} on ${node}`);
     const { managerStatus, configuration } = world.documents;
     for (const sid of guests) {
       const state = managerStatus?.value.service_status[sid]?.state;
       // A rule may leave no node for the guest, but it does not keep the failed node from being fenced.
-      const isStuck = configuration.rules.length > 0 ? state === 'fence' : world.running.get(sid)?.size === 0;
+      const isStuck =
+        configuration.rules.length > 0
+          ? state !== 'recovery' && world.ownerOf(sid) === node
+          : world.running.get(sid)?.size === 0;
       if (isStuck) throw new Error(`${sid} did not fail over from ${node}: its state is ${state}`);
     }
   }

@@ -4,6 +4,7 @@
  * and for scenarios with the timing of Proxmox VE.
  */
 import { Fences } from '../../cluster/fencing/fences.ts';
+import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import type { KeyValue } from '../../config-store/etcd/wire.ts';
 import { vmidOf } from '../configuration.ts';
@@ -75,6 +76,9 @@ export class GuardedEnv extends NodeEnv {
     return this.liveness.guarded(node).has(vmidOf(sid));
   }
 
+  resignationOf = (node: string): ResignationCause | undefined => this.liveness.resignationOf(node)?.cause;
+  isReleased = (sid: string, node: string): boolean =>
+    this.liveness.resignationOf(node)?.released.includes(vmidOf(sid)) ?? false;
   hasReturned = (node: string): boolean => this.liveness.hasReturned(node);
   isCutOff = (): boolean => this.liveness.beats.get(this.node)?.beat.isCutOff === true;
   fenceGrace = (): number => this.liveness.graceSeconds();

@@ -72,7 +72,7 @@ export class NodeEnv implements Env {
   }
   reportFailure(failure: NodeFailure): void {
     // The node has shut down cleanly.
-    if (this.world.nodes.get(failure.node)?.beat === undefined) return;
+    if (!failure.resignation && this.world.nodes.get(failure.node)?.beat === undefined) return;
     this.log('info', `email: ${failureEvent(failure, this.world.time).subject}`);
   }
   isFenced(node: string): boolean {

@@ -92,6 +92,25 @@ export async function randomRun(seed: number): Promise<void> {
       world.isStalled = false;
     },
   };
+  /** What an administrator may try while `node` is in trouble. Its network returns at some point in between. */
+  const intervene = async (node: string) => {
+    const by = random.pick(nodes);
+    const sid = random.pick([...documents.configuration.services.keys()]);
+    const actions = [
+      () => act(`network ${node} on`),
+      () => act(`crm ${by} recover-now`),
+      () => act(`service ${sid} stop 0`),
+      () => act(randomCommand(random, nodes, documents)),
+      () => {
+        log.push(`        ${world.time}: fence ${node} on ${by}`);
+        return trial.fence(node, by);
+      },
+    ];
+    for (const action of random.shuffle(actions).slice(random.number(3))) {
+      await action();
+      await pass(random.number(12));
+    }
+  };
   /** Sequences that single random commands would rarely form. */
   const procedures: readonly ((node: string, sid: string) => Promise<void>)[] = [
     async function repairWhileDisarmed(node, sid) {
@@ -139,6 +158,24 @@ export async function randomRun(seed: number): Promise<void> {
         await pass(random.number(10));
       }
       act(`network ${owner} on`);
+    },
+    async function loseDisk(node) {
+      step(`the disk of ${node} dies`, () => trial.killDisk(node));
+      for (const sid of documents.configuration.services.keys()) {
+        if (world.isRunning(sid, node) && random.chance(0.5))
+          step(`${sid} crashes`, () => world.stop(sid, node));
+        await pass(random.number(8));
+      }
+      await intervene(node);
+      step(`replace the disk of ${node}`, () => trial.replace(node));
+    },
+    async function interveneInOutage(node) {
+      const cut = random.pick([[], [node], nodes]);
+      for (const name of cut) act(`network ${name} off`);
+      await pass(random.number(25));
+      for (const name of cut) if (name !== node) act(`network ${name} on`);
+      await intervene(node);
+      step(`reboot ${node}`, () => trial.replace(node));
     },
     async function staggeredBoot() {
       for (const node of nodes) act(`power ${node} off`);
@@ -188,7 +225,10 @@ export async function randomRun(seed: number): Promise<void> {
     await trial.assertRidesOut(random.pick(Object.values(outages)));
     act('crm n1 recover-now');
     await pass(15);
-    await trial.assertFailover(random.pick(nodes));
+    const [failing = '', other = ''] = random.shuffle(nodes);
+    const failure = random.pick(['power', 'power', 'disk', 'fence'] as const);
+    log.push(`        ${world.time}: ${failing} fails: ${failure}`);
+    await trial.assertFailover(failing, failure, other);
   } catch (error) {
     log.push(describe(documents));
     const reason = error instanceof Error ? error.message : String(error);

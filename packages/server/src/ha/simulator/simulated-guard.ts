@@ -4,7 +4,7 @@
  */
 import type { GuardStatus } from '../../cluster/fencing/guard.ts';
 import { Heartbeat } from '../../cluster/fencing/heartbeat.ts';
-import { limits } from '../../cluster/fencing/keys.ts';
+import { limits, type ResignationCause } from '../../cluster/fencing/keys.ts';
 import { PeerLiveness } from '../../cluster/fencing/peer-liveness.ts';
 import { vmidOf } from '../configuration.ts';
 import type { SimulatedEtcd } from './simulated-etcd.ts';
@@ -15,6 +15,9 @@ const turnsPerResponse = 12;
 /** Enough for a proof of ownership that reads the history of a claim. */
 const turnsPerProof = 40;
 
+/** Time that cluster/fencing/disk-probe.ts takes at most to notice I/O errors. */
+const diskProbeSeconds = 15;
+
 export class SimulatedGuard {
   private phase: GuardStatus['phase'] = 'waiting';
   private guests: ReadonlySet<number> | undefined;
@@ -23,6 +26,7 @@ export class SimulatedGuard {
   private readonly frozen = new Map<string, number | undefined>();
   private notBefore = Number.NEGATIVE_INFINITY;
   private mustRejoin = false;
+  private resignation: ResignationCause | undefined;
   /** Revision of a fence whose taken guests are gone. */
   private released: number | undefined;
   /** True while a heartbeat is being sent. Only the responses to heartbeats are delayed. */
@@ -50,6 +54,7 @@ export class SimulatedGuard {
       node,
       rules: () => ({ beat: limits, voters }),
       isCutOff: () => voters.length === 1 && !world.node(node).network,
+      hasDiskFailed: () => world.time - (world.node(node).diskFailedAt ?? world.time) >= diskProbeSeconds,
       sendPacket: (peer, packet) => etcd.sendPacket(node, peer, packet),
       client: () => client,
       liveness: new PeerLiveness(undefined, clock),
@@ -66,6 +71,7 @@ export class SimulatedGuard {
         kill: (vmids) => this.kill(vmids),
         fenced: (vmids) => this.onFenced(vmids),
         release: (revision, vmids) => this.onRelease(revision, vmids),
+        resign: (cause) => this.resign(cause),
         log: (line) => world.log('info', `${node}/guard`, line),
       },
     });
@@ -73,7 +79,7 @@ export class SimulatedGuard {
 
   get status(): GuardStatus {
     return {
-      phase: this.phase,
+      phase: this.phase === 'alive' && this.resignation ? 'resigned' : this.phase,
       heartbeatAge: (this.world.time - this.lastSent) * 1000,
       guests: this.guests?.size ?? 0,
       watchdog: 'simulated',
@@ -139,10 +145,25 @@ export class SimulatedGuard {
     this.lastSent = Math.max(this.lastSent, sent);
     if (!this.guests) return;
     if (revision > 0) this.heartbeat.running(revision);
-    if (this.phase === 'alive') return;
-    this.phase = 'alive';
-    this.thaw(proven ?? []);
-    this.setGuests([...this.guests]);
+    if (this.phase !== 'alive') {
+      this.phase = 'alive';
+      this.thaw(proven ?? []);
+      this.setGuests([...this.guests]);
+    }
+    if (revision === 0 || !this.resignation) return;
+    const running = this.running(this.guests).map(vmidOf);
+    const released = [...this.guests].filter((vmid) => !running.includes(vmid));
+    this.heartbeat.resigned({ cause: this.resignation, asOf: revision, released });
+  }
+
+  private resign(cause: ResignationCause): void {
+    if (this.resignation === 'fenced' || this.resignation === cause) return;
+    this.resignation = cause;
+    this.world.log('error', `${this.node}/guard`, `resigning: ${cause}`);
+    if (cause === 'disk' || this.phase === 'waiting') return;
+    this.phase = 'idle';
+    this.frozen.clear();
+    this.kill(this.guests ?? []);
   }
 
   private freeze(): void {

@@ -99,7 +99,7 @@ export class Simulation {
     if (node.power === on) return;
     this.world.setPower(name, on);
     if (!on) return;
-    Object.assign(node, { writable: true, updated: true });
+    Object.assign(node, { writable: true, updated: true, diskFailedAt: undefined });
     Object.assign(actor, this.boot(name));
   }
 

@@ -33,6 +33,8 @@ export interface SimulatedNode {
   writable: boolean;
   /** Whether the node's copy of the documents is kept up to date. */
   updated: boolean;
+  /** Time at which the system disk died. Only a power cycle replaces it. */
+  diskFailedAt?: number | undefined;
   /** Last version of the documents that the node has seen. */
   seen: Documents;
   /** Time of the last heartbeat under the guard, or undefined if the node is not protected. */

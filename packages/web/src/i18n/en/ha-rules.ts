@@ -12,6 +12,10 @@ export const haRules = {
   'haRules.balanced': 'No migrations are recommended.',
   'haRules.disarm': 'Disarm HA',
   'haRules.waitsForNodes': 'Waiting for {{nodes}} to return. Recovery begins in {{seconds}} s.',
+  'haRules.fence': 'Fence',
+  'haRules.fenceTitle': 'Fence node {{node}}?',
+  'haRules.fenceBody':
+    'Its HA guests are stopped without a shutdown and start on other nodes, if they can fail over. Replicated guests lose what they have written since their last replication. The node may reset with all of its guests, and runs no HA guests until it has rebooted.',
   'haRules.recoverNow': 'Recover now',
   'haRules.recoverNowBody':
     'The guests of {{nodes}} start on other nodes. Replicated guests lose what they have written since their last replication.',

@@ -11,6 +11,10 @@ export const haRules = {
   'haRules.balanced': '推奨されるマイグレーションはありません。',
   'haRules.disarm': 'HA を無効化',
   'haRules.waitsForNodes': '{{nodes}} の復帰を待っています。{{seconds}} 秒後に復旧を開始します。',
+  'haRules.fence': 'フェンシング',
+  'haRules.fenceTitle': 'ノード {{node}} をフェンシングしますか?',
+  'haRules.fenceBody':
+    'このノードの HA ゲストをシャットダウンせずに強制停止し、フェイルオーバーできるものはほかのノードで起動します。レプリケーション対象のゲストでは、最後のレプリケーション以降の書き込みが失われます。ノードがすべてのゲストとともにリセットされることがあります。再起動するまで、このノードでは HA ゲストを実行しません。',
   'haRules.recoverNow': '今すぐ復旧',
   'haRules.recoverNowBody':
     '{{nodes}} のゲストをほかのノードで起動します。レプリケーション対象のゲストでは、最後のレプリケーション以降の書き込みが失われます。',

@@ -5,6 +5,7 @@ import {
   haArm,
   haBalance,
   haDisarm,
+  haFence,
   haMaintenance,
   haManagerStatus,
   haRecoverNow,
@@ -24,6 +25,8 @@ import { forecast, outageLimitSeconds } from '../../../ha/forecast.ts';
 import { disarmForUser } from '../../../ha/pause.ts';
 import { balancePlan } from '../../../ha/placement/balance-plan.ts';
 import { assertArmed, assertMaintenancePossible } from '../../../ha/request-checks.ts';
+import { fenceNode } from '../../../ha/resignation/fence-node.ts';
+import { resignationWarning } from '../../../ha/resignation/texts.ts';
 import { shownState } from '../../../ha/shown-state.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
 import type { ManagerStatus } from '../../../ha/status.ts';
@@ -58,6 +61,11 @@ export function haStatusHandlers(table: HandlerTable, services: DaemonServices):
   });
   table.on(haRecoverNow, async (_params, call) => {
     await queueCommands(store, [{ kind: 'recover-now' }], call.user);
+    return null;
+  });
+  table.on(haFence, async ({ node }) => {
+    assertHaNodeExists(services, node);
+    await fenceNode(services, node);
     return null;
   });
   table.on(haMaintenance, async ({ mode, node }, call) => {
@@ -192,6 +200,7 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
       agent?.state === 'active' || agent?.mode !== 'active' ? modes[agent?.mode ?? 'active'] : 'idle';
     const word =
       agent === undefined ? 'unable to read lrm status' : isAlive ? state : 'old timestamp - dead?';
+    const resignation = env.resignationOf(name);
     return {
       id: `lrm:${name}`,
       type: 'lrm',
@@ -199,6 +208,7 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
       state: node_status[name] ?? 'unknown',
       status: agent ? `${name} (${word}, ${timeText(agent.timestamp)})` : `${name} (${word})`,
       ...(agent ? { timestamp: agent.timestamp } : {}),
+      ...withTexts({ advice: resignation && resignationWarning(name, resignation) }),
     };
   });
 }

@@ -59,6 +59,7 @@ beforeEach(async () => {
     recoveryBlockingReason: () => undefined,
     isGuardedOn: () => true,
     fenceBlockers: () => [],
+    resignationOf: () => undefined,
     configuration: () =>
       readConfiguration({ resources: text(haPaths.resources), rules: text(haPaths.rules) }, ownerOf),
   };

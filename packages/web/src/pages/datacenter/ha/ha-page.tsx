@@ -2,7 +2,7 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
-import { haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
+import { haFence, haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
 import { Suspense, useState } from 'react';
 import { Link } from 'react-router';
@@ -45,10 +45,10 @@ type OpenDialog =
   | { readonly what: 'add' }
   | { readonly what: 'replicate'; readonly vmid: number }
   | { readonly what: 'edit' | 'remove'; readonly row: Row }
-  | { readonly what: 'fails' | 'maintenance'; readonly node: string };
+  | { readonly what: 'fails' | 'maintenance' | 'fence'; readonly node: string };
 
-function QuorumAdvice({ row }: { row: Row | undefined }) {
-  const advice = row && textIn(row, 'advice');
+function Advice({ row }: { row: Row }) {
+  const advice = textIn(row, 'advice');
   return advice ? <Alert isInline variant="warning" className="ry-span" title={localized(advice)} /> : null;
 }
 
@@ -64,7 +64,9 @@ export default function HighAvailabilityPage() {
     <Loaded answer={query.error ? { ...query, data: query.data?.map(withUnknownState) } : query}>
       {(all) => (
         <div className="ry-summary">
-          <QuorumAdvice row={all.find(({ type }) => type === 'quorum')} />
+          {all.map((row) => (
+            <Advice key={row.id} row={row} />
+          ))}
           <Panel
             title={t('ha.resources')}
             className="ry-span"
@@ -109,6 +111,17 @@ export default function HighAvailabilityPage() {
             </ConfirmDialog>
           ) : null}
           {open?.what === 'fails' ? <WhatIfDialog node={open.node} onClose={close} /> : null}
+          {open?.what === 'fence' ? (
+            <ConfirmDialog
+              title={t('haRules.fenceTitle', { node: open.node })}
+              confirm={t('haRules.fence')}
+              onClose={close}
+              request={requestOf(haFence, { node: open.node })}
+              refresh={[haStatus]}
+            >
+              {t('haRules.fenceBody')}
+            </ConfirmDialog>
+          ) : null}
           {open?.what === 'maintenance' ? (
             <ConfirmDialog
               title={t('ha.maintenanceTitle', { node: open.node })}
@@ -275,6 +288,16 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
                       label: t('ha.maintenance'),
                       onClick: () => onOpen({ what: 'maintenance', node }),
                     },
+              ]
+            : []),
+          ...(mayChange() && hasAreaPrivilege('nodes', 'Sys.PowerMgmt') && agents.length > 1
+            ? [
+                {
+                  key: 'fence',
+                  label: t('haRules.fence'),
+                  danger: true,
+                  onClick: () => onOpen({ what: 'fence', node }),
+                },
               ]
             : []),
         ],

@@ -1,0 +1,43 @@
+import { expect, test, vi } from 'vitest';
+import { ownFeatures } from '../../cluster/features.ts';
+import { testServices } from '../../node/testing/services.ts';
+import { fenceNode } from './fence-node.ts';
+
+/** Returns three nodes as pve1 sees them. pve3 obeys the second order. */
+function cluster(overrides: object = {}, features: readonly string[] = ownFeatures) {
+  const names = ['pve1', 'pve2', 'pve3'];
+  const fences = { orderFence: vi.fn(), cancelFenceOrder: vi.fn() };
+  const env = {
+    fences,
+    hasQuorum: () => true,
+    isFenced: () => false,
+    resignationOf: () => (fences.orderFence.mock.calls.length > 1 ? 'fenced' : undefined),
+    nodes: () => names.map((name) => ({ name, online: true })),
+    beatOf: () => ({}),
+    managerStatus: () => undefined,
+    agentStatus: () => undefined,
+    configuration: () => ({}),
+    load: () => ({}),
+    ...overrides,
+  };
+  const members = { nodes: Object.fromEntries(names.map((name) => [name, { features }])) };
+  return { fences, services: testServices({ ha: { env }, membership: { members } }) };
+}
+
+test('repeats the order until the node confirms it, and then removes it', async () => {
+  const { services, fences } = cluster();
+  await fenceNode(services, 'pve3');
+  expect(fences.orderFence.mock.calls).toEqual([['pve3'], ['pve3']]);
+  expect(fences.cancelFenceOrder).toHaveBeenCalledWith('pve3');
+});
+
+test.each([
+  ['no quorum', cluster({ hasQuorum: () => false })],
+  ['No other node', cluster({ nodes: () => [{ name: 'pve3', online: true }] })],
+  ['earlier release', cluster({}, ['ha-freeze'])],
+  ['disarmed', cluster({ managerStatus: () => ({ value: { disarm: {} } }) })],
+  ['sends no heartbeats', cluster({ beatOf: () => undefined })],
+])('stops no guest, and says why: %s', async (reason, { services, fences }) => {
+  await expect(fenceNode(services, 'pve3')).rejects.toThrow(reason);
+  expect(fences.orderFence).not.toHaveBeenCalled();
+});
