@@ -241,20 +241,32 @@ bool freeze_guest(unsigned vmid) {
   if (any_group(vmid, "-start", is_populated))
     return false;
   if (any_group(vmid, inner, exists))
-    return any_group(vmid, inner, freeze_group) && any_group(vmid, "-monitor", freeze_group) && plug_container(vmid, false);
+    return any_group(vmid, inner, freeze_group) && any_group(vmid, "-monitor", freeze_group) && plug_guest("veth", vmid, false);
   if (any_group(vmid, "-monitor", is_populated))
     return false;
   /* With cgroup v1, a VM has no freezer. */
   return any_group(vmid, "", freeze_group) || any_group(vmid, "", stop_threads);
 }
 
-void thaw_guest(unsigned vmid) {
+static void thaw_processes(unsigned vmid) {
   any_group(vmid, "-monitor", thaw_group);
-  if (any_group(vmid, inner, exists)) {
-    plug_container(vmid, true);
+  if (any_group(vmid, inner, exists))
     any_group(vmid, inner, thaw_group);
-  } else if (!any_group(vmid, "", thaw_group))
+  else if (!any_group(vmid, "", thaw_group))
     any_group(vmid, "", continue_threads);
+}
+
+void thaw_guest(unsigned vmid) {
+  if (any_group(vmid, inner, exists))
+    plug_guest("veth", vmid, true);
+  thaw_processes(vmid);
+}
+
+bool thaw_unplugged(unsigned vmid) {
+  if (!plug_guest("veth", vmid, false) || !plug_guest("tap", vmid, false))
+    return false;
+  thaw_processes(vmid);
+  return true;
 }
 
 bool guest_is_frozen(unsigned vmid) {

@@ -23,16 +23,20 @@ bool guest_has_processes(unsigned vmid);
 /* Returns true if no thread of the guest can return to user or guest mode, and a container is off the network. */
 bool freeze_guest(unsigned vmid);
 void thaw_guest(unsigned vmid);
+/* Takes down the network devices of a VM or container, and thaws it. Returns false if it stays frozen. */
+bool thaw_unplugged(unsigned vmid);
 /* Returns whether this or an earlier guard has frozen the guest. */
 bool guest_is_frozen(unsigned vmid);
 
 /* network.c */
-/* Takes down the host ends of a container's network devices, or restores them. Returns true on success. */
-bool plug_container(unsigned vmid, bool plugged);
+/* Takes down the host ends of a guest's network devices, or restores them. `kind` is veth or tap. Returns true on success. */
+bool plug_guest(const char *kind, unsigned vmid, bool plugged);
 /* Blocks or unblocks the node's NFS traffic, without waiting. Call it until it returns true. */
 bool hold_nfs(bool wanted);
 /* Returns whether an earlier guard has left NFS blocked. Waits for nft, so it is only for the startup. */
 bool is_nfs_held(void);
+/* Creates the part of the hold that outlives the guard again. Waits for nft, so it is only for the exit. */
+void renew_hold(void);
 
 /* flush.c */
 enum flush { FLUSH_NONE, FLUSH_RUNNING, FLUSH_DONE };

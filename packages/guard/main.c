@@ -13,9 +13,10 @@
  * ryokan-guard test WATCHDOG SECONDS: arms the watchdog and never feeds it, which should reset the machine
  *
  * Socket requests, one line each (see packages/server/src/cluster/fencing/guard.ts):
- *   guests 100 101!      Sets the cluster's HA guests. A suffix selects the `enum method`.
+ *   guests 100 101!      Sets the cluster's HA guests. A suffix selects the `enum method`, and a `=` after it marks a self-contained guest.
  *   announce 100~        Sets the method of a guest that is about to open a disk.
  *   abandon              Kills the guests if they are frozen.
+ *   shutdown on|off      Says whether the machine is shutting down. A freeze then leads to phase STOPPING.
  *   enter 100            Asks whether the guest may start on this node.
  *   status               Returns the status as one line of JSON.
  *   end fenced           Stops the guard. No HA guest is running here, so other nodes may take them over immediately.
@@ -63,9 +64,10 @@
  * FROZEN: the deadline has passed. The next heartbeat decides for each HA guest whether it continues or is killed.
  * KILLING: an HA guest may still have processes.
  * IDLE: no HA guest has processes, and none may start until the next successful heartbeat.
+ * STOPPING: the machine shuts down without its cluster. Only self-contained guests run, without a network. There is no way back.
  */
-enum phase { WAITING, ALIVE, FROZEN, KILLING, IDLE };
-static const char *const phase_names[] = {"waiting", "alive", "frozen", "killing", "idle"};
+enum phase { WAITING, ALIVE, FROZEN, KILLING, IDLE, STOPPING };
+static const char *const phase_names[] = {"waiting", "alive", "frozen", "killing", "idle", "stopping"};
 
 /* What happens to a guest at the deadline. HOLD is FREEZE with the node's NFS traffic blocked. */
 enum method { KILL = 0, RESET = '!', FREEZE = '*', HOLD = '~' };
@@ -80,6 +82,8 @@ enum cache { CLEAN, DIRTY, FLUSHING };
 struct guest {
   unsigned vmid;
   enum method method;
+  /* Whether it can affect nothing outside this node once its network devices are down. */
+  bool is_self_contained;
   /* Whether it ran at the last heartbeat. If it has exited since, its writes may still be queued. */
   bool may_have_writes;
   enum cache cache;
@@ -132,6 +136,8 @@ static int64_t frozen_until;
 static enum resignation resignation;
 /* Applies to FENCE_ORDERED. It is 0 once all guests have been released. */
 static int64_t release_by;
+static bool is_shutting_down;
+static volatile sig_atomic_t is_terminated;
 static bool is_realtime;
 static bool is_locked;
 
@@ -240,7 +246,7 @@ static void watch_heartbeat(void) {
     heartbeat = 0;
   }
   /* Frozen guests must be adopted before a heartbeat decides their fate. */
-  if (heartbeat <= 0 && has_guest_list && !is_ending && now() - heartbeat_since > SECOND / 2)
+  if (heartbeat <= 0 && has_guest_list && !is_ending && phase != STOPPING && now() - heartbeat_since > SECOND / 2)
     start_heartbeat();
 }
 
@@ -262,16 +268,17 @@ static struct guest *add_guest(unsigned vmid) {
 }
 
 /* Calls `visit` for each VMID in a list such as ` 100 101!`. */
-static void for_each_vmid(char *list, void (*visit)(unsigned vmid, enum method method)) {
+static void for_each_vmid(char *list, void (*visit)(unsigned vmid, const char *suffix)) {
   for (char *word = strtok(list, " "); word; word = strtok(NULL, " ")) {
     char *end;
     unsigned long vmid = strtoul(word, &end, 10);
     if (end != word && vmid > 0 && vmid <= 999999999)
-      visit((unsigned)vmid, (enum method)*end);
+      visit((unsigned)vmid, end);
   }
 }
 
-static void list_guest(unsigned vmid, enum method method) {
+static void list_guest(unsigned vmid, const char *suffix) {
+  enum method method = (enum method)*suffix;
   struct guest *guest = add_guest(vmid);
   if (!guest || guest->announced)
     return;
@@ -280,19 +287,21 @@ static void list_guest(unsigned vmid, enum method method) {
   if (guest->method != method)
     guest->cache = CLEAN;
   guest->method = method;
+  guest->is_self_contained = strcmp(suffix, "*=") == 0;
   guest->listed = true;
 }
 
-static void announce_guest(unsigned vmid, enum method method) {
+static void announce_guest(unsigned vmid, const char *suffix) {
   struct guest *guest = add_guest(vmid);
   if (!guest)
     return;
-  guest->method = method;
+  guest->method = (enum method)*suffix;
+  guest->is_self_contained = false;
   guest->announced = true;
 }
 
-static void mark_for_kill(unsigned vmid, enum method method) {
-  (void)method;
+static void mark_for_kill(unsigned vmid, const char *suffix) {
+  (void)suffix;
   struct guest *guest = add_guest(vmid);
   if (guest)
     guest->kill_pending = true;
@@ -367,7 +376,7 @@ static void continue_killing(void) {
     guests[at].kill_pending = false;
   }
   /* `gone` removes the fence, which must stay while guests are frozen. */
-  if (phase == FROZEN)
+  if (phase == FROZEN || phase == STOPPING)
     return;
   if (phase == KILLING) {
     phase = IDLE;
@@ -443,6 +452,49 @@ static void kill_all(const char *reason) {
 static void abandon(void) {
   if (phase == FROZEN)
     kill_all("the frozen guests cannot continue");
+}
+
+/* ---- shutdown without the cluster ---- */
+
+static void note_termination(int number) {
+  (void)number;
+  is_terminated = true;
+}
+
+/* The guests must be frozen and contained. Nothing that happens to them afterward needs the watchdog. */
+static void begin_stopping(void) {
+  phase = STOPPING;
+  size_t continued = 0;
+  for (size_t at = 0; at < guest_count; at++) {
+    struct guest *guest = &guests[at];
+    if (guest->frozen && guest->is_self_contained && thaw_unplugged(guest->vmid)) {
+      guest->frozen = false;
+      continued++;
+    } else
+      guest->kill_pending = true;
+  }
+  continue_killing();
+  close_watchdog(&watchdog);
+  log_line("shutting down without the cluster: %zu HA guests continue without a network, and the others are killed", continued);
+  /* The heartbeat process exits at the end of its input, after it has logged that line. */
+  close(to_heartbeat);
+  to_heartbeat = -1;
+  signal(SIGTERM, note_termination);
+}
+
+static void continue_stopping(void) {
+  /* systemd has stopped all units, one of which may have flushed the firewall. */
+  if (is_terminated && must_hold)
+    renew_hold();
+  if (is_terminated || (!is_shutting_down && !must_hold && !any_running()))
+    exit(0);
+  if (now() - last_fed < FEED_INTERVAL)
+    return;
+  last_fed = now();
+  /* Catches a network device that has been added or brought up in the meantime. */
+  for (size_t at = 0; at < guest_count; at++)
+    if (!guests[at].kill_pending && guest_has_processes(guests[at].vmid))
+      guests[at].kill_pending = !guests[at].is_self_contained || !thaw_unplugged(guests[at].vmid);
 }
 
 /* ---- resignation ---- */
@@ -550,8 +602,8 @@ static struct lease parse_lease(char *text) {
   return (struct lease){sent, sent + (deadline_ms > 0 ? deadline_ms * MILLISECOND : default_deadline), revision, text};
 }
 
-static void accept_proof(unsigned vmid, enum method method) {
-  (void)method;
+static void accept_proof(unsigned vmid, const char *suffix) {
+  (void)suffix;
   struct guest *guest = find_guest(vmid);
   if (guest)
     guest->needs_proof = false;
@@ -611,10 +663,10 @@ static void handle_fence(char *list) {
     send_to_heartbeat("gone\n", 5);
 }
 
-static void mark_if_active(unsigned vmid, enum method method) {
+static void mark_if_active(unsigned vmid, const char *suffix) {
   struct guest *guest = find_guest(vmid);
   if ((guest && guest->needs_proof) || guest_has_processes(vmid))
-    mark_for_kill(vmid, method);
+    mark_for_kill(vmid, suffix);
 }
 
 /* A frozen guest that is killed never runs again, and the method FREEZE says that its queued writes are harmless. */
@@ -658,6 +710,8 @@ static void handle_release(char *text) {
 
 /* See `GuardMessages` in packages/server/src/cluster/fencing/heartbeat.ts. */
 static void handle_heartbeat_line(char *line) {
+  if (phase == STOPPING)
+    return;
   if (strncmp(line, "sent ", 5) == 0)
     handle_heartbeat(parse_lease(line + 5), false);
   else if (strncmp(line, "thaw ", 5) == 0)
@@ -709,10 +763,11 @@ static void report(struct stream *client) {
   const char *phase_name = phase == ALIVE && resignation != NOT_RESIGNED ? "resigned" : phase_names[phase];
   answer(client,
          "{\"phase\":\"%s\",\"heartbeatAge\":%lld,\"guests\":%zu,\"watchdog\":\"%s\",\"timeout\":%d,\"problem\":\"%s\","
-         "\"resetLastTime\":%s,\"realtime\":%s,\"locked\":%s,\"frozenAt\":%lld,\"frozenUntil\":%lld}\n",
+         "\"resetLastTime\":%s,\"realtime\":%s,\"locked\":%s,\"holdsNfs\":%s,\"frozenAt\":%lld,\"frozenUntil\":%lld}\n",
          phase_name, (long long)age, guest_count, watchdog.open ? watchdog.identity : "", watchdog.timeout,
          watchdog_problem, watchdog.caused_boot ? "true" : "false", is_realtime ? "true" : "false",
-         is_locked ? "true" : "false", (long long)(frozen_at / MILLISECOND), (long long)(frozen_until / MILLISECOND));
+         is_locked ? "true" : "false", must_hold ? "true" : "false",
+         (long long)(frozen_at / MILLISECOND), (long long)(frozen_until / MILLISECOND));
 }
 
 static void admit(struct stream *client, const char *word) {
@@ -731,6 +786,13 @@ static void admit(struct stream *client, const char *word) {
 static bool is_indispensable(void) { return (phase == FROZEN && any_running()) || must_hold || must_reset; }
 
 static void begin_end(struct stream *client, bool open) {
+  if (phase == STOPPING) {
+    bool stays = must_hold || any_running();
+    answer(client, stays ? "disarmed\n" : "ended\n");
+    if (!stays)
+      exit(0);
+    return;
+  }
   if (is_indispensable() || (!open && any_running())) {
     answer(client, "an HA guest runs on this node\n");
     return;
@@ -761,7 +823,7 @@ static void finish_end(bool confirmed) {
 
 static void set_guests(char *list) {
   /* The daemon sends the list every second, so a change takes effect after the thaw. */
-  if (phase == FROZEN)
+  if (phase == FROZEN || phase == STOPPING)
     return;
   for (size_t at = 0; at < guest_count; at++)
     guests[at].listed = guests[at].announced;
@@ -786,12 +848,15 @@ static void handle_request(struct stream *client, char *line) {
     set_guests(line + 6);
     answer(client, "ok\n");
   } else if (strncmp(line, "announce ", 9) == 0) {
-    bool is_late = phase == FROZEN || phase == KILLING;
+    bool is_late = phase == FROZEN || phase == KILLING || phase == STOPPING;
     if (!is_late)
       for_each_vmid(line + 9, announce_guest);
     answer(client, is_late ? "late\n" : "ok\n");
   } else if (strcmp(line, "abandon") == 0) {
     abandon();
+    answer(client, "ok\n");
+  } else if (strncmp(line, "shutdown ", 9) == 0) {
+    is_shutting_down = strcmp(line + 9, "on") == 0;
     answer(client, "ok\n");
   } else if (strncmp(line, "enter ", 6) == 0)
     admit(client, line + 6);
@@ -861,6 +926,10 @@ static void check_timers(void) {
     else
       is_contained = is_held && !any_kill_pending() && arm_watchdog();
   }
+  if (phase == FROZEN && is_contained && is_shutting_down && !is_ending)
+    begin_stopping();
+  if (phase == STOPPING)
+    continue_stopping();
   int64_t time = now();
   if ((phase == ALIVE || phase == IDLE || (phase == FROZEN && is_contained)) && time - last_fed >= FEED_INTERVAL) {
     if (phase == IDLE && any_running()) {
@@ -986,7 +1055,7 @@ int main(int argc, char **argv) {
   heartbeat_command = argv + at + 1;
   if (at == 6 || at + 1 >= argc || default_deadline <= 0 || watchdog_timeout <= 0)
     return usage();
-  /* A system shutdown sends SIGTERM to all processes. The guard must keep running until it receives `end` or SIGKILL. */
+  /* A system shutdown sends SIGTERM to all processes. Only in phase STOPPING may that end the guard. */
   for (int number = 1; number <= SIGTERM; number++)
     if (number == SIGHUP || number == SIGINT || number == SIGPIPE || number == SIGTERM)
       signal(number, SIG_IGN);

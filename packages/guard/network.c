@@ -17,13 +17,13 @@
 /* Marks the devices that a guard has taken down, so that its successor finds them. A bridge port does not use this flag. */
 #define UNPLUGGED IFF_NOARP
 
-bool plug_container(unsigned vmid, bool plugged) {
+bool plug_guest(const char *kind, unsigned vmid, bool plugged) {
   /* Probing for names would not do: an ioctl on a missing device waits for modprobe, and thus for the disk. */
   struct if_nameindex *all = if_nameindex();
   if (!all)
     return false;
   char prefix[32];
-  size_t length = (size_t)sprintf(prefix, "veth%ui", vmid);
+  size_t length = (size_t)sprintf(prefix, "%s%ui", kind, vmid);
   int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
   bool done = true;
   for (struct if_nameindex *entry = all; entry->if_name; entry++) {
@@ -66,11 +66,15 @@ static pid_t start_nft(const char *argument, int input) {
   _exit(127);
 }
 
-bool is_nfs_held(void) {
+static bool run_nft(const char *argument) {
   int status;
-  pid_t child = start_nft("list table inet ryokan-hold", 0);
+  pid_t child = start_nft(argument, 0);
   return child > 0 && waitpid(child, &status, 0) == child && status == 0;
 }
+
+bool is_nfs_held(void) { return run_nft("list table inet ryokan-hold"); }
+
+void renew_hold(void) { run_nft(hold_rules); }
 
 static void keep_owned_table(bool wanted) {
   static pid_t owner;

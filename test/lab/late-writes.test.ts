@@ -28,6 +28,7 @@ interface Machine {
 }
 
 let folder: string;
+let image: { kernel: string; initrd: string };
 let nas: Machine;
 let node: Machine;
 const started: RawQemu[] = [];
@@ -81,11 +82,15 @@ function startNfsServer(): Promise<string> {
 
 beforeAll(async () => {
   folder = await mkdtemp('/tmp/ryokan-late-');
-  const image = await buildGuardMachine(testCacheDir(), folder);
+  image = await buildGuardMachine(testCacheDir(), folder);
   nas = await boot(image, nasAddress);
   node = await boot(image, nodeAddress);
   await Promise.all([configure(nas, nasAddress), configure(node, nodeAddress)]);
   await startNfsServer();
+  await startGuard();
+}, 600_000);
+
+async function startGuard(): Promise<void> {
   await node.sh(
     `mount -t nfs4 -o vers=4.2,hard,addr=${nasAddress},clientaddr=${nodeAddress} ${nasAddress}:/ /nas`,
     // An interval of 0 would wake the flusher as soon as the first file is dirty.
@@ -97,7 +102,7 @@ beforeAll(async () => {
   // A new server opens no files during its grace period.
   await node.sh('(echo ready > /nas/ready && sync && touch /ready &)');
   await vi.waitFor(() => node.sh('ls /ready'), { timeout: 240_000, interval: 1000 });
-}, 600_000);
+}
 
 afterAll(async () => {
   for (const qemu of started) await qemu.kill();
@@ -155,14 +160,14 @@ test('without the hold, the writes of a frozen guest overwrite those of its new 
   await runOutage(100, 'freeze');
   await eventually(async () => expect(await readDisks(100)).toBe('old old'));
   await waitForPhase('frozen');
-  await report('sent NOW');
+  await report('thaw NOW 600000 7 100');
   await waitForPhase('alive');
 });
 
 test('delivers the held writes when the guest thaws', async () => {
   await runOutage(101, 'hold');
   expect(await readDisks(101)).toBe('new new');
-  await report('sent NOW');
+  await report('thaw NOW 600000 7 101');
   await eventually(async () => expect(await readDisks(101)).toBe('old old'));
 });
 
@@ -176,3 +181,23 @@ test('resets a fenced node without delivering the held writes, even after a fire
   await node.qemu.waitForExit(90);
   expect(await readDisks(102)).toBe('new new');
 });
+
+test('lets a node that shuts down outlast its watchdog and power off, without delivering the held writes', async () => {
+  node = await boot(image, nodeAddress);
+  await configure(node, nodeAddress);
+  await startGuard();
+  const begin = performance.now();
+  await runOutage(103, 'hold');
+  const outageMs = performance.now() - begin;
+  await queryGuard('shutdown on');
+  await waitForPhase('stopping');
+  // The steps of the daemon, of nftables.service and of systemd's final phase.
+  await node.sh('umount -f -l /nas');
+  expect(await queryGuard('end fenced')).toBe('disarmed');
+  await node.sh('nft flush ruleset', 'kill $(pidof ryokan-guard)');
+  await eventually(() => node.sh('! pidof ryokan-guard'));
+  await sleep(Math.max(outageMs, (watchdogSeconds + 5) * 1000));
+  await node.sh('(sleep 1 && poweroff -f -n &)');
+  await node.qemu.waitForSerial(/Power down/, 90);
+  expect(await readDisks(103)).toBe('new new');
+}, 600_000);

@@ -483,3 +483,83 @@ test.each([
   await waitForPhase(expected);
   expect(await queryGuard('announce 100~')).toBe('late');
 });
+
+test('lets only a self-contained guest continue in a shutdown, without its network and the watchdog', async () => {
+  await replaceGuard();
+  await shell('ip tuntap add tap100i0 mode tap; ip link set tap100i0 up');
+  await queryGuard('guests 100*= 101*');
+  await renew();
+  await queryGuard('shutdown on');
+  await runGuest(100, '100', counting());
+  const shared = await runGuest(101);
+  say('limit NOW 1');
+  await waitForPhase('stopping');
+  const count = readLog('count').length;
+  await until('progress', () => readLog('count').length > count);
+  await until('the end of the other guest', () => !isRunning(shared));
+  await until('the end of the watchdog', () => watchdogLog.endsWith('V'));
+  expect(await shell('ip -brief link show up')).not.toContain('tap100i0');
+  expect(await queryGuard('enter 101')).not.toBe('yes');
+  expect(await queryGuard('end fenced')).toBe('disarmed');
+  expect(watchdogLog).not.toContain('R');
+});
+
+test('keeps NFS blocked without a reset when the node shuts down, even after a firewall flush', async () => {
+  await replaceGuard();
+  const keeper = spawn('nsenter', inGuardNetwork('sh', '-c', 'echo; exec sleep 300'));
+  guests.push(keeper);
+  await once(keeper.stdout, 'data');
+  await queryGuard('guests 100~');
+  await renew();
+  const guest = await runGuest(100);
+  await freeze();
+  await queryGuard('shutdown on');
+  await until('the end of the guest', () => !isRunning(guest));
+  expect(await queryGuard('end fenced')).toBe('disarmed');
+  await shell('nft flush ruleset');
+  guard.kill('SIGTERM');
+  await once(guard, 'exit');
+  const rules = await run('nsenter', ['--target', String(keeper.pid), '--net', 'nft', 'list', 'ruleset']);
+  expect(rules.stdout).toMatch(/table inet ryokan-hold \{[^}]*tcp dport 2049 drop/);
+  expect(watchdogLog).toMatch(/^[^R]*V$/);
+});
+
+/** Sends heartbeats until the guard has released exactly these guests. */
+const waitForRelease = (cause: string, vmids: string) =>
+  waitFor(
+    () => heartbeatInput().includes(`resigned ${cause} 8 ${vmids}\n`) || Boolean(say('sent NOW 600000 8')),
+    {
+      // The flush covers all file systems of the machine.
+      timeout: 100,
+      every: 100,
+      what: `the release of ${vmids}`,
+    },
+  );
+
+test('admits no guest after the disk has failed, and releases each guest when it has exited', async () => {
+  await replaceGuard();
+  await queryGuard('guests 100~ 101* 102*');
+  await renew();
+  const [crashing, other] = [await runGuest(100, '100', 'exec sleep 300'), await runGuest(101)];
+  say('resign disk');
+  await waitForPhase('resigned');
+  expect(await queryGuard('enter 102')).not.toBe('yes');
+  await waitForRelease('disk', '102');
+  crashing.kill('SIGKILL');
+  await waitForRelease('disk', '100 102');
+  expect(isRunning(other)).toBe(true);
+  say('resign fenced');
+  await until('the end of the other guest', () => !isRunning(other));
+  await waitForRelease('fenced', '100 101 102');
+  expect(watchdogLog).not.toContain('R');
+}, 240_000);
+
+test('resets a node that an administrator fences while a guest may have queued writes', async () => {
+  await replaceGuard();
+  await queryGuard('guests 100~');
+  await renew();
+  await runGuest(100);
+  say('resign fenced');
+  await until('the reset', () => watchdogLog.endsWith('R'));
+  expect(heartbeatInput()).not.toContain('resigned');
+});

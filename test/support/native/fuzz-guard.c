@@ -4,6 +4,8 @@
 #include <signal.h>
 
 #define kill(pid, number) ((void)0)
+#define signal(number, handler) ((void)(handler))
+#define exit(code) ((void)0)
 #define main guard_main
 #include "../../../packages/guard/main.c"
 
@@ -12,9 +14,11 @@ bool kill_guest(unsigned vmid) { return vmid % 7 > 0 || below(2); }
 bool guest_has_processes(unsigned vmid) { return vmid % 2; }
 bool freeze_guest(unsigned vmid) { return vmid % 3; }
 void thaw_guest(unsigned vmid) { (void)vmid; }
+bool thaw_unplugged(unsigned vmid) { return vmid % 4; }
 bool guest_is_frozen(unsigned vmid) { return vmid % 5 == 0; }
 bool hold_nfs(bool wanted) { return wanted; }
 bool is_nfs_held(void) { return false; }
+void renew_hold(void) {}
 void begin_flush(void) {}
 enum flush poll_flush(void) { return below(3); }
 const char *open_watchdog(struct watchdog *device, const char *path, int timeout) { return (void)device, (void)timeout, path; }
@@ -26,7 +30,7 @@ int enter(int argc, char **argv) { return (void)argv, argc; }
 static void fuzz_once(void) {
   static const char *const words[] = {"guests", "announce ", "abandon", "enter ", "status", "end open", "end fenced", "sent ", "thaw ", "release ",
                                       "acknowledged ", "limit ", "kill ", "fenced", "ended", "resign disk", "resign fenced",
-                                      " 100", " 101!", " 102*", " 103~", " "};
+                                      " 100", " 101!", " 102*", " 103~", " 104*=", "shutdown on", "shutdown off", " "};
   static char line[LINE];
   /* A heartbeat process that seems to run keeps the guard from starting one. */
   heartbeat = 1;

@@ -19,8 +19,10 @@ test.each([
   const requests: string[] = [];
   const guard = createServer((socket) =>
     socket.once('data', (request) => {
+      if (String(request) === 'status\n') return socket.end('{"phase":"alive"}\n');
+      if (String(request) === 'shutdown on\n') return socket.end('ok\n');
       requests.push(String(request));
-      socket.end(requests.length === modes.length ? 'ended\n' : 'the cluster does not answer\n');
+      return socket.end(requests.length === modes.length ? 'ended\n' : 'the cluster does not answer\n');
     }),
   );
   onTestFinished(() => {

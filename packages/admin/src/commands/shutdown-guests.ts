@@ -3,8 +3,14 @@
  * powers off.
  */
 import { messageOf } from '@ryokan/api/errors.ts';
-import { abandonFrozenGuests, endGuard, isGuardRunning } from '@ryokan/server/cluster/fencing/guard.ts';
+import {
+  endGuard,
+  guardStatus,
+  isGuardRunning,
+  setGuardShutdown,
+} from '@ryokan/server/cluster/fencing/guard.ts';
 import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
+import { abortHeldMounts } from '@ryokan/server/ha/runtime/held-mounts.ts';
 import { recordMissedFinalRuns } from '@ryokan/server/ha/runtime/missed-final-runs.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
 import type { DataPaths } from '@ryokan/server/host/paths.ts';
@@ -57,6 +63,11 @@ export async function shutdownGuests(args: string[]): Promise<number> {
 
 /** The mode 'fenced' lets the other nodes take over the HA guests at once, and 'open' keeps them from doing so. */
 async function endGuardWithoutDaemon(paths: DataPaths): Promise<boolean> {
+  await setGuardShutdown(paths, true);
+  const guard = await guardStatus(paths);
+  await abortHeldMounts(guard);
+  // Such a guard no longer talks to the cluster, which fences the node by its silence.
+  if (guard?.phase === 'stopping') return endGuard(paths, 'fenced');
   if (await recordMissedFinalRuns(paths, note)) return endGuard(paths, 'fenced');
   if (await endGuard(paths, 'open')) {
     note('the HA guests of this node wait for it, because their replicas may be outdated');
@@ -141,7 +152,10 @@ async function leaveHa(paths: DataPaths, kind: Shutdown['kind'], timeoutMs: numb
 }
 
 async function shutDownDirectly(paths: DataPaths, timeoutSeconds: number): Promise<void> {
-  if (runningVmids(paths).length > 0) await abandonFrozenGuests(paths);
+  if (runningVmids(paths).length > 0) {
+    await setGuardShutdown(paths, true);
+    await abortHeldMounts(await guardStatus(paths));
+  }
   const guests = runningVmids(paths);
   if (guests.length === 0) return;
   note(`shutting down guests without the node: ${guests.join(' ')} (up to ${timeoutSeconds} s)`);

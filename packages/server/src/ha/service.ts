@@ -3,7 +3,7 @@
  * manager and agent.
  */
 
-import { abandonFrozenGuests } from '../cluster/fencing/guard.ts';
+import { setGuardShutdown } from '../cluster/fencing/guard.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { every, type Periodic } from '../host/every.ts';
 import { vmidOf } from './configuration.ts';
@@ -103,6 +103,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
     rounds,
     async open() {
       setShuttingDown(services.paths, false);
+      await setGuardShutdown(services.paths, false);
       await concludeWatchdogTest(services);
       env.open();
       rounds.open();
@@ -117,6 +118,7 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       leavingSince = ending && (leavingSince ?? now);
       env.prepareEnd(ending && effectiveEnding(env, ending, now - (leavingSince ?? now)));
       setShuttingDown(services.paths, ending !== undefined);
+      await setGuardShutdown(services.paths, ending !== undefined);
       if (ending === undefined || !env.managerStatus()) return true;
       // Without quorum, HA can neither move a guest nor confirm anything.
       const hasNoQuorum = () => quorumLoss(services.paths) !== undefined;
@@ -124,10 +126,9 @@ export function createHighAvailability(services: HaRuntimeServices, sources: HaS
       const isFutile = () => hasNoQuorum() || (env.ending() === 'cluster' && env.runsServices());
       if (await rounds.waitForDone(timeoutMs, isFutile)) return env.endProtection();
       if (!hasNoQuorum()) return false;
-      // Frozen guests cannot shut down, and may be running elsewhere.
-      await abandonFrozenGuests(services.paths);
-      // An armed watchdog would reset the machine while it powers off. Without quorum, the guard can end as
-      // soon as it has stopped the HA guests, which takes seconds.
+      // The caller shuts the HA guests down with the others, and calls again. A cluster shutdown does so in any case.
+      if (env.runsServices()) return ending !== 'cluster';
+      // An armed watchdog would reset the machine while it powers off.
       const isWatchdogArmed = (env.protection.guard?.phase ?? 'waiting') !== 'waiting';
       return !isWatchdogArmed || env.endProtection();
     },

@@ -37,7 +37,7 @@ export type FenceMethod = 'freeze' | 'hold' | 'kill' | 'reset';
 
 export interface GuardStatus {
   /** In phase `alive`, heartbeats succeed and HA guests may run. In phase `resigned`, none may start. */
-  readonly phase: 'waiting' | 'alive' | 'resigned' | 'frozen' | 'killing' | 'idle';
+  readonly phase: 'waiting' | 'alive' | 'resigned' | 'frozen' | 'killing' | 'idle' | 'stopping';
   /** Time in ms since the last successful heartbeat was sent, or -1 if there has been none. */
   readonly heartbeatAge: number;
   readonly guests: number;
@@ -54,6 +54,8 @@ export interface GuardStatus {
   /** Beginning and end of the last freeze in ms since boot, or 0. Absent from the guards of earlier releases. */
   readonly frozenAt?: number;
   readonly frozenUntil?: number;
+  /** Whether the node's NFS traffic is blocked. Absent in earlier releases. */
+  readonly holdsNfs?: boolean;
 }
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
@@ -96,12 +98,13 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
   child.unref();
 }
 
-/** Stops the guard cleanly, which also stops the watchdog. Returns false if the guard has to keep running. */
+/** Stops the guard cleanly, which also stops the watchdog. Returns false if the watchdog has to keep running. */
 export async function endGuard(paths: DataPaths, mode: 'fenced' | 'open'): Promise<boolean> {
   if (!isGuardRunning(paths)) return true;
-  if ((await sendGuardRequest(paths, `end ${mode}`, endTimeoutMs)) !== 'ended') return false;
-  removePidFile(pidFile(paths));
-  return true;
+  const response = await sendGuardRequest(paths, `end ${mode}`, endTimeoutMs);
+  if (response === 'ended') removePidFile(pidFile(paths));
+  // In phase `stopping`, the guard may stay without its watchdog until the power is off.
+  return response === 'ended' || response === 'disarmed';
 }
 
 /** Returns undefined if the guard is not running or does not respond. */
@@ -120,8 +123,12 @@ const methodSuffixes: Readonly<Record<FenceMethod, string>> = {
 export async function setGuardedGuests(
   paths: DataPaths,
   methods: ReadonlyMap<number, FenceMethod>,
+  isSelfContained: (vmid: number) => boolean,
 ): Promise<void> {
-  const words = [...methods].map(([vmid, method]) => `${vmid}${methodSuffixes[method]}`);
+  const words = [...methods].map(
+    ([vmid, method]) =>
+      `${vmid}${methodSuffixes[method]}${method === 'freeze' && isSelfContained(vmid) ? '=' : ''}`,
+  );
   await sendGuardRequest(paths, ['guests', ...words].join(' '));
 }
 
@@ -145,6 +152,17 @@ export async function announceMethod(paths: DataPaths, vmid: number, method: Fen
 /** Kills the HA guests if they are frozen, for a node that will not wait for its cluster. */
 export async function abandonFrozenGuests(paths: DataPaths): Promise<void> {
   await sendGuardRequest(paths, 'abandon');
+}
+
+/**
+ * Tells the guard whether the machine is shutting down. If so, frozen guests no longer wait for the cluster: the
+ * self-contained ones continue without a network, and the others are killed.
+ */
+export async function setGuardShutdown(paths: DataPaths, isOn: boolean): Promise<void> {
+  if (!isGuardRunning(paths)) return;
+  const response = await sendGuardRequest(paths, `shutdown ${isOn ? 'on' : 'off'}`);
+  // A guard of an earlier release can only kill them.
+  if (isOn && response === 'unknown request') await abandonFrozenGuests(paths);
 }
 
 const discardedFolder = (paths: DataPaths): string => join(paths.run, 'guard-discarded');

@@ -24,6 +24,8 @@ const intervalMs = 1000;
 /** A fence takes two steps, on different nodes, so each must follow quickly. */
 const fenceIntervalMs = 200;
 
+const logTimeMs = 200;
+
 const sendToGuard = (line: string): void => void process.stdout.write(`${line}\n`);
 
 /** Returns a logger that does not await its writes, so that a stalled disk cannot delay heartbeats. */
@@ -161,7 +163,12 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
           setTimeout(() => process.exit(0), intervalMs);
         });
     })
-    .on('close', () => process.exit(0));
+    .on('close', () => {
+      // No heartbeat may follow, but the last line of the log needs a moment.
+      clients?.beat.close();
+      clients = undefined;
+      setTimeout(() => process.exit(0), logTimeMs);
+    });
 
   void liveness.follow(() => clients?.watch);
   const slowLeader = new SlowLeaderWatch(

@@ -23,7 +23,9 @@ import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
 import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
 import { fenceMethod, readKernelClients, resetDeadlineSeconds, ridesOutOutages } from './fence-method.ts';
+import { abortHeldMounts } from './held-mounts.ts';
 import type { GuardHost } from './protection.ts';
+import { isSelfContained } from './self-contained.ts';
 import type { HaRuntimeServices } from './services.ts';
 import { assertWatchdogTested, isLabWatchdog, watchdogSeconds } from './watchdog-test.ts';
 
@@ -126,12 +128,17 @@ export class LocalGuardHost implements GuardHost {
     this.unfreezable = Object.fromEntries(
       [...methods].filter(([vmid, method]) => running.has(vmid) && (method === 'kill' || method === 'reset')),
     );
-    await setGuardedGuests(services.paths, methods);
+    await setGuardedGuests(
+      services.paths,
+      methods,
+      (vmid) => running.has(vmid) && isSelfContained(services, vmid),
+    );
   }
 
   async guardStatus(): Promise<GuardStatus | undefined> {
     const status = await guardStatus(this.services.paths);
     if (status?.phase === 'alive') await this.keepAcceptance();
+    await abortHeldMounts(status);
     return status;
   }
 

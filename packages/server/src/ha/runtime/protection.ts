@@ -154,7 +154,10 @@ export class Protection {
       this.status = await host.guardStatus();
       this.problem = this.status?.problem || this.problem;
     }
-    this.missing = undefined;
+    this.missing =
+      this.status?.phase === 'stopping'
+        ? msg('ha.isStopping')`The node has begun to shut down without a quorum. Reboot it`
+        : undefined;
   }
 
   private async start(): Promise<void> {

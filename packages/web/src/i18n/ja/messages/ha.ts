@@ -90,6 +90,7 @@ export const ha = {
   'ha.fenceNoHeartbeats':
     'ハートビートが届いていません。保護されたゲストがないか、HA が自動的にフェンシングします。ゲストが何を待っているかは「ha-manager status」で確認できます',
   'ha.fenceUnconfirmed': 'ノードから指示の確認がありません。代わりにノードの電源を切ってください',
+  'ha.isStopping': 'ノードはクォーラムのない状態でシャットダウンを開始しました。再起動してください',
   'ha.isUnwatched':
     'ノード「{0}」の HA エージェントが応答しないため、ゲストが停止しても再起動されません。そのノードで Ryokan を起動してください。',
   'ha.moveFailed':
