@@ -8,7 +8,8 @@
  *
  * The integration suite plays three minutes with a fixed seed. `./ryokan test exploration` plays twelve seeds of ten
  * minutes; a cluster with an even seed begins on release cf882228 and is upgraded. Environment variables:
- * - RYOKAN_INVARIANT_SECONDS sets the duration, and adds outages of all nodes. Their names begin with "outage".
+ * - RYOKAN_INVARIANT_SECONDS sets the duration, and adds outages of all nodes and faults during which an administrator
+ *   acts. Their names begin with "outage" and "intervention".
  * - RYOKAN_CLUSTER_SEED repeats the choices of an earlier run, though not its timing.
  * - RYOKAN_CLUSTER_STEPS and RYOKAN_CLUSTER_FAULTS are regular expressions that select kinds by name.
  *
@@ -19,8 +20,8 @@ import { Random } from '../stress/fuzz/random.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { projectRoot } from '../support/node/node.ts';
 import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
-import { sleep } from '../support/node/wait.ts';
 import { type FaultKind, faultKinds } from './invariants/faults.ts';
+import { interventionKinds, stage } from './invariants/interventions.ts';
 import { outageKinds, outageVictims } from './invariants/outages.ts';
 import { playRound } from './invariants/round.ts';
 import { settle } from './invariants/settle.ts';
@@ -30,8 +31,6 @@ import { type Step, stepKinds, upgradeStep } from './invariants/steps.ts';
 const { env } = process;
 const seconds = Number(env.RYOKAN_INVARIANT_SECONDS ?? 180);
 const seed = Number(env.RYOKAN_CLUSTER_SEED ?? (env.RYOKAN_INVARIANT_SECONDS ? Date.now() % 1e6 : 1));
-/** Keeps failovers short, so that more rounds fit. */
-const shortDeadlineSeconds = 9;
 const clusterSeconds = 600;
 const lacksOldRelease = await oldReleaseMissing(releaseCommits.format2);
 
@@ -57,7 +56,7 @@ class Game {
   ) {
     this.#nextStep = dealer(stepKinds, env.RYOKAN_CLUSTER_STEPS, random);
     this.#nextFault = dealer(
-      { ...faultKinds, ...(env.RYOKAN_INVARIANT_SECONDS ? outageKinds : {}) },
+      { ...faultKinds, ...(env.RYOKAN_INVARIANT_SECONDS ? { ...outageKinds, ...interventionKinds } : {}) },
       env.RYOKAN_CLUSTER_FAULTS,
       random,
     );
@@ -78,22 +77,14 @@ class Game {
     await this.#play(name, name ? stepKinds[name]?.(this.site, this.random) : undefined, mix !== 'step');
   }
 
-  /** Sets the deadline of the node that runs the container on the shared storage. Replicas start without a wait. */
-  async setResetDeadline(seconds: number): Promise<void> {
-    await this.site
-      .host('pve1')
-      .cli('pvesh', 'set', '/cluster/options', '--ha', `reset-deadline=${seconds},replica-wait=0`);
-    await sleep(5000);
-  }
-
   async #playOutage(name: string, kind: FaultKind): Promise<void> {
     const { site, random } = this;
     const victim = random.pick(outageVictims(site));
     const fault = kind(victim, site, random);
-    await this.setResetDeadline(90);
+    await site.setHaOptions({ resetDeadline: 90 });
     note(`round ${++this.rounds}: ${[name, fault.detail].join(' ').trim()} (${victim.name})`);
     await playRound(site, { strike: { fault, victim, delayMs: 0 } }, (text) => note(`  ${text}`));
-    await this.setResetDeadline(shortDeadlineSeconds);
+    await site.setHaOptions({});
   }
 
   async #play(stepName: string | undefined, step: Step | undefined, hasFault: boolean): Promise<void> {
@@ -103,6 +94,14 @@ class Game {
     if (faultName && outage) {
       if (step) await this.#play(stepName, step, false);
       return this.#playOutage(faultName, outage);
+    }
+    const intervention = interventionKinds[faultName ?? ''];
+    if (intervention) {
+      if (step) await this.#play(stepName, step, false);
+      const { guest, victim, fault } = stage(intervention, site, random);
+      note(`round ${++this.rounds}: ${faultName} (guest ${guest.vmid} on ${victim.name})`);
+      await playRound(site, { strike: { fault, victim, delayMs: 0 } }, (text) => note(`  ${text}`));
+      return;
     }
     const victim = random.pick(step && (step.takesNodeOut || random.chance(0.8)) ? step.hosts : site.hosts);
     const fault = faultName ? faultKinds[faultName]?.(victim, site, random) : undefined;
@@ -139,12 +138,12 @@ test.for(clusters)(
     const game = new Game(site, new Random(seed));
     try {
       note(`seed ${seed}: creating the cluster`);
-      await site.create(checkout);
+      await site.create(checkout, env.RYOKAN_INVARIANT_SECONDS !== undefined);
       await settle(site, Date.now() + 60_000);
       // The short form has a time budget, which includes the setup.
       const end = (env.RYOKAN_INVARIANT_SECONDS ? Date.now() : start) + seconds * 1000;
       if (isUpgrade) await game.upgrade();
-      await game.setResetDeadline(shortDeadlineSeconds);
+      await site.setHaOptions({});
       do await game.playNext();
       while (Date.now() < end);
     } catch (error) {

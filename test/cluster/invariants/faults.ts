@@ -88,7 +88,7 @@ export const faultKinds: Readonly<Record<string, FaultKind>> = {
 };
 
 /** The other nodes drop the packets too, so that the partition outlasts a reboot of the victim. */
-async function cutOff(victim: Host, site: Site): Promise<void> {
+export async function cutOff(victim: Host, site: Site): Promise<void> {
   const others = site.others(victim);
   await Promise.all(others.map((other) => other.dropTrafficFrom([victim])));
   await victim.dropTrafficFrom(others).catch(ignoreIfOff(victim));

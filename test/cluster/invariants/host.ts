@@ -3,10 +3,12 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { addressOf, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { SystemDisk } from '../../support/cluster/system-disk.ts';
 import { provideIfupdown2 } from '../../support/network/network-machine.ts';
 import { type ApiSession, tokenSession } from '../../support/node/api-session.ts';
 import { projectRoot, ryokanProgram } from '../../support/node/node.ts';
 import { Victim } from '../faults.ts';
+import type { GuestPlan } from './guests.ts';
 
 const faketime = '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1';
 
@@ -36,6 +38,7 @@ export class Host extends Victim {
   checkout = projectRoot;
   /** The host's view of this node's part of the btrfs storage. */
   readonly pool: string;
+  readonly disk: SystemDisk;
   readonly #files: string;
   readonly #poolMount: string;
   #api: ApiSession | undefined;
@@ -46,10 +49,12 @@ export class Host extends Victim {
     this.#files = join(files, node.name);
     this.pool = join(files, 'pools', node.name);
     this.#poolMount = join(files, 'pool');
+    this.disk = new SystemDisk(node, this.machine);
   }
 
   async install(): Promise<void> {
-    for (const folder of [join(this.#files, 'work'), this.pool]) mkdirSync(folder, { recursive: true });
+    for (const folder of [join(this.#files, 'work'), join(this.#files, 'pve'), this.pool])
+      mkdirSync(folder, { recursive: true });
     await provideIfupdown2(this.#files, interfacesOf(this.name));
     this.setClockOffset(0);
   }
@@ -61,7 +66,8 @@ export class Host extends Victim {
   }
 
   override async up(): Promise<void> {
-    await this.#runRyokan(this.node.upArguments);
+    const configFolder = this.checkout === projectRoot ? ['--config-folder', join(this.#files, 'pve')] : [];
+    await this.#runRyokan([...this.node.upArguments, ...configFolder]);
   }
 
   override ryokan(...args: readonly string[]): Promise<string> {
@@ -72,6 +78,14 @@ export class Host extends Victim {
   async cli(...args: readonly string[]): Promise<string> {
     const program = [join(this.checkout, 'dist/cli.cjs'), ...args, '--data', this.node.data];
     return (await run(process.execPath, program, { timeout: 150_000 })).stdout;
+  }
+
+  /** Moves a guest's config to this node with `mv`, unless it has already left `from`. */
+  async takeConfig({ type, vmid }: GuestPlan, from: Host): Promise<void> {
+    const fileOn = ({ name }: Host) =>
+      join(this.#files, 'pve/nodes', name, type === 'qemu' ? 'qemu-server' : 'lxc', `${vmid}.conf`);
+    const script = 'ls "$(dirname "$1")" && if [ -e "$1" ]; then mv "$1" "$2"; fi';
+    await this.machine.run('sh', ['-c', script, 'sh', fileOn(from), fileOn(this)]);
   }
 
   /** Queries the API without starting a process, which keeps polling cheap. */

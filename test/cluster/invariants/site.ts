@@ -14,6 +14,7 @@ import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
+import { sleep } from '../../support/node/wait.ts';
 import { installRecordGuest, reportTo } from '../../support/vm/record-guest.ts';
 import { commandOf, containerWriter, type GuestPlan, guests, serviceOf } from './guests.ts';
 import { Host } from './host.ts';
@@ -38,14 +39,15 @@ export class Site {
   readonly hosts = this.lab.nodes.map((node) => new Host(node, this.lab.folder, this.folder));
   readonly observer = new Observer(this.hosts, this.folder);
 
-  /** Builds the cluster from nodes that run `checkout`. */
-  async create(checkout: string): Promise<void> {
+  /** Builds the cluster from nodes that run `checkout`. With `hasOwnDisks`, their system disks can be killed. */
+  async create(checkout: string, hasOwnDisks: boolean): Promise<void> {
     await this.#createFolders();
     await ensureSystemUsers();
     await this.lab.startNetwork();
     for (const host of this.hosts) {
       host.checkout = checkout;
       await host.install();
+      if (hasOwnDisks) await host.disk.install();
     }
     await Promise.all(this.hosts.map((host) => host.boot()));
     await this.lab.join();
@@ -74,9 +76,17 @@ export class Site {
   async remove(): Promise<void> {
     this.observer.stop();
     for (const host of this.hosts) host.close();
+    await Promise.allSettled(this.hosts.map(({ disk }) => disk.remove()));
     await this.lab.remove();
     await run('umount', ['--lazy', join(this.folder, 'pools')], { okCodes: [0, 32] });
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  /** The short default deadline keeps failovers short, so that more rounds fit. It applies to the node of the shared container. */
+  async setHaOptions({ resetDeadline = 9, replicaWait = 0 }, host = this.host('pve1')): Promise<void> {
+    const options = `reset-deadline=${resetDeadline},replica-wait=${replicaWait}`;
+    await host.cli('pvesh', 'set', '/cluster/options', '--ha', options);
+    await sleep(5000);
   }
 
   host(name: string): Host {
