@@ -122,11 +122,12 @@ test('stops and recovers the remaining guests when that node is fenced', async (
   expect(victim.isOn).toBe(true);
 }, 240_000);
 
-test('runs HA guests on the node again after its reboot', async () => {
+test('runs HA guests on the node and replicates to it again after its reboot', async () => {
   await disk.repair();
   await victim.start();
   for (const vmid of [pinned, local]) await runsOn(vmid, victim);
   expect(await first.cli(['ha-manager', 'status'])).not.toContain('warning lrm');
+  await eventually(async () => expect(await service(replicated)).toMatchObject({ protected: 1 }));
 }, 240_000);
 
 test('starts no HA guest on a fenced node whose daemon works', async () => {

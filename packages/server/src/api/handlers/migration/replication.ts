@@ -74,7 +74,8 @@ export function replicationTaskHandlers(table: HandlerTable, services: Services)
 /** Returns what the daemon needs to start replication runs on its own. */
 export const replicationParts = (services: DaemonServices): ReplicationSchedulerParts => ({
   services,
-  isOnline: (node) => services.peers.isOnline(node),
+  // A run to a node with a dead disk would fail, and its retry would come only minutes after that node has returned.
+  isOnline: (node) => services.peers.isOnline(node) && services.ha.env.resignationOf(node) === undefined,
   hasQuorum: () => services.quorum.hadQuorum,
   async run(id, { failoverOnly = false } = {}) {
     const { tasks, settings } = services;
