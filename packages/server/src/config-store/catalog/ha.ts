@@ -26,6 +26,7 @@ export const haDocuments = {
     schema: Type.Object({
       timestamp: Type.Optional(Type.Number()),
       node_status: Type.Optional(Type.Record(Type.String(), Type.String())),
+      resigned: Type.Optional(Type.Record(Type.String(), Type.String())),
       service_status: Type.Optional(Type.Record(Type.String(), Type.Object({}))),
       disarm: Type.Optional(
         Type.Object({ state: Type.Optional(Type.String()), mode: Type.Optional(Type.String()) }),

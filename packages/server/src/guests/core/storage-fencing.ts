@@ -65,7 +65,7 @@ async function attemptFences(
       return () =>
         storage
           .driver(storageId)
-          .then(() => fenceVolume(services, volid, (node) => isOnline(services, node)))
+          .then(() => fenceVolume(services, volid, (node) => keepsItsLuns(services, node)))
           .catch((error: unknown) => void failures.push(lunNotFencedError(volid, error)));
     const driver = await storage.driver(storageId);
     if (!driver.seize || isAttachedElsewhere(services, vmid, volid)) return undefined;
@@ -79,9 +79,10 @@ async function attemptFences(
   return failures;
 }
 
-function isOnline({ store }: GuestServices, node: string): boolean {
-  const state = catalog.haManagerStatus.read(store)?.node_status?.[node];
-  return state === 'online' || state === 'maintenance';
+/** Returns whether the node must not be locked out, because it is online and no administrator has fenced it. */
+export function keepsItsLuns({ store }: Pick<GuestServices, 'store'>, node: string): boolean {
+  const { node_status: states, resigned } = catalog.haManagerStatus.read(store) ?? {};
+  return (states?.[node] === 'online' || states?.[node] === 'maintenance') && resigned?.[node] !== 'fenced';
 }
 
 const lunNotFencedError = (volid: string, cause: unknown): RyokanError =>
