@@ -97,3 +97,12 @@ testIfFits('replicates changes that no dirty bitmap has recorded', async () => {
   await first.cli('pvesr', 'schedule-now', '100-0');
   await expectSameContent(imageOf(second, 100));
 });
+
+testIfFits('replicates the running VM, although ext4 cannot hold a raw image of its size', async () => {
+  await first.cli('qm', 'start', '100');
+  const command = 'qemu-io -d scsi0 "write -P 5 12T 1M"';
+  await first.cli('pvesh', 'create', `/nodes/${first.name}/qemu/100/monitor`, '--command', command);
+  await first.cli('pvesr', 'schedule-now', '100-0');
+  await first.cli('qm', 'stop', '100');
+  await expectSameContent(imageOf(second, 100));
+});

@@ -1,6 +1,9 @@
 /** @module-tag safety */
+import { statfsSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { run } from '../../../host/process/exec.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
 import { FleecingTargets } from './fleecing-targets.ts';
 
@@ -42,6 +45,25 @@ test('watches an image file on another storage than its disk', async () => {
   await targets.add({ key: 'scsi0', volid }, { scratch: 'other' });
   expect(await Promise.all(targets.spaceChecks.map((check) => check.isLow()))).toEqual([false]);
 }, 60_000);
+
+// The test needs a file system that refuses a file of 16 TiB.
+test.runIf(statfsSync(tmpdir()).type === 0xef53)(
+  'uses qcow2 for a disk that exceeds the file size of ext4',
+  async () => {
+    const bed = await Testbed.make();
+    onTestFinished(() => bed.cleanup());
+    const { storage } = bed.services;
+    const volid = await storage.allocate('local', { vmid: 100, format: 'qcow2', size: 1024 ** 2 });
+    await storage.resize(volid, 2 ** 44);
+    const targets = new FleecingTargets(bed.services, 100, 1, testTask());
+    const { source } = await targets.add({ key: 'scsi0', volid }, { scratch: 'local' });
+    const { stdout } = await run('qemu-img', ['info', '--output=json', `json:${JSON.stringify(source)}`]);
+    expect(JSON.parse(stdout)).toMatchObject({ format: 'qcow2', 'virtual-size': 2 ** 44 });
+    await targets.removeImages();
+    expect(await storage.list('local', { content: 'images' })).toMatchObject([{ volid }]);
+  },
+  60_000,
+);
 
 test('puts each image on the storage of its disk, and names only the storage that fills up', async () => {
   const free: Record<string, number> = { system: 200, data: 200 };

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import { errorCode } from '../../../host/files.ts';
 import { NbdServer } from '../../../storage/nbd/server.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -142,24 +143,21 @@ export class FleecingTargets {
   }
 
   private async addImage({ volid }: GuestDisk, storageId: string): Promise<FleecingTarget> {
-    const { services, vmid, task } = this;
-    const { storage } = services;
+    const { storage } = this.services;
     const { size } = await storage.info(volid);
     const driver = await storage.driver(storageId);
     const { capabilities } = driver;
     const grows = capabilities.thin && capabilities.localPath;
-    const allocated = await storage.allocate(storageId, {
-      vmid,
-      format: 'raw',
-      size: grows ? Math.min(size, initialImageBytes) : size,
-      onStaged: (path) => task.undo(stagedFileUndo, { path }),
-      onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
-    });
-    this.images.push(allocated);
+    const allocated = await this.allocate(storageId, 'raw', grows ? Math.min(size, initialImageBytes) : size);
     const path = grows ? await storage.path(allocated) : undefined;
     if (path !== undefined && (await stat(path)).isFile()) {
-      await truncate(path, size);
-      this.fileChecks.push([storageId, fileSpaceCheck(path)]);
+      try {
+        await truncate(path, size);
+      } catch (error) {
+        if (errorCode(error) !== 'EFBIG' || !capabilities.imageFormats.includes('qcow2')) throw error;
+        return this.addQcow2Image(storageId, size);
+      }
+      this.fileChecks.push([storageId, fileSpaceCheck(path, size)]);
     } else if (capabilities.thin) {
       if (grows && size > initialImageBytes) await storage.resize(allocated, size);
       const check = this.poolChecks.get(storageId) ?? new PoolSpaceCheck(driver, await driver.status());
@@ -168,6 +166,30 @@ export class FleecingTargets {
     }
     const { source } = await storage.imageSource(allocated);
     return { source: { ...source }, timeoutSeconds: imageTimeoutSeconds };
+  }
+
+  /** For a disk that exceeds the maximum file size, which is just below 16 TiB on ext4. */
+  private async addQcow2Image(storageId: string, size: number): Promise<FleecingTarget> {
+    const { storage } = this.services;
+    // A resize does not preallocate, whatever the storage is set to.
+    const volid = await this.allocate(storageId, 'qcow2', initialImageBytes);
+    await storage.resize(volid, size);
+    this.fileChecks.push([storageId, fileSpaceCheck(await storage.path(volid), size)]);
+    const { source } = await storage.imageSource(volid);
+    return { source: { driver: 'qcow2', file: { ...source } }, timeoutSeconds: imageTimeoutSeconds };
+  }
+
+  private async allocate(storageId: string, format: 'raw' | 'qcow2', size: number): Promise<string> {
+    const { task } = this;
+    const volid = await this.services.storage.allocate(storageId, {
+      vmid: this.vmid,
+      format,
+      size,
+      onStaged: (path) => task.undo(stagedFileUndo, { path }),
+      onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
+    });
+    this.images.push(volid);
+    return volid;
   }
 
   private async addBuffer({ key, volid }: GuestDisk): Promise<FleecingTarget> {

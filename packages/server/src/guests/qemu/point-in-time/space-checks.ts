@@ -13,13 +13,14 @@ const lowFileSystemBytes = 1024 ** 3;
 /** A pool needs a wider margin, because each query starts a program, and ZFS and Ceph report usage seconds late. */
 const lowPoolFraction = 0.05;
 
-export const fileSpaceCheck = (path: string): SpaceCheck => ({
+/** `size` is the virtual size of the image, in bytes. */
+export const fileSpaceCheck = (path: string, size: number): SpaceCheck => ({
   intervalMs: 250,
   async isLow() {
     const [image, { blocks, bavail, bsize }] = await Promise.all([stat(path), statfs(path)]);
     const used = image.blocks * 512;
     // Some FUSE file systems report no size.
-    return blocks > 0 && bavail * bsize < Math.min(lowFileSystemBytes, used, image.size - used);
+    return blocks > 0 && bavail * bsize < Math.min(lowFileSystemBytes, used, size - used);
   },
 });
 
