@@ -1,5 +1,5 @@
 /** Tests that operations on a nearly empty disk of 16 TiB take time for its data, and not for its size. */
-import { statfsSync } from 'node:fs';
+import { statfsSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -82,6 +82,38 @@ testIfFits('moves the disk', async () => {
   );
   await first.cli('qm', 'disk', 'move', '101', 'scsi0', 'other', '--delete', '1');
   await expectSameContent(join(first.data, 'storage/other/images/101/vm-101-disk-0.qcow2'));
+});
+
+testIfFits('clones and moves the disk of a running VM', async () => {
+  await first.cli('qm', 'start', '101');
+  try {
+    await first.cli('qm', 'clone', '101', '102', '--full', '1');
+    await first.cli('qm', 'disk', 'move', '101', 'scsi0', 'local', '--delete', '1');
+  } finally {
+    await first.cli('qm', 'stop', '101');
+  }
+  for (const image of [
+    imageOf(first, 101),
+    join(first.data, 'storage/other/images/102/vm-102-disk-0.qcow2'),
+  ]) {
+    await expectSameContent(image);
+    // Zeroing the image would take 2 GiB of qcow2 tables.
+    expect(statSync(image).blocks * 512).toBeLessThan(100 * 1024 ** 2);
+  }
+});
+
+testIfFits('copies the base of a linked clone when it moves the disk of the running clone', async () => {
+  await first.cli('pvesm', 'alloc', 'local', '103', 'vm-103-disk-0.qcow2', '8M');
+  await run('qemu-io', ['-f', 'qcow2', '-c', 'write -P 7 1M 1M', imageOf(first, 103)]);
+  await first.cli('qm', 'create', '103', '--memory', '32', '--scsi0', 'local:103/vm-103-disk-0.qcow2');
+  await first.cli('qm', 'template', '103');
+  await first.cli('qm', 'clone', '103', '104');
+  await first.cli('qm', 'start', '104');
+  await first
+    .cli('qm', 'disk', 'move', '104', 'scsi0', 'other')
+    .finally(() => first.cli('qm', 'stop', '104'));
+  const moved = join(first.data, 'storage/other/images/104/vm-104-disk-0.qcow2');
+  await run('qemu-io', ['-f', 'qcow2', '-c', 'read -P 7 1M 1M', moved]);
 });
 
 testIfFits('replicates the disk', async () => {

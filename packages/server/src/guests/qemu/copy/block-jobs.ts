@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type MustWait, pauseWriterWhile } from '../../../host/process/pause-when-full.ts';
-import { type NodeNames, removeNodes, rootNode, runningDiskSize } from '../qmp/block-graph.ts';
+import { imageNode, type NodeNames, removeNodes, rootNode, runningDiskSize } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
 /** A mirror in progress, with its job ID and the names of its target nodes from top to bottom. */
@@ -56,6 +56,8 @@ export interface MirrorOptions {
   readonly sync?: 'full' | 'none';
   /** Smallest number of bytes that is copied for a write. */
   readonly granularity?: number;
+  /** Whether the target already reads as zeros. See `readsAsZeros`. */
+  readonly isZeroed?: boolean;
 }
 
 /** Opens the target in QEMU and starts copying the disk `key` to it. */
@@ -64,15 +66,18 @@ export async function startMirror(
   key: string,
   target: JsonObject,
   { job, nodes }: Mirror,
-  { speed, sync = 'full', granularity }: MirrorOptions,
+  { speed, sync = 'full', granularity, isZeroed }: MirrorOptions,
 ): Promise<void> {
+  // A full mirror first zeroes its whole target, which takes minutes for a large qcow2 image. The mode `top` omits
+  // that step, and copies the same data if the source has no backing image (`qmp_blockdev_mirror` in QEMU).
+  const skipsZeroing = sync === 'full' && isZeroed && !(await imageNode(qmp, key)).backing;
   await qmp.execute('blockdev-add', target);
   await qmp.execute('blockdev-mirror', {
     'job-id': job,
     // QEMU can only mirror a root node, so the source is the throttle filter.
     device: await rootNode(qmp, key),
     target: nodes[0],
-    sync,
+    sync: skipsZeroing ? 'top' : sync,
     granularity,
     'auto-dismiss': false,
     speed,

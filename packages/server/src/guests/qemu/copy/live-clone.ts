@@ -2,6 +2,7 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { CopyPlan, NewVolume } from '../../core/copy/volume-copy.ts';
@@ -47,7 +48,8 @@ export async function copyLive(
         const image = await targetNode(services, copy.target.volid, mirror);
         const target = await limitedToSource(qmp, copy.plan.key, image, copy.target.size);
         const speed = rateLimit === undefined ? undefined : Math.ceil(rateLimit / copies.length);
-        await startMirror(qmp, copy.plan.key, target, mirror, { speed });
+        const isZeroed = await readsAsZeros(services.storage, copy.target.volid);
+        await startMirror(qmp, copy.plan.key, target, mirror, { speed, isZeroed });
       }
       await waitForBlockJobs(qmp, mirrors, ['ready'], {
         signal: task.signal,

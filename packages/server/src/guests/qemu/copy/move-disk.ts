@@ -3,6 +3,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { writeFileAtomic } from '../../../host/files.ts';
+import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
 import {
@@ -121,7 +122,8 @@ async function moveLive(
     const { drive, filter, image } = await targetNodes(services, vmid, qmp, key, target.volid, names);
     const limited = await limitedToSource(qmp, key, image, target.size);
     await addUnlimitedThrottleGroup(qmp, names.root);
-    await startMirror(qmp, key, { ...filter, file: limited }, mirror, { speed: rateLimit });
+    const isZeroed = await readsAsZeros(services.storage, target.volid);
+    await startMirror(qmp, key, { ...filter, file: limited }, mirror, { speed: rateLimit, isZeroed });
     const onProgress = (fraction: number) => task.progress(fraction, msg('storage.copying')`copying ${key}`);
     const mustWait = () => services.storage.mustWait(copy.storage);
     await waitForBlockJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, mustWait });
