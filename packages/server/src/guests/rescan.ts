@@ -11,6 +11,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { assertDiskIdle, DiskInUseError } from '../storage/deletion/disk-activity.ts';
 import { mayBelongToOtherHost } from '../storage/deletion/guest-volumes.ts';
+import { rescannedVolumes } from '../storage/deletion/volume-marks.ts';
 import type { Volume } from '../storage/manager.ts';
 import { locationId } from '../storage/storage-config.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -99,6 +100,7 @@ function rescanGuest(
       try {
         await reserveDiskSpace(services.store, vmid, size);
         await recordVolumeSize(services, vmid, volid);
+        if (await mayBelongToOtherHost(services, volid)) await rescannedVolumes(services.paths).add(volid);
       } catch (error) {
         refused.add(volid);
         task.warn(msg('guest.rescanNotAdded')`'${volid}' was not added: ${textOf(error)}`);
@@ -116,8 +118,8 @@ function rescanGuest(
 }
 
 /**
- * Returns the disks that a guest with the same VMID may be using on another host. Once added, they would be removed with
- * this guest. An idle disk looks like one that the user has copied to the storage, so it only gets a note.
+ * Returns the disks that a guest with the same VMID may be using on another host. Adding them would change their owner.
+ * An idle disk looks like one that the user has copied to the storage, so it only gets a note.
  */
 async function disksOfOtherHosts(
   services: GuestServices,
@@ -140,7 +142,7 @@ async function disksOfOtherHosts(
     task.log(
       msg(
         'guest.rescanUnknownOrigin',
-      )`'${volid}' is on a shared storage, and this node has no record of it. Make sure that it does not belong to another host before you remove it or the guest`,
+      )`'${volid}' is on a shared storage, and this node has no record of it. Make sure that it does not belong to another host before you attach or remove it`,
     );
     return [];
   };

@@ -20,7 +20,7 @@ import { markNodeRestored } from '../config-store/backup-files.ts';
 import { moveVolume } from '../guests/core/copy/move.ts';
 import type { CopyPlan } from '../guests/core/copy/volume-copy.ts';
 import { destroyGuest } from '../guests/core/destroy.ts';
-import { readGuest, registerGuest, removeGuest } from '../guests/core/guest-store.ts';
+import { readGuest, registerGuest, removeGuest, writeGuest } from '../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../guests/core/owned-volumes.ts';
 import { removeWithVolumes } from '../guests/core/removal.ts';
 import { setAsideVolume } from '../guests/core/set-aside.ts';
@@ -256,6 +256,22 @@ test('adds an idle shared disk in a rescan, and says that its origin is unknown'
   const task = testTask({ log: vi.fn() });
   expect(await unusedAfterRescan(task)).toBe(volid);
   expect(task.log).toHaveBeenCalledWith(expect.objectContaining({ id: 'guest.rescanUnknownOrigin' }));
+});
+
+test.each([
+  ['keeps', 'unused0', true],
+  ['removes', 'scsi0', false],
+])('%s a rescanned shared disk with its guest if it is %s', async (_verb, key, isKept) => {
+  const { store } = bed.services;
+  await registerGuest(store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await age();
+  await unusedAfterRescan(testTask());
+  const guest = readGuest(store, 'qemu', 'pve1', 200);
+  const { unused0: _unused, ...others } = guest.file.properties;
+  await writeGuest(store, guest, { ...guest.file, properties: { ...others, [key]: volid } }, 'test');
+  await age();
+  await destroy(testTask({ warn: vi.fn() }));
+  expect(existsSync(image)).toBe(isKept);
 });
 
 test('offers the backups of its own deleted guest, but not those of another host', async () => {

@@ -28,7 +28,7 @@ import { InheritedVolumes } from './deletion/inherited-volumes.ts';
 import { assertDeletable, type VolumeDeletionGround } from './deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from './deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from './deletion/staged-volumes.ts';
-import { createdVolumes } from './deletion/volume-marks.ts';
+import { createdVolumes, rescannedVolumes } from './deletion/volume-marks.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -202,13 +202,20 @@ class Manager implements StorageManager {
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
     );
-    await new InheritedVolumes(this.paths).forget(volid);
+    await this.forgetOrigin(volid);
     await this.markCreated(storage, volid);
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
       await formatLuks(image, await keyFile(this, request.vmid), join(this.paths.root, 'run'));
     }
     return volid;
+  }
+
+  /** The marks of a volume must not pass to the next one with its name. */
+  private async forgetOrigin(volid: string): Promise<void> {
+    const { paths } = this;
+    for (const marks of [createdVolumes(paths), rescannedVolumes(paths), new InheritedVolumes(paths)])
+      await marks.forget(volid);
   }
 
   /** Never rejects, because a volume without the mark is merely treated with more care. */
@@ -227,8 +234,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
-      await createdVolumes(this.paths).forget(volid);
-      await new InheritedVolumes(this.paths).forget(volid);
+      await this.forgetOrigin(volid);
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
       await this.failedVerifications(storage).noteRemoval(name);

@@ -6,6 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
 import { mayBelongToOriginal, mayBelongToOtherHost } from '../../storage/deletion/guest-volumes.ts';
+import { rescannedVolumes } from '../../storage/deletion/volume-marks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
@@ -55,6 +56,23 @@ export async function planDestroy(
   await removeGuest(store, driver.type, settings.node, vmid, author);
 }
 
+const keptAsUnknown = (volid: string) =>
+  msg(
+    'guest.unknownSharedVolume',
+  )`'${volid}' was kept, because this node has no record of it and it may belong to another host. To review it, run: pvesm reclaimable`;
+
+/** Returns the disks that only a rescan has given to the guest. Attaching one confirms that it is the guest's. */
+function unconfirmedVolumes(
+  { paths }: GuestServices,
+  driver: GuestDriver,
+  file: StoredGuest['file'],
+): string[] {
+  const marks = rescannedVolumes(paths);
+  return driver.config.unusedKeys
+    .flatMap((key) => file.properties[key] ?? [])
+    .filter((volid) => marks.has(volid));
+}
+
 async function volumesToRemove(
   services: GuestServices,
   driver: GuestDriver,
@@ -64,19 +82,16 @@ async function volumesToRemove(
   assertIdle?: (volid: string) => Promise<void>,
 ): Promise<Set<string>> {
   const volumes = new Set(driver.config.ownedVolumes(vmid, file));
+  const unconfirmed = unconfirmedVolumes(services, driver, file).filter((volid) => volumes.delete(volid));
+  for (const volid of unconfirmed) task.warn(keptAsUnknown(volid));
   if (!unreferenced) return volumes;
   const createdMs = (await claimedSince(services.store, vmid)) ?? 0;
   for (const { volid, ctime = Infinity } of await volumesOfGuest(services, driver, vmid, task)) {
-    if (volumes.has(volid)) continue;
+    if (volumes.has(volid) || unconfirmed.includes(volid)) continue;
     const other = findOtherHolder(services, vmid, volid);
     const config = services.storage.config(parseVolumeId(volid).storage);
     if (other) task.warn(reasonToKeep(volid, other));
-    else if (await mayBelongToOtherHost(services, volid))
-      task.warn(
-        msg(
-          'guest.unknownSharedVolume',
-        )`'${volid}' was kept, because this node has no record of it and it may belong to another host. To review it, run: pvesm reclaimable`,
-      );
+    else if (await mayBelongToOtherHost(services, volid)) task.warn(keptAsUnknown(volid));
     else if ((ctime + 1) * 1000 <= createdMs && (await mayHaveOtherHosts(config)))
       task.warn(
         msg(

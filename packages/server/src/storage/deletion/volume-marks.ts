@@ -37,3 +37,7 @@ export class VolumeMarks {
  */
 export const createdVolumes = (paths: { readonly root: string }): VolumeMarks =>
   new VolumeMarks(join(paths.root, 'created-volumes'));
+
+/** The shared volumes of unknown origin that a rescan has added to a guest, only because their names have its VMID. */
+export const rescannedVolumes = (paths: { readonly root: string }): VolumeMarks =>
+  new VolumeMarks(join(paths.root, 'rescanned-volumes'));

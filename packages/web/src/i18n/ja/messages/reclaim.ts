@@ -40,7 +40,7 @@ export const reclaim = {
   'guest.olderSharedVolume':
     '「{0}」はゲストより古く、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
   'guest.rescanUnknownOrigin':
-    '「{0}」は共有ストレージにあり、このノードには記録がありません。このディスクやゲストを削除する前に、別のホストのものでないことを確認してください。',
+    '「{0}」は共有ストレージにあり、このノードには記録がありません。接続または削除する前に、別のホストのものでないことを確認してください。',
   'guest.unknownSharedVolume':
     '「{0}」はこのノードに記録がなく、別のホストのものである可能性があるため残しました。確認するには次を実行してください: pvesm reclaimable',
   'storage.diskHasUser':
