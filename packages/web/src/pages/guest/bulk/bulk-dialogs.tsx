@@ -1,12 +1,13 @@
 /** The dialogs that ask for the settings of a bulk action. */
 
+import { guestAction, powerState } from '@ryokan/api/guest-actions.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
 import { useState } from 'react';
 import { guestGroups } from '../../../api/guest-groups.ts';
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
-import { type Guest, guestDisplayName, type Resource, tagsOf } from '../../../api/rows.ts';
+import { type Guest, guestDisplayName, guestState, type Resource, tagsOf } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { dismissToast, toast } from '../../../components/feedback/toasts.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -17,6 +18,7 @@ import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
+import { actionBlockingReason } from '../actions/guest-menu.ts';
 import { actionLabels, confirmText } from '../actions/guest-run.ts';
 import { BackupForm } from '../backups/backup-dialog.tsx';
 import { ExpiryField } from '../snapshots/expiry-field.tsx';
@@ -24,6 +26,7 @@ import { useSnapshotLimits } from '../snapshots/snapshot-limits.ts';
 import { nameProblem, proposedName } from '../snapshots/snapshot-tree.ts';
 import { type BulkOperation, BulkRun } from './bulk-run.ts';
 import { RemoveDialog, RollbackDialog } from './destructive-dialogs.tsx';
+import { partition, useCurrentGuests } from './eligible.ts';
 import {
   backupOperation,
   backupRequest,
@@ -90,9 +93,23 @@ function GuestList({ guests }: Pick<Props, 'guests'>) {
   );
 }
 
+/** A guest that already has this state is no obstacle. HA must still learn that a stopped guest shall stay off. */
+const goals: Readonly<Partial<Record<PowerAction, string>>> = {
+  start: 'running',
+  shutdown: 'stopped',
+  stop: 'stopped',
+};
+
 /** The table already shows the state of each guest, so the results open only on request. */
-function PowerDialog({ guests, action, onClose }: Props & { action: PowerAction }) {
+function PowerDialog({ guests: selected, action, onClose }: Props & { action: PowerAction }) {
   const t = useT();
+  const can = useCan();
+  const { eligible: guests, skipped } = partition(useCurrentGuests(selected).guests, (guest) => {
+    const state = guestState(guest);
+    const isAtGoal = !state.lock && powerState(state) === goals[action];
+    const verdict = isAtGoal ? { action, allowed: true } : guestAction(action, state);
+    return actionBlockingReason(verdict, guest, state, can, t);
+  });
   const [first] = guests;
   const text = first && confirmText(first, action);
   return (
@@ -100,6 +117,8 @@ function PowerDialog({ guests, action, onClose }: Props & { action: PowerAction 
       title={t('bulk.title', { action: t(actionLabels[action]), count: guests.length })}
       confirm={t(actionLabels[action])}
       danger={action === 'stop'}
+      disabled={guests.length === 0}
+      checks={skipped}
       onClose={onClose}
       request={guests.map(powerOperation(action).requestFor)}
       run={async () => {

@@ -3,11 +3,10 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { guestProtection } from '@ryokan/api/methods/guests/guest-protection.ts';
 import { useState } from 'react';
 import { kindOf } from '../../../api/guest-kinds.ts';
-import { useResources } from '../../../api/hooks.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
-import { type Guest, guestDisplayName, guestState, isGuest } from '../../../api/rows.ts';
+import { type Guest, guestDisplayName, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
@@ -20,7 +19,7 @@ import { setGuestDialog } from '../actions/guest-dialog-state.ts';
 import { actionBlockingReason } from '../actions/guest-menu.ts';
 import { actionLabels } from '../actions/guest-run.ts';
 import { BulkRun } from './bulk-run.ts';
-import { partition } from './eligible.ts';
+import { partition, useCurrentGuests } from './eligible.ts';
 import { defaults } from './operations.ts';
 
 interface Props {
@@ -33,16 +32,12 @@ function useAction(action: 'remove' | 'rollback', selected: readonly Guest[]) {
   const can = useCan();
   const query = useCall(guestProtection, { 'all-snapshots': action === 'rollback' }, { staleTime: 0 });
   const facts = new Map((query.error ? [] : query.data)?.map((entry) => [entry.vmid, entry]));
-  // Another guest may take over a VMID while the dialog is open or the queue is running.
-  const identities = new Set(selected.map(({ id, uid }) => `${id} ${uid}`));
-  const isSelected = ({ id, uid }: Guest) => identities.has(`${id} ${uid}`);
+  const { guests, isSelected } = useCurrentGuests(selected);
   const name = t(actionLabels[action]);
   return {
     facts,
-    guests: useResources()
-      .rows.filter(isGuest)
-      .filter(isSelected)
-      .sort((a, b) => a.vmid - b.vmid),
+    // A template can be removed only after its linked clones.
+    guests: guests.sort((a, b) => (a.template ?? 0) - (b.template ?? 0)),
     obstacleOf(guest: Guest) {
       const state = { ...guestState(guest), protection: facts.get(guest.vmid)?.protection ?? 0 };
       return actionBlockingReason(guestAction(action, state), guest, state, can, t);
@@ -57,11 +52,9 @@ function useAction(action: 'remove' | 'rollback', selected: readonly Guest[]) {
       checking: !query.isFetchedAfterMount,
       checks: query.isFetchedAfterMount ? [...failedCheck(query.error, t), ...skipped] : [],
       async run() {
-        // A template can be removed only after its linked clones.
-        const ordered = [...eligible].sort((a, b) => (a.template ?? 0) - (b.template ?? 0));
-        const run = new BulkRun(ordered, {
+        const run = new BulkRun(eligible, {
           ...defaults,
-          ...(ordered.at(-1)?.template ? { concurrency: 1 } : {}),
+          ...(eligible.at(-1)?.template ? { concurrency: 1 } : {}),
           name,
           limitsTasks: true,
           start: (guest) =>

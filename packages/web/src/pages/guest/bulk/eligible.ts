@@ -1,8 +1,17 @@
-import { type Guest, guestDisplayName } from '../../../api/rows.ts';
+import { useResources } from '../../../api/hooks.ts';
+import { type Guest, guestDisplayName, isGuest } from '../../../api/rows.ts';
 import type { Check } from '../../../forms/form-dialog.tsx';
 import { translate } from '../../../i18n/index.ts';
 
 const maxNamed = 3;
+
+/** Returns the selected guests in their current state. Another guest may take over a VMID while a dialog is open. */
+export function useCurrentGuests(selected: readonly Guest[]) {
+  const identities = new Set(selected.map(({ id, uid }) => `${id} ${uid}`));
+  const isSelected = ({ id, uid }: Guest) => identities.has(`${id} ${uid}`);
+  const guests = useResources().rows.filter(isGuest).filter(isSelected);
+  return { guests: guests.sort((a, b) => a.vmid - b.vmid), isSelected };
+}
 
 /** Returns the guests without an obstacle, and one note for each reason why the others are skipped. */
 export function partition<G extends Guest>(
