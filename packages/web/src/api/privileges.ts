@@ -68,6 +68,16 @@ export function usePathsWith(privilege: string): string[] {
   );
 }
 
+/** Checks for one of the privileges on any path. Like `useCan`, it is true until the permissions have loaded. */
+export function useCanAnywhere(...privileges: readonly string[]): boolean {
+  const table = usePermissionTable();
+  return !table || Object.values(table).some((held) => privileges.some((privilege) => privilege in held));
+}
+
+/** The privilege to allocate guests, storages or pools also allows granting permissions on them. */
+export const useMayGrant = () =>
+  useCanAnywhere('Permissions.Modify', 'VM.Allocate', 'Datastore.Allocate', 'Pool.Allocate');
+
 export type Can = (path: string, privilege: string) => boolean;
 
 /**

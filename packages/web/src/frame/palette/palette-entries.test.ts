@@ -50,6 +50,10 @@ describe('findEntries', () => {
     const guest = { ...entry('VM 100 (web-1)'), names: ['web-1'] };
     expect(findEntries([entry('Security keys (WebAuthn)', '', 7), guest], 'web')[0]).toBe(guest);
   });
+  it('prefers a title that begins with the whole query', () => {
+    const task = entry('Reboot node: pve1', '', 4);
+    expect(findEntries([entry('Reboot: VM 100 (k8s-node-1)', '', 30), task], 'reboot node')[0]).toBe(task);
+  });
   it('sorts by rank, then input order, when the query is empty', () => {
     const ranked = [entry('a'), entry('b', '', 5), entry('c')];
     expect(findEntries(ranked, '').map((result) => result.title)).toEqual(['b', 'a', 'c']);

@@ -53,7 +53,9 @@ export function findEntries<E extends PaletteEntry>(entries: readonly E[], text:
     // The title of a guest begins with its ID, so its name would lose against any page with a similar word.
     const bonus =
       query && !title.startsWith(query) && entry.names?.some((name) => name.startsWith(query)) ? 1 : 0;
-    if (score > 0) scored.push({ entry, score: score + bonus + (entry.rank ?? 0) / 100 });
+    // "reboot node" means that task, not the reboot of a guest such as `k8s-node-1`.
+    const phrase = words.length > 1 && [title, alias].some((name) => name.startsWith(query)) ? 0.5 : 0;
+    if (score > 0) scored.push({ entry, score: score + bonus + phrase + (entry.rank ?? 0) / 100 });
   }
   const found = scored.sort((a, b) => b.score - a.score).map(({ entry }) => entry);
   const mayAct = query !== '' && found[0]?.kind === 'action';

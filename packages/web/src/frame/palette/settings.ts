@@ -18,6 +18,8 @@ interface Setting {
 const guestOptions = (rows: readonly OptionRow[]): Setting[] =>
   rows.map(({ key, label }) => ({ label, words: key }));
 
+const addWords = 'new create 新規 作成';
+
 const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
   'datacenter/options': Object.entries(options)
     .filter(([key]) => !storedOnly.some((stored) => stored === key))
@@ -63,8 +65,10 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
   ],
   'datacenter/realms': [{ label: 'realms.jobs', query: 'part=jobs' }],
   'datacenter/storage': [
+    { label: 'storage.add', query: 'open=add', words: addWords },
     { label: 'storage.connectSan', query: 'open=san', words: 'nvme lun fibre channel ファイバチャネル' },
   ],
+  'datacenter/users': [{ label: 'access.addUser', query: 'open=add', words: addWords }],
   'node/network': [
     { label: 'network.interfaces', words: 'bridge bond vlan mtu gateway ブリッジ ボンド ゲートウェイ' },
     { label: 'natBridge.title', words: 'dhcp' },
@@ -86,7 +90,7 @@ const settingsByTopic: Readonly<Record<string, readonly Setting[]>> = {
   'qemu/hardware': [
     { label: 'column.memory', words: 'ram' },
     { label: 'hardware.processors', words: 'cpu cores コア' },
-    { label: 'hardware.disk' },
+    { label: 'hardware.disk', words: 'add resize 追加 サイズ変更' },
     { label: 'hardware.cdrom', words: 'iso' },
     { label: 'word.networkDevice', words: 'nic vlan' },
     { label: 'hardware.bios', words: 'uefi' },

@@ -4,6 +4,7 @@ import { ApiError } from '@ryokan/api/client.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { permissionWho } from '@ryokan/api/methods/access/access-explain.ts';
 import { useState } from 'react';
+import { useMayGrant } from '../../api/privileges.ts';
 import { useCall } from '../../api/query.ts';
 import { useSession } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -57,6 +58,7 @@ function OwnPermissionsOnly({ onWhy }: { onWhy: (userid: string) => void }) {
 function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: Open) => void }) {
   const t = useT();
   const groupLabel = useGroupLabel();
+  const mayGrant = useMayGrant();
   return (
     <div className="ry-sections">
       <p className="ry-subtle ry-page-note">{t('rights.intro')}</p>
@@ -101,9 +103,11 @@ function PermissionTable({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open
         }}
         empty={<Empty title={t('rights.nobody')} />}
         actions={
-          <Button size="sm" icon={<PlusIcon />} onClick={() => onOpen({ kind: 'add' })}>
-            {t('access.addPermission')}
-          </Button>
+          mayGrant ? (
+            <Button size="sm" icon={<PlusIcon />} onClick={() => onOpen({ kind: 'add' })}>
+              {t('access.addPermission')}
+            </Button>
+          ) : null
         }
       />
     </div>

@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupDelete, groupList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
+import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
@@ -23,6 +24,7 @@ export function GroupTable() {
   const [removal, setRemoval] = useState<Removal>();
   const [adding, setAdding] = useState(false);
   const [editing, setEditing] = useState<Group>();
+  const mayChange = useCan()('/access/groups', 'Group.Allocate');
   const remove = ({ groupid }: Group) =>
     setRemoval({
       name: groupid,
@@ -56,10 +58,18 @@ export function GroupTable() {
             ]}
             menu={{
               nameOf: ({ groupid }) => groupid,
-              entries: (group) => [
-                { key: 'edit', label: t('action.edit'), onClick: () => setEditing(group) },
-                { key: 'remove', label: t('action.remove'), danger: true, onClick: () => remove(group) },
-              ],
+              entries: (group) =>
+                mayChange
+                  ? [
+                      { key: 'edit', label: t('action.edit'), onClick: () => setEditing(group) },
+                      {
+                        key: 'remove',
+                        label: t('action.remove'),
+                        danger: true,
+                        onClick: () => remove(group),
+                      },
+                    ]
+                  : [],
             }}
             empty={
               <Empty of="groups" title={t('access.noGroups')}>
@@ -67,9 +77,11 @@ export function GroupTable() {
               </Empty>
             }
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
-                {t('access.addGroup')}
-              </Button>
+              mayChange ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
+                  {t('access.addGroup')}
+                </Button>
+              ) : null
             }
           />
         )}

@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { aclList, aclUpdate, roleDelete, roleList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
+import { useCan, useMayGrant } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -25,6 +26,7 @@ export function RuleTable() {
   const answer = useCall(aclList, {});
   const [adding, setAdding] = useState(false);
   const [removing, setRemoving] = useState<Rule>();
+  const mayGrant = useMayGrant();
   const kinds = { user: t('column.user'), group: t('access.group'), token: t('word.token') } as const;
   const text = (rule: Rule) => `${rule.path} · ${groupLabel(rule.ugid)} · ${rule.roleid}`;
   return (
@@ -74,9 +76,17 @@ export function RuleTable() {
             ]}
             menu={{
               nameOf: text,
-              entries: (rule) => [
-                { key: 'remove', label: t('action.remove'), danger: true, onClick: () => setRemoving(rule) },
-              ],
+              entries: (rule) =>
+                mayGrant
+                  ? [
+                      {
+                        key: 'remove',
+                        label: t('action.remove'),
+                        danger: true,
+                        onClick: () => setRemoving(rule),
+                      },
+                    ]
+                  : [],
             }}
             empty={
               <Empty of="permissions" title={t('access.noRules')}>
@@ -84,9 +94,11 @@ export function RuleTable() {
               </Empty>
             }
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
-                {t('access.addPermission')}
-              </Button>
+              mayGrant ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setAdding(true)}>
+                  {t('access.addPermission')}
+                </Button>
+              ) : null
             }
           />
         )}
@@ -118,6 +130,7 @@ export function RoleTable() {
   const [edited, setEdited] = useState<Role | 'new'>();
   const [removing, setRemoving] = useState<Role>();
   const answer = useCall(roleList, {});
+  const mayChange = useCan()('/access', 'Sys.Modify');
   return (
     <>
       <Loaded answer={answer}>
@@ -169,7 +182,7 @@ export function RoleTable() {
             menu={{
               nameOf: (role) => role.roleid,
               entries: (role) =>
-                role.special
+                role.special || !mayChange
                   ? []
                   : [
                       { key: 'edit', label: t('action.edit'), onClick: () => setEdited(role) },
@@ -183,9 +196,11 @@ export function RoleTable() {
             }}
             empty={<Empty title={t('access.noRoles')} />}
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setEdited('new')}>
-                {t('access.addRole')}
-              </Button>
+              mayChange ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setEdited('new')}>
+                  {t('access.addRole')}
+                </Button>
+              ) : null
             }
           />
         )}

@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { tokenDelete, tokenUpdate, userDelete, userList } from '@ryokan/api/methods/access/access.ts';
 import { useState } from 'react';
+import { useCanAnywhere } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { useSession } from '../../../api/session.ts';
@@ -15,6 +16,7 @@ import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useComment } from '../../../util/use-comment.ts';
+import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { useGroupLabel } from '../../permissions/group-label.ts';
 import { AddTokenDialog, SecretDialog } from '../../permissions/token-dialogs.tsx';
 import { type Removal, RemovalDialog } from '../removal.tsx';
@@ -32,8 +34,12 @@ export function UserTable() {
   const answer = useCall(userList, { full: true });
   const [removal, setRemoval] = useState<Removal>();
   const [open, setOpen] = useState<OpenUser>();
+  const mayManage = useCanAnywhere('User.Modify');
+  useOpenRequest(mayManage ? ['add'] : [], () => setOpen('add'));
   const entries = (user: User): MenuEntry[] => {
     const { userid } = user;
+    // Their own password and second factors are under My account.
+    if (!mayManage) return [];
     const isProtected = userid === 'root@pam' || userid === session?.username;
     const request = requestOf(userDelete, { userid });
     const removal = { name: userid, body: t('access.removeUserBody'), request };
@@ -116,9 +122,11 @@ export function UserTable() {
             menu={{ nameOf: (user) => user.userid, entries }}
             empty={<Empty title={t('access.noUsers')} />}
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen('add')}>
-                {t('access.addUser')}
-              </Button>
+              mayManage ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen('add')}>
+                  {t('access.addUser')}
+                </Button>
+              ) : null
             }
           />
         )}
@@ -147,6 +155,9 @@ export function TokenTable() {
   const [adding, setAdding] = useState(false);
   const [renewing, setRenewing] = useState<Token>();
   const [newSecret, setNewSecret] = useState<{ readonly id: string; readonly secret: string }>();
+  const mayManage = useCanAnywhere('User.Modify');
+  const self = useSession()?.username;
+  const mayChange = ({ userid }: { userid: string }) => mayManage || userid === self;
   const tokensOf = (users: readonly User[]): Token[] =>
     users.flatMap((user) => (user.tokens ?? []).map((token) => ({ ...token, userid: user.userid })));
   const nameOf = (token: Token) => `${token.userid}!${token.tokenid}`;
@@ -196,10 +207,18 @@ export function TokenTable() {
             ]}
             menu={{
               nameOf,
-              entries: (token) => [
-                { key: 'secret', label: t('rights.newSecret'), onClick: () => setRenewing(token) },
-                { key: 'remove', label: t('action.remove'), danger: true, onClick: () => remove(token) },
-              ],
+              entries: (token) =>
+                mayChange(token)
+                  ? [
+                      { key: 'secret', label: t('rights.newSecret'), onClick: () => setRenewing(token) },
+                      {
+                        key: 'remove',
+                        label: t('action.remove'),
+                        danger: true,
+                        onClick: () => remove(token),
+                      },
+                    ]
+                  : [],
             }}
             empty={
               <Empty of="tokens" title={t('access.noTokens')}>
@@ -236,7 +255,7 @@ export function TokenTable() {
       {newSecret ? <SecretDialog {...newSecret} onClose={() => setNewSecret(undefined)} /> : null}
       {adding ? (
         <AddTokenDialog
-          users={(answer.data ?? []).map((user) => user.userid)}
+          users={(answer.data ?? []).filter(mayChange).map((user) => user.userid)}
           onClose={() => setAdding(false)}
         />
       ) : null}

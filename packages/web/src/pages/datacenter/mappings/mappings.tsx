@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { useMemo, useState } from 'react';
 import { useNodeNames } from '../../../api/hooks.ts';
+import { useCanAnywhere } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -22,6 +23,7 @@ type Open = { readonly mode: 'add' } | { readonly mode: 'edit' | 'remove'; reado
 export default function Mappings() {
   const t = useT();
   const answer = useMappings();
+  const mayChange = useCanAnywhere('Mapping.Modify');
   const [open, setOpen] = useState<Open>();
   return (
     <>
@@ -60,7 +62,7 @@ export default function Mappings() {
             ]}
             menu={{
               nameOf: ({ id }) => id,
-              entries: (row) => editAndRemoveEntries(t, (mode) => setOpen({ mode, row })),
+              entries: (row) => (mayChange ? editAndRemoveEntries(t, (mode) => setOpen({ mode, row })) : []),
             }}
             empty={
               <Empty of="mappings" title={t('mappings.none')}>
@@ -68,9 +70,11 @@ export default function Mappings() {
               </Empty>
             }
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ mode: 'add' })}>
-                {t('mappings.add')}
-              </Button>
+              mayChange ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ mode: 'add' })}>
+                  {t('mappings.add')}
+                </Button>
+              ) : null
             }
           />
         )}

@@ -3,6 +3,7 @@ import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmDelete, accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useState } from 'react';
+import { useCanAnywhere } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
@@ -56,12 +57,16 @@ function RealmTable() {
   const commentText = useComment();
   const answer = useCall(accessRealms, {});
   const [open, setOpen] = useState<Open>();
+  const mayChange = useCanAnywhere('Realm.Allocate');
+  const maySync = useCanAnywhere('Realm.AllocateUser');
   const entries = ({ realm, type }: Realm): MenuEntry[] => [
-    ...(isDirectory(type)
+    ...(isDirectory(type) && maySync
       ? [{ key: 'sync', label: t('realms.syncEntry'), onClick: () => setOpen({ what: 'sync', realm }) }]
       : []),
-    { key: 'edit', label: t('action.edit'), onClick: () => setOpen({ what: 'edit', realm }) },
-    ...(type === 'pam' || type === 'pve'
+    ...(mayChange
+      ? [{ key: 'edit', label: t('action.edit'), onClick: () => setOpen({ what: 'edit', realm }) }]
+      : []),
+    ...(type === 'pam' || type === 'pve' || !mayChange
       ? []
       : [
           {
@@ -100,9 +105,11 @@ function RealmTable() {
             menu={{ nameOf: ({ realm }) => realm, entries }}
             empty={<Empty title={t('realms.none')} />}
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ what: 'add', realm: '' })}>
-                {t('realms.add')}
-              </Button>
+              mayChange ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ what: 'add', realm: '' })}>
+                  {t('realms.add')}
+                </Button>
+              ) : null
             }
           />
           {open ? <OpenDialog open={open} onClose={() => setOpen(undefined)} /> : null}

@@ -4,6 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { realmSyncJobDelete, realmSyncJobs } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { useState } from 'react';
+import { useCanAnywhere } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
@@ -27,6 +28,7 @@ export function SyncJobs() {
   const t = useT();
   const answer = useCall(realmSyncJobs, {}, { everyMs: 60_000 });
   const [open, setOpen] = useState<Open>();
+  const maySync = useCanAnywhere('Realm.AllocateUser');
   const close = () => setOpen(undefined);
   const entries = (job: SyncJob): MenuEntry[] => [
     { key: 'run', label: t('word.runNow'), onClick: () => void runNow(t, job) },
@@ -59,12 +61,14 @@ export function SyncJobs() {
             rows={jobs}
             rowKey={({ id }) => id}
             columns={columns}
-            menu={{ nameOf: ({ id }) => id, entries }}
+            menu={{ nameOf: ({ id }) => id, entries: (job) => (maySync ? entries(job) : []) }}
             empty={<Empty title={t('realms.job.none')}>{t('realms.job.noneBody')}</Empty>}
             actions={
-              <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ what: 'add' })}>
-                {t('realms.job.add')}
-              </Button>
+              maySync ? (
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ what: 'add' })}>
+                  {t('realms.job.add')}
+                </Button>
+              ) : null
             }
           />
           {open?.what === 'add' ? <SyncJobDialog jobs={jobs} onClose={close} /> : null}

@@ -14,6 +14,7 @@ import { DataTable } from '../../../components/tables/data-table.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
+import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { contentTypes } from '../../storage/tabs.ts';
 import { type OpenDefinition, StorageDefinitionDialog, storageEntries } from './storage-actions.tsx';
 import { formatStorageLocation } from './storage-definition.ts';
@@ -30,6 +31,7 @@ export default function DatacenterStorage() {
   const [open, setOpen] = useState<OpenDefinition>();
   const [search, setSearch] = useSearchParams();
   const mayDefine = hasAreaPrivilege('storage', 'Datastore.Allocate');
+  useOpenRequest(mayDefine ? ['add'] : [], () => setAdding(true));
   const nodesOf = (storage: string) =>
     rows.filter((row) => row.type === 'storage' && row.storage === storage);
   return (
