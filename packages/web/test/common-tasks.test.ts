@@ -33,6 +33,8 @@ test('the palette leads from a task in either language to its form, and changes 
       overview: /^Overview$/,
       'upload iso': /Upload file/,
       '100 クローン': /Clone VM 100/,
+      'new user': /Add user/,
+      'ストレージ 追加': /Add storage/,
     })) {
       await page.keyboard.press('Control+k');
       await page.fill('#palette-input', query);
@@ -71,6 +73,41 @@ test('a user who may only remove an existing guest sees no Create button', async
   });
 });
 
+test('an auditor is offered no change of users, permissions, realms or mappings', async () => {
+  await withServer(3, async (server) => {
+    const { page } = await open(server, '/create');
+    const privileges = { 'Sys.Audit': 1, 'VM.Audit': 1, 'Mapping.Audit': 1 };
+    await page.route(/access\/permissions/, (route) =>
+      route.fulfill({ json: { data: { '/': privileges } } }),
+    );
+    const session = { username: 'ann@pve', csrf: 'x', cap: { dc: privileges }, renewed: Date.now() };
+    await page.addInitScript((text) => localStorage.setItem('ryokan.session', text), JSON.stringify(session));
+    const views = 'users users?part=groups permissions permissions?part=roles realms mappings';
+    for (const view of views.split(' ')) {
+      await page.goto(`${server.url}/datacenter/${view}`);
+      await page.locator('main :is(table, .pf-v6-c-empty-state)').first().waitFor();
+      const offers = page.locator('main :is(.ry-toolbar-actions button, .ry-row-menu)');
+      await expect.poll(() => offers.count(), { timeout: 20_000, message: view }).toBe(0);
+    }
+  });
+}, 120_000);
+
+test('a reboot of a selection skips a stopped guest, also in the command', async () => {
+  await withServer(20, async (server) => {
+    const { page } = await open(server, '/datacenter/search');
+    const requests = recordRequests(page);
+    for (const vmid of [100, 111]) await select(page, vmid);
+    await press(page, 'Reboot');
+    const dialog = page.getByRole('dialog', { name: 'Reboot 1 guest?' });
+    await dialog.getByText(/Skipped: VM 111 .*not running/).waitFor();
+    await press(page, 'Command line');
+    expect(await dialog.locator('pre').textContent()).toBe('pvesh create /nodes/pve1/qemu/100/status/reboot');
+    await dialog.getByRole('button', { name: 'Reboot' }).click();
+    await page.locator('.ry-toast').getByText('Reboot finished for 1 guest').waitFor();
+    expect(requests.filter((line) => line.includes('/status/reboot'))).toHaveLength(1);
+  });
+});
+
 test('1,000 guests get their backup and snapshot jobs without a request per guest', async () => {
   await withServer(1000, async (server) => {
     const { page } = await open(server, '/create');
@@ -85,6 +122,24 @@ test('1,000 guests get their backup and snapshot jobs without a request per gues
       .waitFor();
     expect(requests.filter((line) => /^P\w+ \/cluster/.test(line))).toHaveLength(2);
     expect(requests.length).toBeLessThan(50);
+  });
+});
+
+test('the rows of the Protection table stay in place when an administrator selects one', async () => {
+  await withServer(3, async (server) => {
+    const { page } = await open(server, '/create', { width: 1366, height: 768 });
+    const cap = { dc: { 'Sys.Audit': 1 } };
+    const table = { '/': { 'Sys.Audit': 1, 'Sys.Modify': 1, 'VM.Backup': 1 } };
+    await page.route(/access\/permissions/, (route) => route.fulfill({ json: { data: table } }));
+    const session = { username: 'admin@pve', csrf: 'x', cap, renewed: Date.now() };
+    await page.addInitScript((text) => localStorage.setItem('ryokan.session', text), JSON.stringify(session));
+    await page.goto(`${server.url}/datacenter/protection`);
+    await page.getByText('sudo ryokan login-link').waitFor();
+    const top = async () => (await page.getByRole('row', { name: /VM 100/ }).boundingBox())?.y ?? Number.NaN;
+    const before = await top();
+    await select(page, 100);
+    await page.getByText('1 selected').waitFor();
+    expect(Math.abs((await top()) - before)).toBeLessThan(5);
   });
 });
 

@@ -87,6 +87,14 @@ test('shows findings, guests and free capacity on the first screen, and a guest 
   });
 });
 
+test('keeps the actions for a selection of 1,000 guests on one line in Japanese', async () => {
+  await withServer(1000, async (server) => {
+    const { page } = await open(server, '/datacenter/search', laptop, 'ja');
+    await page.locator('thead input[type=checkbox]').check();
+    expect((await page.locator('.ry-bulk').boundingBox())?.height).toBeLessThan(48);
+  });
+});
+
 test('offers a user of guests only the sections that they may open, by keyboard', async () => {
   await withServer(3, async (server) => {
     const { page } = await open(server, '/datacenter/tasks', laptop);

@@ -65,7 +65,7 @@ export const backups = {
   'backupJob.keepWeekly': 'Keep weekly',
   'backupJob.keepsAll': 'This job keeps all backups, whatever the retention of the storage is.',
   'backupJob.keepsStorage':
-    'Without a value, the retention settings of the storage apply, or else those in /etc/vzdump.conf.',
+    'The job has no retention of its own. That of the storage applies, or else that in /etc/vzdump.conf.',
   'backupJob.leftOut_one': '{{count}} guest is not in any enabled job',
   'backupJob.leftOut_other': '{{count}} guests are not in any enabled job',
   'backupJob.next': 'Next run',

@@ -70,7 +70,7 @@ export const backups = {
   'backupJob.keepsAll':
     'このジョブは、ストレージの保持ポリシーにかかわらず、すべてのバックアップを保持します。',
   'backupJob.keepsStorage':
-    '値がない場合はストレージの保持ポリシーが、それもなければ /etc/vzdump.conf の設定が適用されます。',
+    'ジョブに保持ポリシーがないため、ストレージの保持ポリシーが、それもなければ /etc/vzdump.conf の設定が適用されます。',
   'backupJob.leftOut_other': '有効なジョブに含まれないゲスト: {{count}} 台',
   'backupJob.next': '次回の実行',
   'backupJob.none': 'バックアップジョブがありません',

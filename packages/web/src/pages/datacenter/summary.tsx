@@ -59,14 +59,14 @@ function TotalsStrip({ totals }: { totals: Totals }) {
     [guests.running, 'good'],
     [guests.paused + guests.troubled, 'warn'],
     [guests.failed, 'bad'],
-    [guests.stopped + guests.templates, 'quiet'],
+    [guests.stopped, 'quiet'],
   ] as const;
   return (
     <Strip>
       <Figure
         name={t('summary.runningGuests')}
         value={<Measure text={format.number(guests.running)} />}
-        detail={t('summary.ofGuests', { count: guests.machines + guests.containers })}
+        detail={t('summary.ofGuests', { count: guests.total })}
       >
         <span className="ry-shares" aria-hidden>
           {states.map(([count, tone]) => (

@@ -41,14 +41,12 @@ const rows: Resource[] = [
 ];
 
 describe('totalsOf', () => {
-  it('counts guests by state and counts unreadable guests as failed and unreachable ones as troubled', () => {
+  it('counts no templates, unreadable guests as failed and unreachable ones as troubled', () => {
     expect(totalsOf(rows).guests).toEqual({
-      machines: 3,
-      containers: 1,
+      total: 3,
       running: 1,
       paused: 0,
       stopped: 0,
-      templates: 1,
       failed: 1,
       troubled: 1,
     });

@@ -3,14 +3,12 @@ import { condition, isGuest, type Resource } from '../../api/rows.ts';
 
 export interface Totals {
   readonly nodes: { readonly online: number; readonly offline: number };
-  /** Guest counts by type and by state. */
+  /** Guest counts by state. Templates never run, so they do not count. */
   readonly guests: {
-    readonly machines: number;
-    readonly containers: number;
+    readonly total: number;
     readonly running: number;
     readonly paused: number;
     readonly stopped: number;
-    readonly templates: number;
     readonly failed: number;
     readonly troubled: number;
   };
@@ -24,7 +22,7 @@ export interface Totals {
 export function totalsOf(rows: readonly Resource[]): Totals {
   const nodes = rows.filter((row) => row.type === 'node');
   const online = nodes.filter((row) => row.status === 'online');
-  const guests = rows.filter(isGuest);
+  const guests = rows.filter(isGuest).filter(({ template }) => !template);
   const states = guests.map(condition);
   const count = (...wanted: string[]) => states.filter((state) => wanted.includes(state)).length;
   const storages = new Map(
@@ -40,12 +38,10 @@ export function totalsOf(rows: readonly Resource[]): Totals {
   return {
     nodes: { online: online.length, offline: nodes.length - online.length },
     guests: {
-      machines: guests.filter((row) => row.type === 'qemu').length,
-      containers: guests.filter((row) => row.type === 'lxc').length,
+      total: guests.length,
       running: count('running'),
       paused: count('paused', 'hibernated'),
       stopped: count('stopped'),
-      templates: count('template'),
       failed: count('error', 'failed'),
       troubled: count('unknown'),
     },

@@ -26,6 +26,7 @@ export default function ProtectionPage() {
   const t = useT();
   const mayProtect = useCan()('/', 'Sys.Modify');
   const { rows, isLoading, error } = useProtectionRows();
+  const key = useCall(recoveryKeyInfo, {});
   const bulk = useBulkSelection(['backup', 'snapshot']);
   const [chosen, setChosen] = useState<ReadonlySet<number>>();
   useEffect(() => {
@@ -36,15 +37,17 @@ export default function ProtectionPage() {
       timer = setTimeout(refreshProtection, 1000);
     });
   }, []);
-  if (isLoading) return <Loading />;
+  if (isLoading || (key.isLoading && !key.isFetched)) return <Loading />;
   const protect = (guests: readonly GuestRow[], label: string) =>
     mayProtect &&
     guests.length > 0 && (
       <Button onClick={() => setChosen(new Set(guests.map(({ vmid }) => vmid)))}>{label}</Button>
     );
   return (
-    <>
+    <div className="ry-sections">
       {error ? <ErrorNotice error={error} onRetry={refreshProtection} /> : null}
+      {/* In the toolbar, this text would wrap, and the rows would jump when a selection replaces it. */}
+      {key.data ? <RecoveryKey created={key.data.created} /> : null}
       <DataTable<GuestRow>
         wraps
         label={t('protection.title')}
@@ -62,12 +65,7 @@ export default function ProtectionPage() {
             </>
           ),
         }}
-        actions={
-          <>
-            <RecoveryKey />
-            {protect(rows, t('protect.all'))}
-          </>
-        }
+        actions={protect(rows, t('protect.all'))}
         empty={
           <Empty of="guests" title={t('coverage.none')}>
             {t('coverage.noneBody')}
@@ -77,34 +75,31 @@ export default function ProtectionPage() {
       <Suspense fallback={null}>
         {chosen ? <ProtectDialog vmids={chosen} onClose={() => setChosen(undefined)} /> : null}
       </Suspense>
-    </>
+    </div>
   );
 }
 
 /** Shows whether a recovery key exists. Without a recovery key, the node's own config is not backed up. */
-function RecoveryKey() {
+function RecoveryKey({ created }: { created: number | undefined }) {
   const t = useT();
   const format = useFormat();
   const isRoot = useIsRoot();
-  const { data } = useCall(recoveryKeyInfo, {});
   const [open, setOpen] = useState(false);
-  if (!data) return null;
-  const { created } = data;
   return (
-    <>
+    <div className="ry-page-note ry-inline-list">
       <span className="ry-subtle">
         {created === undefined
           ? t('coverage.noRecoveryKey')
           : t('recoveryKey.created', { date: format.dateTime(created) })}
       </span>
       {isRoot || created === undefined ? (
-        <RootButton variant="secondary" onClick={() => setOpen(true)}>
+        <RootButton size="sm" variant="secondary" onClick={() => setOpen(true)}>
           {t(created === undefined ? 'recoveryKey.create' : 'recoveryKey.renew')}
         </RootButton>
       ) : null}
       <Suspense fallback={null}>
         {open ? <RecoveryKeyDialog renews={created !== undefined} onClose={() => setOpen(false)} /> : null}
       </Suspense>
-    </>
+    </div>
   );
 }
