@@ -62,6 +62,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
     labs('san-reservations'),
     server('ha/runtime/reservation-keeper.ts node/san/test-reservations.ts storage/san/'),
   ],
+  [labs('nfs-failover'), server('ha/runtime/fence-method.ts storage/nfs/')],
   [labs('journal'), server('node/logs/')],
   [labs('node-system'), server('node/system/ node/power.ts')],
   [labs('opentelemetry'), server('metrics/exporters/')],
