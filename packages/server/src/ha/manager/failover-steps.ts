@@ -148,13 +148,19 @@ export class FailoverSteps {
     // A stopped service skips the states fence and recovery. If no node can take it, it just stays stopped.
     for (const { sid, status, config } of inState('stopped')) {
       const isAbandoned = nodes.isLostFor(sid, status.node) && nodes.isFencedFor(sid, status.node);
-      if (config.state !== 'stopped' || !isAbandoned) continue;
+      if (config.state !== 'stopped' || !isAbandoned || this.staysWithItsData(sid, status, config)) continue;
       const target = this.recoveryNode(sid);
       if (target !== undefined) await this.takeOver(sid, status, config, target);
     }
   }
 
+  /** A resigned node still has the newest writes of a guest. Only a start is worth giving them up for a replica. */
+  private staysWithItsData(sid: string, { node }: ServiceStatus, { state }: ServiceConfig): boolean {
+    return state !== 'started' && this.view.nodes.hasReleased(sid, node) && this.view.grace.isReplicated(sid);
+  }
+
   private async recoverService(sid: string, status: ServiceStatus, config: ServiceConfig): Promise<void> {
+    if (this.staysWithItsData(sid, status, config)) return this.orders.change(sid, 'stopped');
     const target = this.recoveryNode(sid);
     if (target !== undefined && (await this.takeOver(sid, status, config, target))) return;
     // The node is fenced, so the guest is stopped and no agent has to confirm that.

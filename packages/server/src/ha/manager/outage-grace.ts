@@ -35,8 +35,10 @@ export class OutageGrace {
   private lostSince: number | undefined = Number.NEGATIVE_INFINITY;
   /** Nodes that have not responded since the quorum returned, each with the start of its wait. */
   private readonly awaited = new Map<string, WaitStart>();
-  /** Nodes that are offline for any reason, or have resigned. */
+  /** Nodes that are offline for any reason. */
   private readonly offline = new Map<string, WaitStart>();
+  /** Services that a resigned node has released. Each has its own wait, because it may have run long after the resignation. */
+  private readonly released = new Map<string, { readonly node: string; start: WaitStart }>();
   private outageEndedAt = Number.NEGATIVE_INFINITY;
   private hadFenceGrace = false;
 
@@ -66,8 +68,12 @@ export class OutageGrace {
     if (hasFenceGrace && !this.hadFenceGrace) restartWaits((node) => !this.awaited.has(node));
     this.hadFenceGrace = hasFenceGrace;
     for (const { name, online } of nodes)
-      if (online && !env.resignationOf?.(name)) this.offline.delete(name);
+      if (online) this.offline.delete(name);
       else if (!this.offline.has(name)) this.offline.set(name, this.startedAgo(0));
+    for (const [sid, { node }] of this.released) {
+      const isTakenBack = !this.offline.has(node) && !env.isReleased?.(sid, node);
+      if (isTakenBack || env.configuration().services.get(sid)?.node !== node) this.released.delete(sid);
+    }
     this.forgetReturnedNodes();
   }
 
@@ -115,19 +121,20 @@ export class OutageGrace {
   end(): void {
     for (const node of this.awaited.keys()) this.setWaited(node, endedSeconds);
     for (const node of this.offline.keys()) this.offline.set(node, this.startedAgo(endedSeconds));
+    for (const release of this.released.values()) release.start = this.startedAgo(endedSeconds);
     this.env.endFenceGrace?.();
   }
 
   /** Returns the date until which the service waits for `node`, or undefined if it may be recovered now. */
   waitsUntil(sid: string, node: string): number | undefined {
     const { env, graceSeconds } = this;
-    const isReplicated = env.nodes().some(({ name }) => env.replicaAge?.(sid, name) !== undefined);
+    const isReplicated = this.isReplicated(sid);
     const { coldStartWait = defaultColdStartWaitSeconds, replicaWait = defaultReplicaWaitSeconds } =
       env.configuration();
     const losesWrites = isReplicated && !env.hasLeftCleanly(node);
     const ends = [
       this.endOf(this.awaited.get(node), isReplicated ? Math.max(graceSeconds, coldStartWait) : graceSeconds),
-      losesWrites && !this.isEnded(node) ? this.endOf(this.offline.get(node), replicaWait) : undefined,
+      losesWrites && !this.isEnded(node) ? this.endOf(this.lossOf(sid, node), replicaWait) : undefined,
     ].filter((date) => date !== undefined);
     if (ends.length > 0) return Math.max(...ends);
     return env.isReleased?.(sid, node) ? undefined : this.fenceWaitsUntil(node);
@@ -138,6 +145,17 @@ export class OutageGrace {
     const { env } = this;
     const seconds = env.isFenced(node) ? 0 : (env.fenceGrace?.() ?? 0);
     return seconds > 0 ? env.date() + seconds : undefined;
+  }
+
+  isReplicated(sid: string): boolean {
+    return this.env.nodes().some(({ name }) => this.env.replicaAge?.(sid, name) !== undefined);
+  }
+
+  /** Returns since when the service has been without its node. */
+  private lossOf(sid: string, node: string): WaitStart | undefined {
+    if (!this.released.has(sid) && this.env.isReleased?.(sid, node))
+      this.released.set(sid, { node, start: this.startedAgo(0) });
+    return this.released.get(sid)?.start ?? this.offline.get(node);
   }
 
   private isEnded(node: string): boolean {

@@ -197,6 +197,29 @@ it('recovers each guest of a node with a dead disk when it has stopped', async (
   expect(killed).toEqual([]);
 });
 
+it.each([
+  ['stops', ({ world }: Simulation) => world.stop('vm:101', 'node2')],
+  ['loses its node', (simulation: Simulation) => execute(simulation, 'power node2 off')],
+])('waits for a replicated guest that %s long after the disk has died', async (_title, fail) => {
+  const { simulation, run, trial } = await cluster();
+  trial.killDisk('node2');
+  await run(200);
+  await run(5, 'crm node1 recover-now');
+  fail(simulation);
+  expect(await run(50)).toMatch(/ -$/);
+  expect(await run(30)).toMatch(/ node[13]$/);
+});
+
+it('leaves a stopped guest with its newest data on a fenced node until it is to start', async () => {
+  const { simulation, run, trial } = await cluster();
+  await run(20, 'service vm:101 stopped');
+  await trial.fence('node2', 'node1');
+  await run(100);
+  const status = simulation.world.documents.managerStatus?.value.service_status['vm:101'];
+  expect(status).toMatchObject({ node: 'node2', state: 'stopped' });
+  expect(await run(80, 'service vm:101 started')).toBe('node1 node3');
+});
+
 it('replaces a manager whose disk has died, and gives its node no guests', async () => {
   const { simulation, run, trial } = await cluster({ replicaWait: 0 });
   expect(simulation.world.managerLock?.node).toBe('node1');
