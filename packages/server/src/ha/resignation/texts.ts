@@ -11,7 +11,7 @@ export const resignationAdvice = (node: string, cause: ResignationCause): AnyTex
   cause === 'disk'
     ? msg(
         'ha.diskFailedAdvice',
-      )`HA leaves the guests that still run there alone, and recovers the others. Save their work, then run '${`ha-manager fence ${node}`}' to restart them on other nodes, and replace the disk.`
+      )`HA leaves the guests that still run there alone, and recovers the others. Save their work, then run '${`ha-manager fence ${node}`}' to restart them on other nodes, and replace the disk. A replicated guest loses what it has written since its last replication, so copy that elsewhere first.`
     : msg(
         'ha.fencedByUserAdvice',
       )`HA recovers its guests on other nodes. Reboot the node to use it for HA guests again.`;
