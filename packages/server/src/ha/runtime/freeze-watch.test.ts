@@ -86,3 +86,10 @@ test('does not say that guests continue if they were started again after a reset
   await see('alive', 0, 0);
   expect(messages()[1]).toMatch(/frozen for 20 s.*stopped on this node: vm:100, ct:200/s);
 });
+
+test('does not say that guests continue if they only shut down with their node', async () => {
+  const { see, messages } = await node();
+  await see('frozen', 10, 30);
+  await see('stopping', 10, 30);
+  expect(messages()[1]).toContain('stopped on this node: vm:100, ct:200');
+});

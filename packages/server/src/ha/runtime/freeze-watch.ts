@@ -71,7 +71,7 @@ export class FreezeWatch {
     const isFrozen = guard?.phase === 'frozen';
     this.checksSinceFrozen = isFrozen ? 0 : this.checksSinceFrozen + 1;
     if (guard?.frozenAt && guard.frozenUntil) await this.follow(guard.frozenAt, guard.frozenUntil, isFrozen);
-    if (this.checksSinceFrozen >= checksUntilOver) await this.conclude(guard?.frozenAt);
+    if (this.checksSinceFrozen >= checksUntilOver) await this.conclude(guard);
   }
 
   private load(): void {
@@ -92,7 +92,7 @@ export class FreezeWatch {
       known && known.phase !== 'over' && start - known.start - known.seconds < maxAdoptionSeconds;
     if (known && (known.id === id || isAdopted))
       return this.save({ ...known, id, phase, seconds: secondsSince(known.start) });
-    await this.conclude(id);
+    await this.conclude();
     const freeze: Freeze = {
       id,
       start,
@@ -103,12 +103,12 @@ export class FreezeWatch {
     await Promise.all([this.save(freeze), isFrozen && this.reportStart(freeze)]);
   }
 
-  /** `latestId` is the guard's `frozenAt`. It is 0 after a reboot, which no frozen guest survives. */
-  private async conclude(latestId: number | undefined): Promise<void> {
+  private async conclude(guard?: GuardStatus): Promise<void> {
     const { freeze } = this;
     if (!freeze || freeze.phase === 'over') return;
-    const isRestarted = latestId === 0;
-    const running = isRestarted ? [] : this.parts.runningGuests();
+    // No frozen guest survives a reboot, after which `frozenAt` is 0. In phase `stopping`, guests run only to shut down.
+    const hasEndedAll = guard?.frozenAt === 0 || guard?.phase === 'stopping';
+    const running = hasEndedAll ? [] : this.parts.runningGuests();
     const guests = freeze.guests.filter((sid) => running.includes(sid));
     await Promise.all([this.save({ ...freeze, guests, phase: 'over' }), this.reportEnd(freeze, guests)]);
   }
