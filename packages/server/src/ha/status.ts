@@ -137,6 +137,8 @@ export interface NodeReadiness {
   readonly texts?: TextsByProperty;
   /** The running HA guests that cannot be frozen, by VMID. Absent on earlier releases, which freeze none. */
   readonly unfreezable?: Readonly<Record<string, FenceMethod>>;
+  /** Set if a running HA guest has the method `hold`. The node resets if it has to give that guest up. */
+  readonly hasGuestsOnNfs?: true;
   /** Additional failover time of this node's guests due to ext4's multiple-mount protection, in seconds by VMID. */
   readonly recoveryDelays?: Readonly<Record<string, number>>;
   /** Total memory in bytes. */

@@ -32,7 +32,21 @@ test('repeats the order until the node confirms it, and then removes it', async 
   expect(fences.cancelFenceOrder).toHaveBeenCalledWith('pve3');
 });
 
+const withoutPve2 = (readiness: object) =>
+  cluster({
+    nodes: () => ['pve1', 'pve2', 'pve3'].map((name) => ({ name, online: name !== 'pve2' })),
+    agentStatus: () => ({ readiness }),
+  });
+
+test('fences a node that the quorum needs if the node does not reset', async () => {
+  const { services, fences } = withoutPve2({ unfreezable: { 100: 'kill' } });
+  await fenceNode(services, 'pve3');
+  expect(fences.orderFence).toHaveBeenCalled();
+});
+
 test.each([
+  ['no quorum without this node', withoutPve2({ unfreezable: { 100: 'reset' } })],
+  ['no quorum without this node', withoutPve2({ hasGuestsOnNfs: true })],
   ['no quorum', cluster({ hasQuorum: () => false })],
   ['No other node', cluster({ nodes: () => [{ name: 'pve3', online: true }] })],
   ['earlier release', cluster({}, ['ha-freeze'])],

@@ -28,7 +28,8 @@ function obstacle(services: HaServices, node: string): AnyText | undefined {
     return msg(
       'ha.fenceNoHeartbeats',
     )`It sends no heartbeats, so it has no protected guests, or HA fences it by itself. 'ha-manager status' shows what its guests wait for`;
-  const mayReset = Object.values(env.agentStatus(node)?.readiness?.unfreezable ?? {}).includes('reset');
+  const { unfreezable = {}, hasGuestsOnNfs } = env.agentStatus(node)?.readiness ?? {};
+  const mayReset = hasGuestsOnNfs || Object.values(unfreezable).includes('reset');
   if (mayReset && !isQuorum(others.map(({ name }) => name)))
     return msg('ha.noQuorumLeft')`The other nodes have no quorum without this node`;
   return undefined;

@@ -362,6 +362,7 @@ export class ClusterEnv implements Env {
   readiness = (): NodeReadiness => ({
     ...this.probe.current(this.protection.blockingReason),
     unfreezable: this.guardHost.unfreezable,
+    ...(this.guardHost.hasGuestsOnNfs ? { hasGuestsOnNfs: true } : {}),
   });
 
   writeAgentStatus = (status: AgentStatus): Promise<boolean> =>

@@ -33,6 +33,8 @@ export class LocalGuardHost implements GuardHost {
   readonly node: string;
   /** The HA guests that run here and cannot be frozen, by VMID. */
   unfreezable: Readonly<Record<string, FenceMethod>> = {};
+  /** Whether an HA guest with the method `hold` runs here. */
+  hasGuestsOnNfs = false;
   private isAccepted = false;
 
   constructor(private readonly services: HaRuntimeServices) {
@@ -128,6 +130,7 @@ export class LocalGuardHost implements GuardHost {
     this.unfreezable = Object.fromEntries(
       [...methods].filter(([vmid, method]) => running.has(vmid) && (method === 'kill' || method === 'reset')),
     );
+    this.hasGuestsOnNfs = [...running].some((vmid) => methods.get(vmid) === 'hold');
     await setGuardedGuests(
       services.paths,
       methods,
