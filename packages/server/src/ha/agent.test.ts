@@ -39,6 +39,7 @@ function agentOf(
     isGuarded: () => facts.guarded,
     isLocked: () => facts.backedUp === true,
     startObstacle,
+    reliesOnStorageFence: (sid: string) => sid === 'ct:200',
     epoch: () => 1,
     begin,
     outcome: () => facts.outcome ?? 'running',
@@ -145,4 +146,27 @@ test('reads no config for services that wait for a free worker', async () => {
   expect(begin).toHaveBeenCalledTimes(4);
   expect(startObstacle).toHaveBeenCalledTimes(4);
   expect(configuration).toHaveBeenCalledTimes(4);
+});
+
+test.each([
+  ['done', 0],
+  ['failed', 1],
+])('confirms the stop of a recovered guest only after its storage fence is %s', async (outcome, code) => {
+  const facts = { guarded: false, running: false, outcome: 'running' };
+  const recovered = (uid: string) => ({ node: 'pve1', state: 'request_stop', uid, unstarted_epoch: 1 });
+  const services = { 'ct:200': recovered('ceph'), 'ct:201': recovered('nfs') };
+  const { agent, begin, writeAgentStatus } = agentOf(facts, services);
+  const expectResults = (results: object) =>
+    expect(writeAgentStatus).toHaveBeenLastCalledWith(expect.objectContaining({ results }));
+  const nfs = { sid: 'ct:201', state: 'request_stop', exit_code: 0 };
+  await agent.round();
+  // The fence begins a new epoch, so the manager removes the field before the fence has ended.
+  Object.assign(services['ct:200'], { unstarted_epoch: undefined });
+  await agent.round();
+  expect(begin).toHaveBeenCalledExactlyOnceWith(expect.objectContaining({ sid: 'ct:200', isFence: true }));
+  expectResults({ nfs });
+  facts.outcome = outcome;
+  await agent.round();
+  await agent.round();
+  expectResults({ nfs, ceph: { sid: 'ct:200', state: 'request_stop', exit_code: code } });
 });

@@ -43,6 +43,7 @@ interface Order {
   /** ID of the running operation, which may have been started for an earlier order. */
   work?: string;
   kind?: Work['kind'];
+  isFence?: boolean | undefined;
   /** Timeout that the running stop operation was started with. */
   timeout?: number | undefined;
   /** Number of failed starts since the service last ran. */
@@ -243,7 +244,7 @@ export class Agent {
     const { node: owner = env.node } = env.configuration().services.get(sid) ?? {};
     if (owner !== env.node && (env.isRunning(sid) || order.work !== undefined)) return;
     if (!env.isRunning(sid)) {
-      if (status.state === 'request_stop') this.finish(sid, status, exit.done);
+      if (status.state === 'request_stop') this.confirmStop(sid, status, order, outcome);
       return;
     }
     const isOrdered = status.state === 'request_stop';
@@ -259,6 +260,22 @@ export class Agent {
       ...(timeout === undefined ? {} : { timeout }),
     } as const;
     this.begin(order, work, `stopping service ${sid}`);
+  }
+
+  /**
+   * A guest that was taken over is stopped only once its old instance cannot write any more. No HA start does that for
+   * a guest that stays stopped, and the user may roll it back, remove it or start it without HA.
+   */
+  private confirmStop(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
+    const { env } = this;
+    if (order.isFence && (order.work !== undefined || this.results.has(status.uid))) return;
+    if (order.isFence && outcome !== 'stale')
+      return this.finish(sid, status, outcome === 'failed' ? exit.failed : exit.done);
+    const needsFence =
+      status.unstarted_epoch !== undefined && env.ending() === undefined && env.reliesOnStorageFence?.(sid);
+    if (!needsFence) return this.finish(sid, status, exit.done);
+    const work = { kind: 'stop', ...this.commonWorkFields(sid), isFence: true } as const;
+    if (this.state === 'active') this.begin(order, work, `fencing the disks of service ${sid}`);
   }
 
   private move(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
@@ -313,6 +330,7 @@ export class Agent {
     order.lostQuorum = false;
     order.work = work.id;
     order.kind = work.kind;
+    order.isFence = work.kind === 'stop' && work.isFence;
     order.timeout = work.kind === 'stop' ? work.timeout : undefined;
     order.deadline = work.kind === 'start' ? this.env.now() + work.timeout : undefined;
     this.env.begin(work);

@@ -56,6 +56,8 @@ export interface CommonEnv {
    * that is not active yet. Simulated nodes have no such obstacles.
    */
   startObstacle?(sid: Sid): AnyText | undefined;
+  /** Returns whether only a storage can reject the writes that a failed node has queued for a guest of this node. */
+  reliesOnStorageFence?(sid: Sid): boolean;
   /** Returns why a node that is online starts no HA guest any more. Undefined for a node that works. */
   resignationOf?(node: string): ResignationCause | undefined;
   log(level: 'info' | 'warning' | 'error', text: string): void;
@@ -231,7 +233,8 @@ export type Ending = 'daemon' | 'reboot' | 'poweroff' | 'cluster' | 'failover';
 
 export type Work = { readonly id: string; readonly sid: Sid; readonly epoch: number } & (
   | { readonly kind: 'start'; readonly timeout: number }
-  | { readonly kind: 'stop'; readonly timeout?: number }
+  /** With `isFence`, the guest does not run here, and its old instance on a failed node is locked out of the disks. */
+  | { readonly kind: 'stop'; readonly timeout?: number; readonly isFence?: boolean }
   | { readonly kind: 'migrate'; readonly target: string; readonly online: boolean }
 );
 

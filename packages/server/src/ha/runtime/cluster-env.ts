@@ -38,6 +38,7 @@ import { resignationText } from '../resignation/texts.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from '../status.ts';
 import { AgentLiveness } from './agent-liveness.ts';
 import { failureEvent, type NodeFailure } from './failure-report.ts';
+import { hasFencedStorage } from './fence-method.ts';
 import { LocalGuardHost } from './guard-host.ts';
 import { GuestActions } from './guest-actions.ts';
 import { Protection } from './protection.ts';
@@ -340,6 +341,8 @@ export class ClusterEnv implements Env {
     const owner = guestOwner(this.services.store, vmidOf(sid))?.node;
     return owner && startObstacle(this.services, vmidOf(sid), this.target(owner));
   }
+
+  reliesOnStorageFence = (sid: Sid): boolean => hasFencedStorage(this.services, vmidOf(sid));
 
   replicaAge(sid: Sid, node: string): number | undefined {
     const ageMs = replicaAge(this.services.store, vmidOf(sid), node, []);

@@ -13,6 +13,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { attachedElsewhereLookup } from '../../guests/core/snapshots/shared-disks.ts';
+import { reliesOnStorageFence } from '../../guests/core/storage-fencing.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
@@ -109,6 +110,18 @@ export function fenceMethod(
   } catch {
     // The guest has a host disk, or its config or a storage cannot be read.
     return 'reset';
+  }
+}
+
+/** Returns whether a failed node may have only frozen the guest, and left it to the storage to reject its writes. */
+export function hasFencedStorage(services: Services, vmid: number): boolean {
+  try {
+    return loadGuest(services, vmid)
+      .disks()
+      .some((disk) => reliesOnStorageFence(storageOf(services, disk)));
+  } catch {
+    // A guest whose config or storages cannot be read has the method `reset`.
+    return false;
   }
 }
 

@@ -8,7 +8,7 @@ import { nodeReplicationRun } from '@ryokan/api/methods/migration/replication.ts
 import { taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
-import { epochOf } from '../../guests/core/ha-start.ts';
+import { epochOf, fenceBeforeStart } from '../../guests/core/ha-start.ts';
 import { guestDriver, isGuestRunning } from '../../guests/drivers.ts';
 import { powerMethods } from '../../guests/power-methods.ts';
 import { ownShutdownTimeout } from '../../guests/startup-order.ts';
@@ -65,7 +65,7 @@ export class GuestActions {
     // The start task checks the owner and epoch again in its own transaction (guests/core/ha-start.ts).
     if (!this.isOurs(work) || epochOf(store, vmid) !== work.epoch) return 'stale';
     if (work.kind === 'start') return this.start(vmid, work.timeout);
-    if (work.kind === 'stop') return this.stop(vmid, work.timeout);
+    if (work.kind === 'stop') return work.isFence ? this.fence(vmid) : this.stop(vmid, work.timeout);
     return this.move(vmid, work.target, work.online);
   }
 
@@ -82,6 +82,17 @@ export class GuestActions {
     };
     const timer = setTimeout(abort, timeoutSeconds * 1000).unref();
     return this.waitForTask(upid).finally(() => clearTimeout(timer));
+  }
+
+  private async fence(vmid: number): Promise<Outcome> {
+    const { services } = this;
+    const { type, config } = guestDriver(services, vmid);
+    const { signal } = new AbortController();
+    await guestLock(services, type, vmid, { signal, lockTimeoutMs }, async () => {
+      // A start that held the lock has fenced the disks itself, and its own client must not be locked out.
+      if (!isGuestRunning(services.paths, vmid)) await fenceBeforeStart(services, config, vmid);
+    });
+    return 'done';
   }
 
   private async stop(vmid: number, timeout: number | undefined): Promise<Outcome> {
