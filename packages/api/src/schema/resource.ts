@@ -52,6 +52,7 @@ export const Resource = Type.Object({
   memhost: Optional(Bytes()),
   disk: Optional(Bytes()),
   maxdisk: Optional(Bytes()),
+  avail: Optional(Bytes('Space that a storage has left for new data.')),
   diskread: Optional(Bytes()),
   diskwrite: Optional(Bytes()),
   netin: Optional(Bytes()),

@@ -272,6 +272,7 @@ export class ResourceTable {
         shared: summary.shared ? 1 : 0,
         disk: summary.used,
         maxdisk: summary.total,
+        avail: summary.available,
       });
     }
   }

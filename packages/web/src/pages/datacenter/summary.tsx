@@ -53,8 +53,7 @@ function TotalsStrip({ totals }: { totals: Totals }) {
   const format = useFormat();
   const { guests, cpu, memory, storage } = totals;
   const share = (usage: Usage) => usage.used / usage.total;
-  const bytes = (usage: Usage) =>
-    t('summary.free', { free: format.bytes(Math.max(0, usage.total - usage.used)) });
+  const free = (bytes: number) => t('summary.free', { free: format.bytes(Math.max(0, bytes)) });
   const states = [
     [guests.running, 'good'],
     [guests.paused + guests.troubled, 'warn'],
@@ -82,13 +81,18 @@ function TotalsStrip({ totals }: { totals: Totals }) {
         />
       ) : null}
       {memory.total > 0 ? (
-        <UsageFigure label={t('column.memory')} share={share(memory)} detail={bytes(memory)} warnAt={0.95} />
+        <UsageFigure
+          label={t('column.memory')}
+          share={share(memory)}
+          detail={free(memory.total - memory.used)}
+          warnAt={0.95}
+        />
       ) : null}
       {storage.total > 0 ? (
         <UsageFigure
           label={t('column.storage')}
           share={share(storage)}
-          detail={bytes(storage)}
+          detail={free(storage.free)}
           warnAt={0.9}
         />
       ) : null}

@@ -56,6 +56,10 @@ describe('totalsOf', () => {
     expect(totals.nodes).toEqual({ online: 1, offline: 1 });
     expect(totals.cpu).toEqual({ used: 4, total: 8 });
     expect(totals.memory).toEqual({ used: 4, total: 16 });
-    expect(totals.storage).toEqual({ used: 15, total: 150 });
+    expect(totals.storage).toEqual({ used: 15, total: 150, free: 135 });
+  });
+  it('does not count the reserve of a file system as free', () => {
+    const storage = { id: 'storage/a/local', type: 'storage', disk: 10, maxdisk: 100, avail: 60 } as const;
+    expect(totalsOf([storage]).storage.free).toBe(60);
   });
 });

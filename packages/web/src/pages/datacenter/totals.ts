@@ -15,7 +15,7 @@ export interface Totals {
   /** Usage and capacity. `cpu` is in number of CPUs, `memory` and `storage` are in bytes. */
   readonly cpu: { readonly used: number; readonly total: number };
   readonly memory: { readonly used: number; readonly total: number };
-  readonly storage: { readonly used: number; readonly total: number };
+  readonly storage: { readonly used: number; readonly total: number; readonly free: number };
 }
 
 /** Sums up the resource list. A shared storage is listed once per node but counted only once. */
@@ -53,6 +53,8 @@ export function totalsOf(rows: readonly Resource[]): Totals {
     storage: {
       used: sum(storages.values(), (row) => row.disk),
       total: sum(storages.values(), (row) => row.maxdisk),
+      // Reserves and quotas make this less than the difference. Nodes of earlier releases do not report it.
+      free: sum(storages.values(), ({ avail, maxdisk = 0, disk = 0 }) => avail ?? maxdisk - disk),
     },
   };
 }
