@@ -9,6 +9,8 @@ import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { makePublicFolders } from '../../host/files.ts';
+import { storageTimeoutFactor } from '../../util/slowdown.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import { type Mapping, type MappingTarget, readMappings } from '../tools/rbd-sysfs.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 import type { ImageClients } from './rbd-clients.ts';
@@ -21,6 +23,9 @@ export interface MappedPool {
   /** Queries the cluster for its fsid. */
   clusterId(): Promise<string>;
 }
+
+/** After an outage, the kernel pauses for up to 15 s before it reconnects (MAX_DELAY_INTERVAL in libceph). */
+const reconnectTimeoutMs = 30_000;
 
 const isRecordable = ({ hasOwnClient, snapshotId }: Mapping): boolean =>
   hasOwnClient && snapshotId === undefined;
@@ -54,9 +59,7 @@ export class KernelMappings {
       );
     const link = this.path(name);
     const present = await find();
-    const isUsable = present !== undefined && (await this.isConnected(present));
-    if (!isUsable) {
-      if (present) await this.unmapDevice(present);
+    if (!present || !(await this.keepIfConnected(present))) {
       await rm(link, { force: true });
       // A fence blocklists a whole client, so each image needs its own.
       await this.ceph.rbd(['map', this.specOf(name), '--options', 'noshare']);
@@ -79,10 +82,24 @@ export class KernelMappings {
     await grantDeviceToGuestUser(link);
   }
 
-  /** A mapping that another node has fenced remains in the kernel, and fails all I/O. Snapshots have no watch. */
-  private async isConnected({ name, snapshotId, address }: Mapping): Promise<boolean> {
-    if (snapshotId !== undefined) return true;
-    return (await this.ceph.clients.watchers(name)).some((watcher) => watcher.address === address);
+  /**
+   * Returns true if the mapping has a watch, and otherwise unmaps it. A mapping that another node has fenced remains in
+   * the kernel and fails all I/O. An open one cannot be unmapped, but may only have lost its watch in an outage.
+   */
+  private async keepIfConnected(mapping: Mapping): Promise<boolean> {
+    // Snapshots have no watch.
+    if (mapping.snapshotId !== undefined) return true;
+    const isConnected = async () =>
+      (await this.ceph.clients.watchers(mapping.name)).some(({ address }) => address === mapping.address);
+    if (await isConnected()) return true;
+    try {
+      await this.unmapDevice(mapping);
+      return false;
+    } catch (error) {
+      const timeoutMs = reconnectTimeoutMs * storageTimeoutFactor();
+      if (await waitUntil(isConnected, { intervalMs: 1000, timeoutMs })) return true;
+      throw error;
+    }
   }
 
   private async unmapDevice(mapping: Mapping): Promise<void> {

@@ -10,6 +10,8 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { tpmStatePath } from '../../guests/qemu/resources/tpm.ts';
 import { testServices } from '../../node/testing/services.ts';
+import * as slowdown from '../../util/slowdown.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import type { StorageDriver } from '../driver.ts';
 import { unfenceableImages } from '../tools/rbd-sysfs.ts';
 import { createRbdDriver } from './rbd.ts';
@@ -58,6 +60,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   vi.unstubAllEnvs();
+  vi.restoreAllMocks();
   await rm(root, { recursive: true });
 });
 
@@ -263,6 +266,22 @@ it('replaces a mapping that another node has fenced', async () => {
   expect(mapped()).toEqual([0]);
   expect(await records()).toHaveLength(1);
   expect(await records()).not.toEqual(before);
+});
+
+it('waits for an open mapping to regain its watch, and rejects it if it does not', async () => {
+  const driver = await driverOf('aaaa');
+  await writeFile(join(root, 'dev', await deviceOf(driver)), 'open');
+  await writeFile(join(root, 'status'), '{"watchers":[]}');
+  const reconnect = async () => {
+    await waitUntil(async () => /^unmap /m.test(await calls()), { intervalMs: 20 });
+    await rm(join(root, 'status'));
+  };
+  const [device] = await Promise.all([deviceOf(driver), reconnect()]);
+  expect([device, mapped()]).toEqual(['rbd0', [0]]);
+  await rm(attribute('watch'));
+  // The first timeout is that of the command, and the second that of the wait.
+  vi.spyOn(slowdown, 'storageTimeoutFactor').mockReturnValueOnce(1).mockReturnValue(0);
+  await expect(deviceOf(driver)).rejects.toThrow(/in use/);
 });
 
 it('uses a mapping of an earlier release without recording its shared client', async () => {
