@@ -12,6 +12,8 @@ const recountMs = 5000;
 
 interface LunState {
   readonly devices: Set<string>;
+  /** Paths that the kernel considers usable, but that failed the last check. */
+  failing: readonly string[];
   /** How often the array lists this node's key. Paths of earlier boots can be among them. */
   keyCount: number;
   countedAt: number;
@@ -26,7 +28,12 @@ export class RegisteredPaths {
 
   /** Returns the usable paths of the LUN that are not registered. Starts no program while nothing changes. */
   async findUnregistered(lun: SanDevice, key: string): Promise<ReservationPath[]> {
-    const state = this.luns.get(lun.wwid) ?? { devices: new Set(), keyCount: 0, countedAt: -recountMs };
+    const state = this.luns.get(lun.wwid) ?? {
+      devices: new Set(),
+      failing: [],
+      keyCount: 0,
+      countedAt: -recountMs,
+    };
     this.luns.set(lun.wwid, state);
     const paths = usablePathsOf(lun);
     // A path may return as a new session, which the array does not know.
@@ -37,11 +44,19 @@ export class RegisteredPaths {
       Object.assign(state, { keyCount: count, countedAt: performance.now() });
     }
     const missing: ReservationPath[] = [];
+    const failures = new Map<string, unknown>();
     for (const path of paths.filter(({ device }) => !state.devices.has(device))) {
-      if (await path.isRegistered(key)) state.devices.add(path.device);
-      else missing.push(path);
+      try {
+        if (await path.isRegistered(key)) state.devices.add(path.device);
+        else missing.push(path);
+      } catch (error) {
+        // multipathd does not use such a path either, so it must not keep the others from being registered.
+        failures.set(path.device, error);
+      }
     }
+    state.failing = [...failures.keys()];
     await this.publish();
+    if (failures.size > 0 && failures.size === paths.length) throw [...failures.values()][0];
     return missing;
   }
 
@@ -58,8 +73,8 @@ export class RegisteredPaths {
 
   private async publish(): Promise<void> {
     const file = registeredPathsFile(this.dataFolder);
-    const lines = [...this.luns].flatMap(([wwid, { devices }]) =>
-      [...devices].map((one) => `${wwid} ${one}\n`),
+    const lines = [...this.luns].flatMap(([wwid, { devices, failing }]) =>
+      [...devices, ...(devices.size > 0 ? failing : [])].map((one) => `${wwid} ${one}\n`),
     );
     if ((readTextIfPresent(file) ?? '') !== lines.join('')) await writeFileAtomic(file, lines.join(''));
   }

@@ -68,7 +68,7 @@ export async function onAnyPath<T>(lun: SanDevice | undefined, work: (path: Rese
   throw failure;
 }
 
-/** The daemon lists the paths that it has registered in this file, as lines of `WWID DEVICE`. */
+/** The daemon lists the registered paths of each LUN, and its failing ones, in this file as lines of `WWID DEVICE`. */
 export const registeredPathsFile = (dataFolder: string): string => join(dataFolder, 'run/registered-paths');
 
 export const readRegisteredPaths = (dataFolder: string): string[] =>
