@@ -8,10 +8,16 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
-import { fenceVolume, usersOfVolume, usesReservations } from '../../storage/san/reservations.ts';
+import { ownerOf } from '../../storage/images/volume-ids.ts';
+import {
+  fenceVolume,
+  type LockoutPolicy,
+  usersOfVolume,
+  usesReservations,
+} from '../../storage/san/reservations.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
-import { readGuest } from './guest-store.ts';
+import { guestOwner, readGuest } from './guest-store.ts';
 import { attachedVolumesIn } from './owned-volumes.ts';
 import { isAttachedElsewhere } from './snapshots/shared-disks.ts';
 
@@ -65,7 +71,7 @@ async function attemptFences(
       return () =>
         storage
           .driver(storageId)
-          .then(() => fenceVolume(services, volid, (node) => keepsItsLuns(services, node)))
+          .then(() => fenceVolume(services, volid, lockoutPolicy(services)))
           .catch((error: unknown) => void failures.push(lunNotFencedError(volid, error)));
     const driver = await storage.driver(storageId);
     if (!driver.seize || isAttachedElsewhere(services, vmid, volid)) return undefined;
@@ -79,10 +85,18 @@ async function attemptFences(
   return failures;
 }
 
-/** Returns whether the node must not be locked out, because it is online and no administrator has fenced it. */
-export function keepsItsLuns({ store }: Pick<GuestServices, 'store'>, node: string): boolean {
-  const { node_status: states, resigned } = catalog.haManagerStatus.read(store) ?? {};
-  return (states?.[node] === 'online' || states?.[node] === 'maintenance') && resigned?.[node] !== 'fenced';
+/** A node that has resigned stays online, but may have no daemon that could withdraw a volume. */
+export function lockoutPolicy({ store }: Pick<GuestServices, 'store'>): LockoutPolicy {
+  const status = () => catalog.haManagerStatus.read(store);
+  return {
+    isOnline: (node) => ['online', 'maintenance'].includes(status()?.node_status?.[node] ?? ''),
+    hasGivenUp(node, volumes) {
+      const cause = status()?.resigned?.[node];
+      // Guests continue on a node whose system disk has failed, and must keep their LUN.
+      if (cause === 'disk') return volumes.every((volid) => guestOwner(store, ownerOf(volid))?.node !== node);
+      return cause === 'fenced';
+    },
+  };
 }
 
 const lunNotFencedError = (volid: string, cause: unknown): RyokanError =>

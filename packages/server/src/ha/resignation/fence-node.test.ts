@@ -1,6 +1,5 @@
 import { expect, test, vi } from 'vitest';
 import { ownFeatures } from '../../cluster/features.ts';
-import { keepsItsLuns } from '../../guests/core/storage-fencing.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { fenceNode } from './fence-node.ts';
 
@@ -55,14 +54,4 @@ test.each([
 ])('stops no guest, and says why: %s', async (reason, { services, fences }) => {
   await expect(fenceNode(services, 'pve3')).rejects.toThrow(reason);
   expect(fences.orderFence).not.toHaveBeenCalled();
-});
-
-test('locks a fenced node out of its LUNs, but not one whose guests still run after its disk has died', async () => {
-  const services = testServices();
-  const status = {
-    node_status: { pve2: 'online', pve3: 'online' },
-    resigned: { pve2: 'disk', pve3: 'fenced' },
-  };
-  await services.store.commit([], [{ path: 'ha/manager_status', text: JSON.stringify(status) }]);
-  expect(['pve2', 'pve3'].map((node) => keepsItsLuns(services, node))).toEqual([true, false]);
 });

@@ -28,6 +28,7 @@ test('fails the fence of a volume that a removed node lists on an unreachable LU
   const context = { store: new MemoryStore(), settings: { node: 'pve1' } };
   const text = JSON.stringify({ key: '0x1', luns: { absent: ['san:vm-100-disk-0'] } });
   await context.store.commit([], [{ path: 'san-registrations/pve2', text }]);
-  await expect(fenceVolume(context, 'san:vm-100-disk-0', () => false)).rejects.toThrow('no path');
-  await fenceVolume(context, 'san:vm-101-disk-0', () => false);
+  const policy = { isOnline: () => false, hasGivenUp: () => false };
+  await expect(fenceVolume(context, 'san:vm-100-disk-0', policy)).rejects.toThrow('no path');
+  await fenceVolume(context, 'san:vm-101-disk-0', policy);
 });

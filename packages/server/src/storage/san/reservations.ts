@@ -96,28 +96,32 @@ export const usersOfVolume = ({ store, settings }: Pick<SanContext, 'store' | 's
   allRegistrations(store).flatMap(([node, { key, luns }]) =>
     Object.keys(luns)
       .filter((wwid) => node !== settings.node && luns[wwid]?.includes(volid))
-      .map((wwid) => ({ node, key, wwid })),
+      .map((wwid) => ({ node, key, wwid, volumes: luns[wwid] ?? [] })),
   );
 
-/**
- * Makes sure that no other node can still write to a volume. A node that `isOnline` withdraws the volume itself, because
- * its other guests would lose the LUN too. Any other node is locked out.
- */
+export interface LockoutPolicy {
+  /** Returns whether the node gets time to withdraw a volume itself. */
+  isOnline(node: string): boolean;
+  /** Returns whether a node that is online may lose the LUN on which it lists `volumes`. */
+  hasGivenUp(node: string, volumes: readonly string[]): boolean;
+}
+
+/** Makes sure that no other node can still write to a volume. A lockout takes the LUN from the node's other guests too. */
 export async function fenceVolume(
   { store, settings }: Pick<SanContext, 'store' | 'settings'>,
   volid: string,
-  isOnline: (node: string) => boolean,
+  { isOnline, hasGivenUp }: LockoutPolicy,
 ): Promise<void> {
   const users = () => usersOfVolume({ store, settings }, volid);
   const timeoutMs = withdrawalTimeoutMs * storageTimeoutFactor();
   await waitUntil(() => !users().some(({ node }) => isOnline(node)), { intervalMs: 100, timeoutMs });
-  for (const { node, key, wwid } of users()) {
-    if (isOnline(node))
+  for (const { node, key, wwid, volumes } of users()) {
+    if (isOnline(node) && !hasGivenUp(node, volumes))
       throw new RyokanError(
         'state',
         msg(
           'san.volumeStillOpen',
-        )`Node '${node}' still has the volume open. Restore its paths, or reboot it.`,
+        )`Node '${node}' still has the volume open. Restore its paths, reboot it, or run '${`ha-manager fence ${node}`}'.`,
       );
     const lun = readSanDevices().find((candidate) => candidate.wwid === wwid);
     await onAnyPath(lun, (path) => lockOut(path, keyOf(settings.node), key, node));
