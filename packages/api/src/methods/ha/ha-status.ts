@@ -135,6 +135,7 @@ export const haRecoverNow = defineMethod({
 export const haFence = defineMethod({
   id: 'ha.fence',
   verb: 'POST',
+  dryRun: 'documents',
   path: '/cluster/ha/status/fence',
   description:
     'Fences a node that still sends heartbeats but cannot work. Its HA guests are stopped without a shutdown and recovered on other nodes. The node may reset, and runs no HA guests until it has rebooted.',

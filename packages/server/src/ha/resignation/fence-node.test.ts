@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { ownFeatures } from '../../cluster/features.ts';
+import { runDryRun, withDryRunSupport } from '../../config-store/dry-run.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { fenceNode } from './fence-node.ts';
 
@@ -29,6 +31,15 @@ test('repeats the order until the node confirms it, and then removes it', async 
   await fenceNode(services, 'pve3');
   expect(fences.orderFence.mock.calls).toEqual([['pve3'], ['pve3']]);
   expect(fences.cancelFenceOrder).toHaveBeenCalledWith('pve3');
+});
+
+test('sends no order in a dry run', async () => {
+  const { services, fences } = cluster();
+  const { effects } = await runDryRun(withDryRunSupport(new MemoryStore()), () =>
+    fenceNode(services, 'pve3'),
+  );
+  expect(effects).toEqual([expect.stringContaining("stops the HA guests of node 'pve3'")]);
+  expect(fences.orderFence).not.toHaveBeenCalled();
 });
 
 const withoutPve2 = (readiness: object) =>

@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { everyNodeHas } from '../../cluster/features.ts';
+import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { currentHaState, type HaServices } from '../cluster-state.ts';
 import { armFirst } from '../request-checks.ts';
@@ -41,6 +42,7 @@ export async function fenceNode(services: HaServices, node: string): Promise<voi
   if (env.isFenced(node) || env.resignationOf(node) === 'fenced') return;
   const reason = obstacle(services, node);
   if (reason) throw refusal(node, reason);
+  if (skipInDryRun(`stops the HA guests of node '${node}', and recovers them on other nodes`)) return;
   const isOffline = () => env.hasQuorum() && env.nodes().some(({ name, online }) => name === node && !online);
   const hasObeyed = async () => {
     if (env.resignationOf(node) === 'fenced' || isOffline()) return true;
