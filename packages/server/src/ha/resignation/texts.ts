@@ -1,4 +1,4 @@
-/** What users are told about a node that has resigned, and so starts no HA guest any more. */
+/** Status and advice messages for a node that has resigned, and so starts no more HA guests. */
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 
