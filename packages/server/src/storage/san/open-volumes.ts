@@ -8,7 +8,7 @@ import { allStorages, type SanContext } from './configured.ts';
 export async function openLogicalVolumes(): Promise<string[]> {
   const args = ['info', '--columns', '--noheadings', '--separator', '/', '--options', 'open,vg_name,lv_name'];
   const { stdout } = await runTool('dmsetup', args, { timeout: 10_000 * storageTimeoutFactor() });
-  return [...stdout.matchAll(/^\s*[1-9]\d*\/(\S+\/\S+)/gm)].map(([, volume = '']) => volume);
+  return [...stdout.matchAll(/^[ \t]*[1-9]\d*\/(\S+\/\S+)/gm)].map(([, volume = '']) => volume);
 }
 
 /** Returns a test for `volumes`. A volume also counts as open if one of its snapshot layers is. */

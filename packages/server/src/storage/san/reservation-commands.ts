@@ -21,7 +21,8 @@ export class ReservationPath {
 
   /** Returns a key once for each path that has registered it, as a hexadecimal number with `0x`. */
   async keys(): Promise<string[]> {
-    return (await this.query('--read-keys')).match(/(?<=^\s+)0x[0-9a-f]+$/gm) ?? [];
+    const lines = (await this.query('--read-keys')).match(/^[ \t]+0x[0-9a-f]+$/gm) ?? [];
+    return lines.map((line) => line.trim());
   }
 
   async reservation(): Promise<'none' | 'registrants' | 'other'> {
