@@ -65,6 +65,7 @@ beforeAll(async () => {
   for (const vmid of [shared, replicated]) await isStarted(vmid, 'pve2');
   await eventually(async () => expect(await service(replicated)).toMatchObject({ protected: 1 }));
   replicatedPids = pidsOf(second, replicated);
+  expect(replicatedPids).not.toEqual([]);
 }, 420_000);
 
 afterEach(() => {

@@ -9,16 +9,15 @@ import { controlGroupName } from '@ryokan/server/host/process/cgroup-name.ts';
 /** The name is read from the node's data folder, whose disk a test may kill. */
 const groupNames = new Map<string, string>();
 
-/** Returns the host's PIDs of a VM on a node that has been started. */
+/** Returns the host's PIDs of a VM on a node. */
 export function pidsOf(node: LabNode, vmid: number): number[] {
   const { v1, v2 } = cgroupMounts();
   const name = groupNames.get(node.data) ?? controlGroupName(dataPaths(node.data), node.name);
-  groupNames.set(node.data, name);
   try {
-    return readFileSync(join(v1.cpu ?? v2?.path ?? '', name, String(vmid), 'cgroup.procs'), 'utf8')
-      .split('\n')
-      .filter(Boolean)
-      .map(Number);
+    const pids = readFileSync(join(v1.cpu ?? v2?.path ?? '', name, String(vmid), 'cgroup.procs'), 'utf8');
+    // A node that has never been started has no name yet, so only one that leads to a cgroup is kept.
+    groupNames.set(node.data, name);
+    return pids.split('\n').filter(Boolean).map(Number);
   } catch {
     return [];
   }
