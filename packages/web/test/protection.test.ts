@@ -114,7 +114,7 @@ test('a restore point on a storage shows its boot test and is restored to the ch
 test('the HA and reboot dialogs say so if their checks could not be run', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/qemu/104/summary');
-    await page.route(/cluster\/ha\/(?:advice|what-if)/, (route) =>
+    await page.route(/cluster\/ha\/advice|quorum-impact/, (route) =>
       route.fulfill({ status: 500, json: { data: null, message: 'no response' } }),
     );
     const warning = page.getByRole('dialog').getByText('could not be checked: no response');
