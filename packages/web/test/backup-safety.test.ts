@@ -156,7 +156,7 @@ test('a shared storage lists its backups again when a task ends on another node'
 test('a node cannot be rebooted before the quorum check has a result', async () => {
   await withServer(20, async (server) => {
     const { page } = await open(server, '/node/pve1/summary');
-    const release = await holdResponses(page, /ha\/what-if/);
+    const release = await holdResponses(page, /quorum-impact/);
     await page.getByRole('button', { name: 'Power' }).click();
     await page.getByRole('menuitem', { name: 'Reboot' }).click();
     expect(await inDialog(page, 'Reboot').getAttribute('aria-disabled')).toBe('true');
