@@ -32,6 +32,10 @@ export async function commands({ note }: BenchContext): Promise<Measured[]> {
       figures.push(
         {
           name: `qm ${args[0]}, ${guests} guests / node -e 0`,
+          row:
+            args[0] === 'list'
+              ? { id: 'list', size: `${guests} guests`, baseline: '`node -e 0`' }
+              : undefined,
           unit: 'ms',
           ours: spread(ours),
           raw: spread(raw),

@@ -158,6 +158,7 @@ function figures(
     ),
     {
       ...tree,
+      row: { id: 'tree', size: `${guests.toLocaleString('en')} guests`, baseline: 'a plain text page' },
       target: { text: `at most ${maxTreeMs} ms on top`, met: tree.ours.median - raw.median <= maxTreeMs },
     },
     size(gzip.frame),

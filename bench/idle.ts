@@ -72,6 +72,7 @@ async function measureMemory(nodes: readonly TestNode[], { note }: BenchContext)
     figures.push(
       {
         name: `${name}, ${pids.length} processes, resident`,
+        row: guests === 0 ? { id: 'idle-memory' } : undefined,
         unit: 'MB',
         ours: single(megabytes(resident)),
         target: { text: `at most ${limit} MB`, met: megabytes(resident) <= limit },
@@ -129,6 +130,7 @@ async function measureCpu({ note }: BenchContext): Promise<Measured> {
     const share = ((cpuSeconds(pids) - before) / ((performance.now() - startedAt) / 1000)) * 100;
     return {
       name: `CPU with ${runningGuests} running guests, of one core`,
+      row: { id: 'idle-cpu', size: `${runningGuests} running guests` },
       unit: '%',
       ours: single(share),
       target: { text: `under ${maxCpuPercent} %`, met: share < maxCpuPercent },

@@ -33,9 +33,18 @@ export const migration = ({ note }: BenchContext): Promise<Measured[]> =>
       const plain = await compare(bench, { rounds: 5, encrypts: false });
       const afterIdle = await compare(bench, { rounds: 3, encrypts: true, pauseMs: idleMs });
       return [
-        onShared('idle guest of 512 MiB on a shared storage / migrate by hand, both encrypted', encrypted),
+        {
+          ...onShared(
+            'idle guest of 512 MiB on a shared storage / migrate by hand, both encrypted',
+            encrypted,
+          ),
+          row: { id: 'migration', size: '512 MiB', baseline: 'QEMU by hand' },
+        },
         onShared('  neither encrypted', plain),
-        onShared('  encrypted, as the first task of idle nodes', afterIdle),
+        {
+          ...onShared('  encrypted, as the first task of idle nodes', afterIdle),
+          row: { id: 'first-migration', baseline: 'QEMU by hand' },
+        },
         pauseOf(encrypted.pauses, existsSync('/dev/kvm')),
       ];
     });

@@ -35,6 +35,7 @@ export async function startUp({ note }: BenchContext): Promise<Measured[]> {
   return [
     {
       name: 'up --detach to ready / node -e 0',
+      row: { id: 'start-up' },
       unit: 'ms',
       ours,
       raw,

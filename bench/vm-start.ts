@@ -96,6 +96,7 @@ function figures(ours: readonly Started[], rawTimes: readonly number[]): Measure
   return [
     {
       name: 'call to QMP ready / exec to QMP ready',
+      row: { id: 'vm-start', baseline: 'QEMU by hand' },
       unit: 'ms',
       ours: spread(ready),
       raw: spread(rawTimes),

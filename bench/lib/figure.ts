@@ -2,6 +2,7 @@
  * Types and statistics for benchmark results. Each figure has Ryokan's measurement and, where one exists, the
  * baseline from the raw tool.
  */
+import type { RowId } from '../page/rows.ts';
 
 /** Median, minimum and maximum of repeated measurements. `count` is 1 for a single measurement. */
 export interface Spread {
@@ -17,6 +18,15 @@ export interface Target {
   readonly met: boolean;
 }
 
+/** Puts a figure into a row of docs/performance.md. Figures with the same ID are one measurement with several baselines. */
+export interface RowLabel {
+  readonly id: RowId;
+  /** The amount of work, such as `100 guests`. */
+  readonly size?: string;
+  /** What `raw` measures. Without it, the page shows no baseline. */
+  readonly baseline?: string;
+}
+
 export interface Figure {
   /** Name of the benchmark that produced the figure, as used in `--only NAME`. */
   readonly bench: string;
@@ -29,6 +39,7 @@ export interface Figure {
   /** Comparison with the baseline, such as `×1.20` or `+31 ms`. */
   readonly comparison?: string;
   readonly target?: Target;
+  readonly row?: RowLabel | undefined;
 }
 
 /** A figure without the name of its benchmark. */
@@ -78,6 +89,7 @@ export function pairwise(
   return spread(ours.map((value, i) => combine(value, raw[i] ?? Number.NaN))).median;
 }
 
+export const asSize = (mib: number): string => (mib % 1024 === 0 ? `${mib / 1024} GiB` : `${mib} MiB`);
 export const asRatio = (value: number): string => `×${value.toFixed(2)}`;
 export const asDifference = (value: number, unit: string, decimals = 0): string =>
   `${value < 0 ? '−' : '+'}${Math.abs(value).toFixed(decimals)} ${unit}`;
