@@ -12,6 +12,7 @@ import { removeUserFrom } from '../access/users.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { endOf, readQuotas, withParents } from '../guests/core/quota/quotas.ts';
 import { mapConcurrent } from '../util/map-concurrent.ts';
+import { unusedName } from '../util/text/unused-name.ts';
 import {
   type ClassPlan,
   editQuotas,
@@ -61,8 +62,7 @@ export async function recordMembers(
       splitUserId(user)
         .name.match(/[A-Za-z0-9]+/g)
         ?.join('-') ?? 'member';
-    let id = stem;
-    for (let number = 2; isTaken(id); number++) id = `${stem}-${number}`;
+    const id = unusedName(stem, isTaken);
     ids.add(id);
     const password = plan.keepsLogin && !names.has(user) ? undefined : newPassword();
     return {
@@ -155,9 +155,7 @@ function freeGroupId({ groups, acl }: UserConfigView, pool: string): string {
     groups.has(id) ||
     acl.has(`/access/groups/${id}`) ||
     [...acl.values()].some((node) => node.groups.has(id));
-  let id = stem;
-  for (let number = 2; isTaken(id); number++) id = `${stem}-${number}`;
-  return id;
+  return unusedName(stem, isTaken);
 }
 
 /**

@@ -10,6 +10,7 @@ import { withTimeLimit } from '../host/net/sockets.ts';
 import { SiteClient, type SiteLink } from '../storage/datastore/site/client.ts';
 import { createDefinition, type DefinitionContext, removeDefinition } from '../storage/definitions.ts';
 import { readStorageConfig } from '../storage/relative-paths.ts';
+import { unusedName } from '../util/text/unused-name.ts';
 import { assertAllNodesSupportSites, linkNames, requireLink, sha256Hex } from './documents.ts';
 import { decodePairingCode } from './pairing-code.ts';
 import { newSecret } from './partners.ts';
@@ -97,8 +98,7 @@ async function addStorage(context: DefinitionContext, site: string, datastore: s
     readStorageConfig(context.store, context.paths).storages.map(({ storage }) => storage),
   );
   const wanted = `${site}-${datastore}`.replace(/[._-]{1,128}$/, '');
-  let storage = wanted;
-  for (let number = 2; taken.has(storage); number++) storage = `${wanted}-${number}`;
+  const storage = unusedName(wanted, (name) => taken.has(name));
   await createDefinition(context, 'site', storage, { site, datastore });
 }
 

@@ -31,6 +31,7 @@ import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
+import { unusedName } from '../../util/text/unused-name.ts';
 import { releaseRestoredBackups, restoreRecords, updateBackupState } from '../core/guest-state.ts';
 import { backupReplaces, isOwnedBy, volumesIn } from '../core/replaced-volumes.ts';
 import { guestTypeOf, withStoredBackup } from '../core/source.ts';
@@ -221,8 +222,7 @@ async function takeSafetySnapshot(
     task.log(msg`[backup.differentialNoSnapshot] no snapshot is taken: ${textOf(error)}`);
     return undefined;
   }
-  let name = 'before-restore';
-  for (let number = 2; name in config.snapshots; number++) name = `before-restore-${number}`;
+  const name = unusedName('before-restore', (candidate) => candidate in config.snapshots);
   await takeSnapshotWithLock(services, driver, guest, { name, description: archive }, task);
   return name;
 }

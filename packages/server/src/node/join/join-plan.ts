@@ -19,6 +19,7 @@ import { replicationJobs } from '../../replication/jobs.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/storage-config.ts';
 import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
+import { unusedName } from '../../util/text/unused-name.ts';
 import { acmeJoinNotes } from '../certificates/acme/join.ts';
 import { planNetworks } from './documents/networks.ts';
 import { realmNotes } from './documents/realms.ts';
@@ -296,9 +297,7 @@ export const ownStoragesOf = (own: Documents): readonly StorageConfig[] =>
     : [];
 
 function freeName(name: string, node: string, taken: Set<string>): string {
-  const base = `${name}-${node}`;
-  let free = base;
-  for (let number = 2; taken.has(free); number++) free = `${base}-${number}`;
+  const free = unusedName(`${name}-${node}`, (candidate) => taken.has(candidate));
   taken.add(free);
   return free;
 }

@@ -5,6 +5,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { unusedName } from '../../../util/text/unused-name.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { tryReadGuest } from '../../core/guest-store.ts';
@@ -32,8 +33,7 @@ export async function withPointInTime(
 ): Promise<void> {
   // Avoid the names of the user's snapshots, because the cleanup removes snapshots by name.
   const taken = tryReadGuest(services, 'lxc', vmid)?.file.snapshots ?? {};
-  let name = purpose;
-  for (let number = 2; name in taken; number++) name = `${purpose}-${number}`;
+  const name = unusedName(purpose, (candidate) => candidate in taken);
   const keys = disks.map(({ key }) => key);
   task.undo(dropPointInTimeUndo, { vmid, name, keys: keys.join(' ') });
   const capture = async () => {

@@ -4,6 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { unusedName } from '../../../util/text/unused-name.ts';
 import { type HotplugOutcome, staysPending } from '../../core/config/hotplug-result.ts';
 import { imageNodes } from '../command-line/devices/block.ts';
 import type { ConfiguredDrive } from '../command-line/drive-options.ts';
@@ -149,9 +150,6 @@ async function openTray({ qmp, key, log }: LiveCdrom): Promise<void> {
 /** Returns unused node names for a new disc, trying `drive-ide2`, then `drive-ide2-2` and so on. */
 async function freshDiscNames(qmp: QmpClient, key: string): Promise<{ format: string; file: string }> {
   const taken = new Set(await driveNodeNames(qmp, key));
-  for (let number = 1; ; number++) {
-    const suffix = number === 1 ? key : `${key}-${number}`;
-    const names = { format: `drive-${suffix}`, file: `file-${suffix}` };
-    if (!taken.has(names.format) && !taken.has(names.file)) return names;
-  }
+  const suffix = unusedName(key, (name) => taken.has(`drive-${name}`) || taken.has(`file-${name}`));
+  return { format: `drive-${suffix}`, file: `file-${suffix}` };
 }

@@ -22,6 +22,7 @@ import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { parseVolume, volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
+import { unusedName } from '../../../util/text/unused-name.ts';
 import type { LaunchTask } from '../../steps.ts';
 import type { UpdateRecord } from './record.ts';
 
@@ -64,9 +65,7 @@ export async function plannedBackup(services: GuestServices, vmid: number, stora
 /** Returns an unused snapshot name with the current time. Two updates can fall into the same second. */
 export function restorePointName(snapshots: object, now = new Date()): string {
   const base = `before-update-${now.toISOString().replace(/\D/g, '').slice(0, 14)}`;
-  let name = base;
-  for (let count = 2; name in snapshots; count++) name = `${base}-${count}`;
-  return name;
+  return unusedName(base, (name) => name in snapshots);
 }
 
 /** The container must be stopped. */

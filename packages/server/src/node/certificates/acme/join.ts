@@ -7,6 +7,7 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { nodeOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import { formatSections, parseSections } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore, Write } from '../../../config-store/store.ts';
+import { unusedName } from '../../../util/text/unused-name.ts';
 import { accountNames, accountPath } from './accounts.ts';
 import { pluginsPath } from './plugins.ts';
 
@@ -23,10 +24,8 @@ const pluginsOf = (store: Documents) => parseSections(store.get(pluginsPath)?.te
 /** The result is the same after a part of the merge was written, so an interrupted join can be repeated. */
 function renamesOf({ node, own, cluster }: Parts) {
   const freeName = (name: string, mine: string, theirs: (name: string) => string | undefined) => {
-    let free = name;
-    for (let number = 1; (theirs(free) ?? mine) !== mine; number++)
-      free = `${name}-${node}${number > 1 ? `-${number}` : ''}`;
-    return free;
+    const isTaken = (candidate: string) => (theirs(candidate) ?? mine) !== mine;
+    return isTaken(name) ? unusedName(`${name}-${node}`, isTaken) : name;
   };
   const accountIn = (store: Documents) => (name: string) => store.get(accountPath(name))?.text;
   const pluginIn = (store: Documents) => (name: string) => {
