@@ -79,10 +79,10 @@ USAGE:
   sudo ./ryokan up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]
                    [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
                              Starts the node in the foreground; a checkout first installs missing packages and builds.
-                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR
-                             shows the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan.
-                             NAME selects the watchdog for high availability, such as iTCO_wdt; default: the best
-                             available
+                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both.
+                             --config-folder shows the configuration as files; default: /etc/pve if the data folder is
+                             /var/lib/ryokan. --watchdog selects the watchdog for high availability, such as iTCO_wdt;
+                             default: the best available
 END
     down) cat <<'END' ;;
 USAGE:
@@ -312,10 +312,10 @@ print_help_all() {
   sudo ./ryokan up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]
                    [--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]
                              Starts the node in the foreground; a checkout first installs missing packages and builds.
-                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR
-                             shows the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan.
-                             NAME selects the watchdog for high availability, such as iTCO_wdt; default: the best
-                             available
+                             --demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both.
+                             --config-folder shows the configuration as files; default: /etc/pve if the data folder is
+                             /var/lib/ryokan. --watchdog selects the watchdog for high availability, such as iTCO_wdt;
+                             default: the best available
   sudo ./ryokan down [--data DIR] [--guests [--timeout SECONDS]]
                              Stops the node. Guests keep running unless you add --guests, which shuts them down first
                              and stops those that are still running after the timeout (120 s)

@@ -49,9 +49,10 @@ export const commandTable: CommandTable = [
             'up [--demo] [--data DIR] [--listen ADDR] [--port N] [--node NAME] [--detach]\n[--with-nat-bridge] [--config-folder DIR] [--watchdog NAME]',
           description:
             'Starts the node in the foreground; a checkout first installs missing packages and builds. ' +
-            "--demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. DIR shows " +
-            'the configuration as files; default: /etc/pve if the data folder is /var/lib/ryokan. NAME ' +
-            'selects the watchdog for high availability, such as iTCO_wdt; default: the best available',
+            "--demo adds a NAT bridge and the small VM 'demo', and prints how to log in to both. " +
+            '--config-folder shows the configuration as files; default: /etc/pve if the data folder is ' +
+            '/var/lib/ryokan. --watchdog selects the watchdog for high availability, such as iTCO_wdt; ' +
+            'default: the best available',
         },
       ],
       needsRoot: true,
