@@ -125,7 +125,6 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   ],
   snapshots: [vm, ct, fastStorage],
   'storage-reference': [vm, iso, 'pvesm add dir fast --path "$HOME/fast"'],
-  system: [vm],
   templates: [vm],
   unattended: [
     `${example('unattended', 'toml')} > answer.toml`,
