@@ -9,6 +9,7 @@ import type { LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { sendGuardRequest } from '@ryokan/server/cluster/fencing/guard.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
+import { roundCount } from './lib/data-path.ts';
 import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
 import { createIdleVm, diskPath } from './lib/idle-vm.ts';
 import { type Lab, sharedStorage, withLab } from './lib/lab.ts';
@@ -16,7 +17,7 @@ import { type StartScript, timeStartScript } from './lib/start-script.ts';
 
 const firstVmid = 7400;
 const vmids = Array.from({ length: 30 }, (_, index) => firstVmid + index);
-const rounds = 3;
+const rounds = roundCount();
 const maxOverheadSeconds = 20;
 /** Time for the guests to leave their firmware, so that they do not slow down the baseline. */
 const settleMs = 3000;
@@ -45,13 +46,18 @@ export const failover = ({ note }: BenchContext): Promise<Measured[]> =>
     return [
       {
         name: `power cut until the last of ${vmids.length} HA guests has started / sequential starts by hand`,
+        row: {
+          id: 'last-failover',
+          size: `${vmids.length} VMs`,
+          baseline: 'sequential starts of QEMU, without a failure',
+        },
         unit: 's',
         ours: spread(ours),
         raw: spread(raw),
         comparison: asDifference(overhead, 's', 1),
         target: { text: `at most ${maxOverheadSeconds} s on top`, met: overhead <= maxOverheadSeconds },
       },
-      { name: '  until the first one has started', unit: 's', ours: spread(first) },
+      { name: '  until the first one has started', row: { id: 'failover' }, unit: 's', ours: spread(first) },
     ];
   });
 

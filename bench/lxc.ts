@@ -64,7 +64,10 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
     const hasDebian = await putTemplates(bench);
     const debian = { ostemplate: 'local:vztmpl/debian.tar.zst', rootfs: 'local:1', features: 'nesting=1' };
     return [
-      await starts(bench, 'busybox', 100, { rootfs: 'local:0.1' }),
+      {
+        ...(await starts(bench, 'busybox', 100, { rootfs: 'local:0.1' })),
+        row: { id: 'container-start', baseline: '`mount` and `lxc-start`' },
+      },
       ...(hasDebian ? [await starts(bench, 'Debian systemd', 101, debian), await creations(bench)] : []),
       ...(await measureBatch(bench)),
     ];
@@ -81,7 +84,9 @@ export async function putTemplates({ node, note }: Pick<Bench, 'node' | 'note'>)
   await mkdir(cache, { recursive: true });
   await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
   if (process.env.RYOKAN_IN_DEBIAN13 === '1') {
-    note("not measured: Debian containers, because 'test debian13' has no network to build their template");
+    note(
+      'not measured: Debian containers, because the Debian 13 system has no network to build their template',
+    );
     return false;
   }
   note('the Debian template: minutes, when it is not in the cache');

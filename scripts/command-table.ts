@@ -125,7 +125,16 @@ export const developmentCommands: CommandTable = [
     {
       name: 'bench',
       help: [
-        { usage: 'bench [NAME...]', description: 'Runs the benchmarks' },
+        {
+          usage: 'bench [--debian13] [NAME...]',
+          description:
+            'Runs the named benchmarks, or those of docs/performance.md, which take up to 45 minutes. --debian13 uses the programs of Debian 13, and installs those that Ryokan is compared with',
+        },
+        {
+          usage: 'bench --publish [--resume]',
+          description:
+            'Runs them on Debian 13, and writes docs/performance.md and the figures of the README. --resume repeats only the benchmarks that left a gap',
+        },
         { usage: 'bench --against COMMIT [NAME...]', description: 'Compares with an earlier commit' },
       ],
       run: runBench,

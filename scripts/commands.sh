@@ -69,7 +69,8 @@ build [--packages]
 package [--key FILE] [--output DIR]
 iso [--output DIR] [--packages DIR] [--cache DIR]
 release --output DIR --base-url URL [--key FILE]
-bench [NAME...]
+bench [--debian13] [NAME...]
+bench --publish [--resume]
 bench --against COMMIT [NAME...]'
 
 print_command_help() {
@@ -272,7 +273,12 @@ USAGE:
 END
     bench) cat <<'END' ;;
 USAGE:
-  ./ryokan bench [NAME...]   Runs the benchmarks
+  ./ryokan bench [--debian13] [NAME...]
+                             Runs the named benchmarks, or those of docs/performance.md, which take up to 45 minutes.
+                             --debian13 uses the programs of Debian 13, and installs those that Ryokan is compared with
+  ./ryokan bench --publish [--resume]
+                             Runs them on Debian 13, and writes docs/performance.md and the figures of the README.
+                             --resume repeats only the benchmarks that left a gap
   ./ryokan bench --against COMMIT [NAME...]
                              Compares with an earlier commit
 END
@@ -426,7 +432,12 @@ print_help_develop() {
                              Adds this build to DIR, which a static web server publishes at URL: ISO, apt repository,
                              signed checksums, bill of materials, manual and download page. The gate and the due labs
                              must have passed
-  ./ryokan bench [NAME...]   Runs the benchmarks
+  ./ryokan bench [--debian13] [NAME...]
+                             Runs the named benchmarks, or those of docs/performance.md, which take up to 45 minutes.
+                             --debian13 uses the programs of Debian 13, and installs those that Ryokan is compared with
+  ./ryokan bench --publish [--resume]
+                             Runs them on Debian 13, and writes docs/performance.md and the figures of the README.
+                             --resume repeats only the benchmarks that left a gap
   ./ryokan bench --against COMMIT [NAME...]
                              Compares with an earlier commit
 

@@ -1,6 +1,6 @@
 /**
  * Measures a standby whose source changes 1 % of its chunks. The source is a folder that both nodes have. The
- * data is incompressible, so that `bwlimit` stands for a source at 100 Mbit/s. RYOKAN_BENCH_MIB sets the amount of data.
+ * data is incompressible. RYOKAN_BENCH_MIB sets the amount of data.
  */
 import { randomBytes } from 'node:crypto';
 import { appendFile, rm, writeFile } from 'node:fs/promises';
@@ -21,11 +21,10 @@ import {
   timed,
   withDataBench,
 } from '../lib/data-path.ts';
-import { asRatio, type BenchContext, type Measured, single, spread } from '../lib/figure.ts';
+import { asRatio, asSize, type BenchContext, type Measured, single, spread } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
 
 const chunkBytes = 4 * 1024 ** 2;
-const slowSource = { bwlimit: Math.round(100e6 / 8 / 1024) };
 const restoredVmid = 200;
 
 interface Sites {
@@ -39,7 +38,7 @@ export function standby(context: BenchContext): Promise<Measured[]> {
 
 async function measure(sites: Sites): Promise<Measured[]> {
   const { main, second } = sites;
-  const mib = numberFromEnv('RYOKAN_BENCH_MIB', 2048);
+  const mib = numberFromEnv('RYOKAN_BENCH_MIB', 4096);
   const datastore = { type: 'dir', content: 'backup', deduplicate: 1 };
   for (const { node } of [main, second])
     await node.addStorage({ storage: 'store', path: join(main.folder, 'store'), ...datastore });
@@ -50,19 +49,16 @@ async function measure(sites: Sites): Promise<Measured[]> {
   const updates = [];
   for (let round = 0; round < roundCount(); round++) {
     const update = await vm.update();
-    speed.add(update.ms, await vm.restoreFully({}));
+    speed.add(update.ms, await vm.restoreFully());
     updates.push(update);
   }
   const smallUpdate = await small.update();
   const [failoverMs, smallFailoverMs] = [await vm.failOver(), await small.failOver()];
-  const unknown = new Comparison('disk in an unknown state, source at 100 Mbit/s / full restore', 5);
-  unknown.add(await vm.restoreDifferentially(), await vm.restoreFully(slowSource));
   const transferredMb = spread(updates.map(({ transferred }) => transferred / 1e6));
   const peakMb = spread(updates.map((update) => update.peakMb));
   return [
-    speed.figure(),
+    { ...speed.figure(), row: { id: 'standby', size: asSize(mib), baseline: 'a full restore' } },
     atMost('transferred by an update / changed chunks', transferredMb, vm.changedBytes / 1e6),
-    unknown.figure(),
     {
       name: 'failover until the VM runs / with a tenth of the data',
       unit: 'ms',
@@ -128,16 +124,9 @@ async function followVm({ main, second }: Sites, vmid: number, mib: number) {
       await ends.run('POST', `${node.path}/qemu/${vmid}/status/stop`);
       return ms;
     },
-    async restoreDifferentially() {
-      await change(imageOf(second, vmid));
-      const request = { vmid, volume: await newestBackup(), ...slowSource };
-      const ms = await timed(() => ends.run('POST', `${node.path}/vzdump/restore-differential`, request));
-      await assertSameImage(image, imageOf(second, vmid));
-      return ms;
-    },
-    async restoreFully(params: object) {
+    async restoreFully() {
       note('full restore');
-      const request = { vmid: restoredVmid, archive: await newestBackup(), unique: 1, ...params };
+      const request = { vmid: restoredVmid, archive: await newestBackup(), unique: 1 };
       const ms = await timed(() => ends.run('POST', `${node.path}/qemu`, request));
       await ends.run('DELETE', `${node.path}/qemu/${restoredVmid}`);
       return ms;

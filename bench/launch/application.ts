@@ -96,7 +96,10 @@ export async function application({ note }: BenchContext): Promise<Measured[]> {
     await rm(folder, { recursive: true, force: true });
   }
   return [
-    figure('start of nginx until it listens, without a network', times.start, times.podman, true),
+    {
+      ...figure('start of nginx until it listens, without a network', times.start, times.podman, true),
+      row: { id: 'application', baseline: '`podman run`' },
+    },
     figure('the same with an address from DHCP', times.dhcp, []),
     figure('launch from the cached image, with a new disk and DHCP', times.launch, times.podman),
   ];

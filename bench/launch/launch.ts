@@ -41,6 +41,7 @@ export async function launch({ note }: BenchContext): Promise<Measured[]> {
     return [
       {
         name: 'launch from a cached image until the VM runs / start of the existing VM',
+        row: { id: 'launch' },
         unit: 'ms',
         ours: spread(ours),
         raw: spread(raw),

@@ -1,13 +1,5 @@
-/** Formats benchmark results for the terminal table and the JSON report. */
+/** Formats benchmark results for the terminal. */
 import type { Figure, Spread } from './figure.ts';
-
-/** A benchmark that produced no figures, with the reason. */
-export interface MissingResult {
-  readonly bench: string;
-  readonly reason: string;
-  /** True if the benchmark failed, false if it cannot run on this machine. */
-  readonly failed: boolean;
-}
 
 /** Returns the lines of the result table, with a heading per benchmark and a row per figure. */
 export function tableOf(figures: readonly Figure[], baseline = 'raw tool'): string[] {

@@ -174,6 +174,10 @@ function figures(kind: Kind, [raw = [], few = [], many = []]: readonly (readonly
   return [
     {
       name: `${name} between containers, firewall on / bridge by hand`,
+      row:
+        kind === 'bytes'
+          ? { id: 'firewall', size: `${fewRules} rules`, baseline: 'a plain bridge' }
+          : undefined,
       unit,
       ours: spread(few),
       raw: spread(raw),

@@ -1,14 +1,14 @@
 /** The rows of docs/performance.md. A benchmark fills a row by giving a figure the row's ID. */
 
-export interface Row {
-  readonly id: string;
+export interface Row<Id = RowId> {
+  readonly id: Id;
   readonly bench: string;
   readonly work: string;
 }
 
 interface Section {
   readonly title: string;
-  readonly rows: readonly Row[];
+  readonly rows: readonly Row<string>[];
   /** What a reader needs to interpret the rows. Sizes belong to the figures, so that they are those of the run. */
   readonly notes: readonly string[];
 }
@@ -53,7 +53,7 @@ export const sections = [
       { id: 'full-backup', bench: 'backup', work: 'First deduplicated backup of a running VM' },
       { id: 'backup-size', bench: 'backup', work: 'Size of that backup' },
       { id: 'increment', bench: 'backup', work: 'Incremental backup' },
-      { id: 'restore', bench: 'backup', work: 'Restore of a deduplicated VM' },
+      { id: 'restore', bench: 'restore', work: 'Restore of a deduplicated VM' },
       { id: 'files-backup', bench: 'many-files', work: 'First deduplicated backup of a stopped container' },
       { id: 'files-restore', bench: 'many-files', work: 'Restore of that container' },
       { id: 's3-backup', bench: 's3', work: 'Backup of a stopped VM to S3' },
@@ -61,7 +61,7 @@ export const sections = [
       { id: 'standby', bench: 'standby', work: 'Update of a standby, with 1 % of its chunks changed' },
     ],
     notes: [
-      'In `backup` and `s3`, the data consists of programs and libraries. In `backup`, each tool reads the disk with an empty page cache. Restores include flushing the result to disk.',
+      'In `backup`, `restore` and `s3`, the data consists of programs and libraries. In `backup`, each tool reads the disk with an empty page cache. In `restore`, both read from the page cache. Restores include flushing the result to disk.',
       'borg uses chunks of 4 MiB and zstd. restic and rclone use their defaults, so restic also encrypts, and rclone copies the data as one file without compressing it.',
       "The container's files have up to 4 KB each. Only Ryokan's times include creating and mounting its volume.",
       'The bucket is an in-memory server behind a proxy that adds 30 ms to each round trip.',

@@ -1,17 +1,27 @@
 /**
  * Benchmarks the encrypted transfer of incompressible memory and disks between two nodes. The baselines are QEMU's
- * programs with their own TLS and through `ssh`, both with AES-GCM.
+ * programs with their own TLS and through `ssh`, both with AES-GCM. RYOKAN_BENCH_MEMORY_GIB and RYOKAN_BENCH_DISK_GIB
+ * set the sizes.
  */
 import { randomBytes } from 'node:crypto';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { sleep, waitFor } from '../../test/support/node/wait.ts';
 import { QmpConnection } from '../../test/support/vm/qmp.ts';
 import { assertSameImage, longRun, numberFromEnv, roundCount } from '../lib/data-path.ts';
-import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from '../lib/figure.ts';
+import {
+  asRatio,
+  type BenchContext,
+  type Measured,
+  pairwise,
+  type RowLabel,
+  single,
+  spread,
+} from '../lib/figure.ts';
 import { diskPath, vmPath, writeBootSector } from '../lib/idle-vm.ts';
 import { sharedStorage, withLab } from '../lib/lab.ts';
 import { serialThreadFigure, type ThreadTime, threadTimes } from '../lib/thread-times.ts';
@@ -20,22 +30,28 @@ import { type Bench, migrateByApi, placeOf, settleMs, timedTask, vmid, withGuest
 
 const mib = 1024 ** 2;
 const memoryGib = numberFromEnv('RYOKAN_BENCH_MEMORY_GIB', 2);
-const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 3);
+const diskGib = numberFromEnv('RYOKAN_BENCH_DISK_GIB', 2);
 /** Maximum time relative to each baseline. */
 const maxRatios = { tls: 1.1, ssh: 1 } as const;
 
-export const transfer = ({ note }: BenchContext): Promise<Measured[]> =>
-  withLab(2, async (lab) => {
+const withTwoNodes = ({ note }: BenchContext, work: (bench: Bench) => Promise<Measured[]>) =>
+  withLab(2, (lab) => {
     const [source, target] = lab.nodes as [LabNode, LabNode];
-    const bench = { lab, note, source, target };
-    return [...(await memory(bench)), ...(await disks(bench))];
+    return work({ lab, note, source, target });
   });
+
+export const transfer = (context: BenchContext): Promise<Measured[]> =>
+  withTwoNodes(context, async (bench) => [...(await memory(bench)), ...(await liveDisk(bench))]);
+
+export const offlineTransfer = (context: BenchContext): Promise<Measured[]> =>
+  withTwoNodes(context, offlineDisk);
 
 const memory = (bench: Bench): Promise<Measured[]> =>
   withGuest(bench, { memoryMib: memoryGib * 1024, storage: sharedStorage }, async () => {
     await fillMemory(bench);
     return compare(bench, {
       name: `live migration of ${memoryGib} GiB of memory`,
+      row: { id: 'memory-migration' },
       gib: memoryGib,
       baselines: ['ssh'],
       ours: () => migrateByApi(bench, { online: 1 }),
@@ -44,41 +60,46 @@ const memory = (bench: Bench): Promise<Measured[]> =>
     });
   });
 
-function disks(bench: Bench): Promise<Measured[]> {
-  const { root } = bench.lab;
-  const disk = async () => ({ path: await diskPath(root, placeOf(bench)), gib: diskGib });
-  const guest = {
-    memoryMib: 128,
-    storage: 'local',
-    diskGib,
-    prepare: async () => fillDisk((await disk()).path),
-  };
-  const series = { gib: diskGib, baselines: ['tls', 'ssh'], isParallel: isPoolThread } as const;
-  return withGuest(bench, guest, async () => {
-    const live = await compare(bench, {
-      ...series,
+const diskOf = async (bench: Bench) => ({
+  path: await diskPath(bench.lab.root, placeOf(bench)),
+  gib: diskGib,
+});
+
+function withFullDisk(bench: Bench, work: () => Promise<Measured[]>): Promise<Measured[]> {
+  const prepare = async () => fillDisk((await diskOf(bench)).path);
+  return withGuest(bench, { memoryMib: 128, storage: 'local', diskGib, prepare }, work);
+}
+
+const liveDisk = (bench: Bench): Promise<Measured[]> =>
+  withFullDisk(bench, () =>
+    compare(bench, {
+      ...diskSeries,
       name: `live migration of a disk of ${diskGib} GiB`,
+      row: { id: 'disk-migration' },
       ours: () => migrateByApi(bench, { online: 1, 'with-local-disks': 1 }),
-      raw: async (transport) => migrateManually(bench, transport, await disk()),
-    });
+      raw: async (transport) => migrateManually(bench, transport, await diskOf(bench)),
+    }),
+  );
+
+const offlineDisk = (bench: Bench): Promise<Measured[]> =>
+  withFullDisk(bench, async () => {
     const replication = await withReplication(bench, (ours) =>
       compare(bench, {
-        ...series,
+        ...diskSeries,
         name: `first replication of a disk of ${diskGib} GiB`,
         ours,
-        raw: async (transport) => copyManually(bench, transport, await disk(), false),
+        raw: async (transport) => copyManually(bench, transport, await diskOf(bench), false),
       }),
     );
-    await root.run('POST', `${vmPath(placeOf(bench))}/status/stop`);
+    await bench.lab.root.run('POST', `${vmPath(placeOf(bench))}/status/stop`);
     const offline = await compare(bench, {
-      ...series,
+      ...diskSeries,
       name: `offline migration of a disk of ${diskGib} GiB`,
       ours: () => migrateByApi(bench, {}),
-      raw: async (transport) => copyManually(bench, transport, await disk(), true),
+      raw: async (transport) => copyManually(bench, transport, await diskOf(bench), true),
     });
-    return [...live, ...replication, ...offline];
+    return [...replication, ...offline];
   });
-}
 
 /** Passes `work` a function that removes the replica's disk, and returns the time of the run that recreates it. */
 async function withReplication<T>(
@@ -113,8 +134,11 @@ const isTunnel = ({ program }: ThreadTime) => program === 'ryokan-tunnel';
 const isPoolThread = ({ program, name, isMain }: ThreadTime) =>
   !isMain && (program === 'ryokan-worker' || /^(worker|iou-wrk)/.test(name));
 
+const diskSeries = { gib: diskGib, baselines: ['tls', 'ssh'], isParallel: isPoolThread } as const;
+
 interface Series {
   readonly name: string;
+  readonly row?: RowLabel;
   readonly gib: number;
   readonly baselines: readonly (keyof typeof maxRatios)[];
   /** Both return the time in ms. */
@@ -133,7 +157,12 @@ async function compare(bench: Bench, series: Series): Promise<Measured[]> {
   const ours: number[] = [];
   const raw = { tls: [] as number[], ssh: [] as number[] };
   for (let round = 1; round <= roundCount(); round++) {
-    for (const transport of baselines) raw[transport].push(await afterSync(() => series.raw(transport)));
+    // A baseline that has failed, for example without an SSH server, is not tried again.
+    for (const transport of baselines.filter((baseline) => raw[baseline].length === ours.length))
+      await afterSync(() => series.raw(transport)).then(
+        (ms) => raw[transport].push(ms),
+        (error: unknown) => bench.note(`not measured: ${transport} (${messageOf(error)})`),
+      );
     ours.push(await afterSync(series.ours));
     const latest = [ours, ...baselines.map((transport) => raw[transport])].map((all) =>
       all.at(-1)?.toFixed(0),
@@ -143,11 +172,13 @@ async function compare(bench: Bench, series: Series): Promise<Measured[]> {
   // Sampling takes CPU time, so it has a round of its own.
   const threads = await threadTimes(bench.lab.nodes.map(bench.lab.initPid), series.ours);
   const times = baselines.map((transport): Measured => {
+    const baseline = transport === 'ssh' ? 'QEMU through `ssh`' : "QEMU's own TLS";
+    const row = series.row && { ...series.row, size: `${series.gib} GiB`, baseline };
+    const figure = { name: `${name} / ${baseline}`, row, unit: 'ms', ours: spread(ours) };
+    if (raw[transport].length < ours.length) return figure;
     const ratio = pairwise(ours, raw[transport], (a, b) => a / b);
     return {
-      name: `${name} / ${transport === 'ssh' ? 'through ssh' : "by hand with QEMU's TLS"}`,
-      unit: 'ms',
-      ours: spread(ours),
+      ...figure,
       raw: spread(raw[transport]),
       comparison: asRatio(ratio),
       target: { text: `at most ×${maxRatios[transport]}`, met: ratio <= maxRatios[transport] },

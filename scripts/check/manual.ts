@@ -2,7 +2,7 @@
  * Checks the README, the changelog and docs/guide: links resolve, the index lists every page, task pages are short
  * and complete, quoted labels exist in the Web UI, and each Japanese page has the same sections, commands, links, table
  * rows and list items as its English page. The two languages are compared with each other, so there is no stored
- * state to update or to merge.
+ * state to update or to merge. In the pages for developers, only the links are checked.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import type { Token } from 'marked';
@@ -18,6 +18,7 @@ import {
   linksIn,
   type Page,
   plainText,
+  readDeveloperPages,
   readGuideAndReadme,
   readPage,
   resolveLink,
@@ -28,7 +29,7 @@ import {
 export async function checkManual(): Promise<string | undefined> {
   const pages = [...readGuideAndReadme(), ...changelogPaths.map(readPage)];
   const problems = [
-    ...brokenLinks(pages, (path) => existsSync(inProject(path))),
+    ...brokenLinks([...pages, ...readDeveloperPages()], (path) => existsSync(inProject(path))),
     ...unlistedPages(pages),
     ...taskPageProblems(pages),
     ...unknownLabels(pages, { en: dictionarySource('en'), ja: dictionarySource('ja') }),

@@ -1,6 +1,7 @@
 /**
- * The files in docs/generated/, scripts/commands.sh and some tables of docs/guide/reference.md and docs/timeouts.md
- * are generated and committed. `./ryokan check` verifies that they are up to date.
+ * The files in docs/generated/, scripts/commands.sh, docs/performance.md, the README's figures and some tables of
+ * docs/guide/reference.md and docs/timeouts.md are generated and committed.
+ * `./ryokan check` verifies that they are up to date.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -56,8 +57,18 @@ async function changedFiles(): Promise<Array<[string, string]>> {
     ['scripts/commands.sh', launcherCommands()],
     ...(await referencePages(folder)),
     ['docs/timeouts.md', withDeadlineTable(timeoutsPage, sourceFiles('packages/server/src'))],
+    ...(await performancePages(folder)),
   ];
   return files.filter(([path, text]) => readTextIfPresent(inProject(path)) !== text);
+}
+
+/** Bundles its code separately, because the npm archive builds this program without the folder bench/. */
+async function performancePages(folder: string): Promise<Array<[string, string]>> {
+  await bundle([{ in: inProject('bench', 'page', 'files.ts'), out: 'performance-pages' }], folder);
+  const { publishedPages } = (await import(join(folder, 'performance-pages.js'))) as {
+    publishedPages: () => Array<[string, string]>;
+  };
+  return publishedPages();
 }
 
 /** Returns the manual's reference page in both languages, with its tables replaced. `folder` has the bundles. */

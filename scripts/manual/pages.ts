@@ -40,12 +40,16 @@ export function parsePage(path: string, markdown: string): Page {
 
 export const readPage = (path: string): Page => parsePage(path, readFileSync(inProject(path), 'utf8'));
 
-/** Returns the pages of docs/guide in both languages. */
-export const readGuide = (): Page[] =>
-  readdirSync(inProject(guideFolder))
+const readFolder = (folder: string): Page[] =>
+  readdirSync(inProject(folder))
     .filter((name) => name.endsWith('.md'))
     .sort()
-    .map((name) => readPage(`${guideFolder}/${name}`));
+    .map((name) => readPage(`${folder}/${name}`));
+
+/** Returns the pages of docs/guide in both languages. */
+export const readGuide = (): Page[] => readFolder(guideFolder);
+
+export const readDeveloperPages = (): Page[] => ['docs', 'docs/decisions'].flatMap(readFolder);
 
 export const changelogPaths = ['CHANGELOG.md', 'CHANGELOG.ja.md'];
 

@@ -66,11 +66,9 @@ export async function runCommandOnDebian13(
 ): Promise<number> {
   announce();
   const env = await testEnvironment();
-  return withTestSystem(additions, async (system) => {
-    if (command[1] === 'bench')
-      await prepareAssets(system, env, ['test/support/images/application-images.ts']);
-    return runAttached(...system.commandLine(command, { cwd: projectRoot, env }));
-  });
+  return withTestSystem(additions, (system) =>
+    runAttached(...system.commandLine(command, { cwd: projectRoot, env })),
+  );
 }
 
 /** Copies the logs of the nodes that a test did not stop to the folder $0, before their system is deleted. */
@@ -83,8 +81,12 @@ export async function debian13Launcher(additions: Additions, files: readonly str
   const assets = await withTestSystem({ mounts: [], packages: [] }, (system) =>
     prepareAssets(system, base, files),
   );
-  return ({ command, env, logFolder }, execute) =>
+  return ({ command, env, logFolder, optionalPackages = [] }, execute) =>
     withTestSystem(additions, async (system) => {
+      for (const name of optionalPackages)
+        await install(system, [name]).catch((error: unknown) =>
+          note(`${name} was not installed: ${String(error)}`),
+        );
       const code = await execute(
         ...system.commandLine(command, { cwd: projectRoot, env: { ...base, ...assets, ...env } }),
       );

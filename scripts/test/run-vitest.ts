@@ -21,6 +21,8 @@ interface Launch {
   readonly command: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   readonly logFolder: string;
+  /** Debian packages to add to a throwaway system. The command also runs without them. */
+  readonly optionalPackages?: readonly string[] | undefined;
 }
 
 /** Calls `execute` with the command line that runs a command on a system, and returns its exit code. */

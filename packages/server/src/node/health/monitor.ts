@@ -82,7 +82,7 @@ export class HealthMonitor implements HealthReader {
   }
 
   open(): void {
-    // The benchmark compares a node with one that runs no rounds.
+    // Tests in emulated machines turn the rounds off to save CPU time.
     if (process.env.RYOKAN_HEALTH_ROUNDS === '0') return;
     const openedAtMs = performance.now();
     const run = async () => {

@@ -1,4 +1,4 @@
-/** Large SDN configurations, and the work on them that the benchmark and the test of its growth measure. */
+/** Large SDN configurations, and the work on them that the test of its growth measures. */
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { compileNode, hostConflicts } from '../compiler/compile.ts';

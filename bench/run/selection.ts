@@ -1,0 +1,37 @@
+/** The benchmarks that fill docs/performance.md, and that `./ryokan bench` runs by default. */
+
+export interface Plan {
+  /** Expected duration on two cores, with the installation of the peers. */
+  readonly seconds: number;
+  /** Debian packages of the programs that Ryokan is compared with. */
+  readonly peers?: readonly string[];
+  /** Test code whose downloads must be prepared, because the Debian 13 system has no network. */
+  readonly assets?: readonly string[];
+}
+
+export const selection: Readonly<Record<string, Plan>> = {
+  'start-up': { seconds: 50 },
+  commands: { seconds: 50 },
+  'first-paint': { seconds: 50 },
+  idle: { seconds: 100 },
+  'vm-start': { seconds: 90 },
+  launch: { seconds: 35 },
+  lxc: { seconds: 70 },
+  application: { seconds: 90, peers: ['podman'], assets: ['test/support/images/application-images.ts'] },
+  migration: { seconds: 130 },
+  failover: { seconds: 260 },
+  standby: { seconds: 150 },
+  backup: { seconds: 320, peers: ['restic', 'borgbackup'] },
+  restore: { seconds: 120 },
+  s3: { seconds: 170, peers: ['rclone'] },
+  'many-files': { seconds: 170, peers: ['restic'] },
+  transfer: { seconds: 220, peers: ['openssh-server'] },
+  network: { seconds: 80 },
+};
+
+/** Every release repeats the selection, so it must end within 45 minutes. The last minute is for the cleanup. */
+export const maxRunSeconds = 44 * 60;
+
+/** A benchmark that hangs must leave time for the others. */
+export const limitSeconds = ({ seconds }: Plan, elapsedSeconds: number): number =>
+  Math.min(seconds + Math.max(seconds, 180), maxRunSeconds - elapsedSeconds);
