@@ -19,7 +19,7 @@ const failoverTimeoutSeconds = 45;
 const maxUnnoticedPauseMs = 4000;
 
 /**
- * HA refuses a move that it would not carry out (docs/guide/ha-reference.md). A settled cluster guarantees only one target for
+ * HA refuses a move that it would not carry out. A settled cluster guarantees only one target for
  * each guest. Another may still lack its replica after a rejoin or the reuse of a VMID, or its agent may be starting.
  */
 const rightfulRefusal =
