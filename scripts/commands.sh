@@ -305,7 +305,7 @@ This node:
   doctor                    Lists the problems of all nodes
 
 More: class, cluster, image, import, lab, log, port-forward, registry,
-      sdn, site, snapshot-job, standby
+      sdn, selftest, site, snapshot-job, standby
 As in Proxmox VE: qm, pct, vzdump, pvesm, pveum, pvecm, pvesh and others
 
 'help COMMAND' shows the options of a command, and 'help all' lists them all.

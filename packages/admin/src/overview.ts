@@ -29,6 +29,7 @@ const topics = [
   'port-forward',
   'registry',
   'sdn',
+  'selftest',
   'site',
   'snapshot-job',
   'standby',
