@@ -88,7 +88,7 @@ export const explorationFiles: readonly string[] = [
   ...cluster('ha-browser join-browser links-and-votes members moves sdn-private upgrade walkthrough-browser'),
   ...integration('access', 'realms-node'),
   ...integration('ceph', 'failed-daemons status'),
-  ...integration('cluster', 'custom-certificate lab-command rolling-upgrade'),
+  ...integration('cluster', 'custom-certificate failover-times lab-command rolling-upgrade'),
   ...integration('network', 'sdn-routing'),
   ...integration('node', 'alerts certificates cli restarts ryokan-command ups'),
   ...integration('storage', 'adopt-backends import import-formats'),

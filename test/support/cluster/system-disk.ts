@@ -35,6 +35,12 @@ export class SystemDisk {
     await run('perl', ['-e', shutDownScript, this.node.data]);
   }
 
+  /** Blocks every write to the data folder until `action` has ended. */
+  async hangDuring(action: () => Promise<void>): Promise<void> {
+    await run('fsfreeze', ['--freeze', this.node.data]);
+    await action().finally(() => run('fsfreeze', ['--unfreeze', this.node.data]));
+  }
+
   /** Switches the node off, and brings the disk back with its data. */
   async repair(): Promise<void> {
     if (this.#isDead) {
