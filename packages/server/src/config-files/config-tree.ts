@@ -3,17 +3,17 @@
  * paths, symlinks to this node's guests, and the owner of each VMID in `.vmlist`. Each change is one
  * transaction. When a guest is created, deleted or moved, that transaction also updates `vmlist/<vmid>`.
  */
+
 import { dirname } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { readMembers } from '../cluster/members-document.ts';
-import { catalog, documentKinds, identifyDocument } from '../config-store/catalog/catalog.ts';
+import { documentKinds, identifyDocument } from '../config-store/catalog/catalog.ts';
 import { confirmationWrites, isConfirmation } from '../config-store/documents/confirmed-files.ts';
 import { type Condition, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
-import { haGuests } from '../guests/core/ha-start.ts';
-import { dueFenceWrite } from '../guests/core/ownership.ts';
 import { type HostViews, noHostViews } from './host-views.ts';
 import { ModificationTimes, type TimedStore } from './modification-times.ts';
+import { fencesOfMove, fencesOfNewConfig } from './moved-guests.ts';
 import { assertSavable, hasReader } from './validate.ts';
 
 export type Entry =
@@ -154,8 +154,8 @@ export class ConfigTree {
   }
 
   /** Stores an earlier content without validation, if the document is still at `revision`. Returns the new revision. */
-  revert(path: string, text: string, revision: number): Promise<number> {
-    const { conditions, writes } = this.planWrite(path, this.views.toDocument(path, text), revision);
+  async revert(path: string, text: string, revision: number): Promise<number> {
+    const { conditions, writes } = await this.planWrite(path, this.views.toDocument(path, text), revision);
     return this.store.commit(conditions, writes, { author, recordsFact: true });
   }
 
@@ -200,9 +200,8 @@ export class ConfigTree {
           ...(isGone ? [{ path: claimPath(old.vmid), text: null }] : []),
           // Saving a config does not change its owner, and must not begin a new HA epoch.
           ...(next && (old || isNew) ? [owner(to)] : []),
-          ...(old && next && old.node !== next.node && !isTemplate(doc.text) && mayHaveFailed(this.store, old)
-            ? [dueFenceWrite(next.vmid)]
-            : []),
+          ...(old ? fencesOfMove(this.store, { path: from, text: doc.text }, to) : []),
+          ...(isNew && !old ? await fencesOfNewConfig(this.store, to) : []),
         ],
       };
     });
@@ -228,11 +227,14 @@ export class ConfigTree {
     if (path.includes('/') && !this.isFolder(dirname(path))) this.emptyFolders.add(dirname(path));
   }
 
-  private planWrite(path: string, text: string, revision: number) {
+  private async planWrite(path: string, text: string, revision: number) {
     const isNewGuest = revision === 0 && parseGuestPath(path) !== undefined;
     return {
       conditions: [{ path, revision }, ...(isNewGuest ? [this.claim(path)] : [])],
-      writes: [{ path, text }, ...(isNewGuest ? [owner(path)] : [])],
+      writes: [
+        { path, text },
+        ...(isNewGuest ? [owner(path), ...(await fencesOfNewConfig(this.store, path))] : []),
+      ],
     };
   }
 
@@ -346,17 +348,6 @@ export class ConfigTree {
  */
 const isHidden = (path: string): boolean =>
   isConfirmation(path) || hiddenNames.some((name) => path === name || path.startsWith(`${name}/`));
-
-/** A template has no queued writes. A fence would only lock out the clones that are reading its disks. */
-const isTemplate = (config: string): boolean => /^template: 1$/m.test(config);
-
-/** The manager notices a failure only after some seconds, so the node of an HA guest always counts. */
-function mayHaveFailed(store: TimedStore, { node, vmid }: { node: string; vmid: number }): boolean {
-  const { value } = catalog.haManagerStatus.inspect(store.get(catalog.haManagerStatus.path())?.text ?? '{}');
-  return (
-    haGuests(store).has(vmid) || !['online', 'maintenance'].includes(value?.node_status?.[node] ?? 'online')
-  );
-}
 
 function owner(path: string): Write {
   const guest = parseGuestPath(path);

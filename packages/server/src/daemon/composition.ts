@@ -44,6 +44,7 @@ import { admitFile } from '../guests/core/quota/charge.ts';
 import { settleGuest } from '../guests/core/quota/settle.ts';
 import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
+import { fenceAttachedIfDue, fenceBeforeUse } from '../guests/due-fences.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
 import { withGuestHooks } from '../guests/transaction-hooks.ts';
 import { announceFenceMethod } from '../ha/runtime/fence-method.ts';
@@ -141,6 +142,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     log,
     logToTask: options.logToTask,
     admitFile: (file, adopt) => admitFile(services, file, adopt),
+    fenceGate: (volid, use) => fenceBeforeUse(services, volid, use),
     async forgetMissingVolumes(storageId, vmid) {
       await forgetMissingReplicaVolumes(services, storageId, vmid);
       await markRemovedVolumes(services, storageId, vmid);
@@ -170,7 +172,10 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     startHold: (vmid) => startHold(services, vmid),
     beforeUnlock: (vmid) => settleGuest(services, vmid, () => isGuestRunning(paths, vmid)),
     beforeAttach: (vmid) => announceFenceMethod(services, vmid),
-    beforeRollback: (vmid) => markRolledBack(store, vmid),
+    async beforeRollback(vmid) {
+      await fenceAttachedIfDue(services, vmid);
+      await markRolledBack(store, vmid);
+    },
     afterRestoreRolledBack: (vmid) => releaseRestoredBackups(store, vmid),
     beforeRestore: (vmid, guest, task) => preserveReplicasOfLostDisks(services, vmid, guest, task),
     beforeConfigRemoval: (vmid, author) => requestReplicaRemoval(store, vmid, author),

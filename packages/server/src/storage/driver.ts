@@ -348,8 +348,9 @@ export interface StorageDriver {
   /**
    * Fences the processes and other nodes that have the image open. Their writes are rejected, and their locks
    * do not block the next user of the image. Absent if the backend cannot fence a single image.
+   * `confirm` runs after the clients were listed. If it rejects, none is fenced.
    */
-  seize?(name: string): Promise<void>;
+  seize?(name: string, confirm?: () => Promise<void>): Promise<void>;
   /** Asks the server who uses an image, without opening it. Absent if only the local path can tell. */
   usage?(name: string): Promise<ImageUsage>;
   /**

@@ -20,6 +20,7 @@ import type { Logger } from '../host/log.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { Coalescer } from '../util/coalesce.ts';
 import { DriverCache } from './activation/driver-cache.ts';
+import type { FenceGate } from './activation/fence-gate.ts';
 import { StatusQueries } from './activation/status-queries.ts';
 import { assertVolumeOutsideStateDir } from './allowed-directories.ts';
 import { FailedVerifications } from './datastore/failed-verifications.ts';
@@ -69,6 +70,7 @@ export interface StorageManagerOptions {
   readonly forgetMissingVolumes?: (storage: string, vmid: number) => Promise<void>;
   /** Runs around each `adopt` of a task, and rejects to keep the file out. Quotas use this hook. */
   readonly admitFile?: (file: IncomingFile, adopt: () => Promise<string>) => Promise<string>;
+  readonly fenceGate?: FenceGate;
   /** Without claims, volumes are never released. */
   readonly claims?: VolumeClaims;
   /** Overrides the registered storage types in tests. */

@@ -76,7 +76,7 @@ class CheckedDriver implements StorageDriver {
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly assertAcceptsVolumes?: (freedBytes: number) => Promise<void>;
-  readonly seize?: (name: string) => Promise<void>;
+  readonly seize?: (name: string, confirm?: () => Promise<void>) => Promise<void>;
   readonly usage?: (name: string) => Promise<ImageUsage>;
   readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
@@ -120,7 +120,7 @@ class CheckedDriver implements StorageDriver {
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
     if (driver.removeLeftover) this.removeLeftover = driver.removeLeftover.bind(driver);
     if (driver.isServingData) this.isServingData = driver.isServingData.bind(driver);
-    if (driver.seize) this.seize = (name) => driver.seize?.(name) ?? Promise.resolve();
+    if (driver.seize) this.seize = driver.seize.bind(driver);
   }
 
   activate(): Promise<void> {

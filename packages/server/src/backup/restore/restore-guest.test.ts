@@ -10,7 +10,6 @@ import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
-import { dueFencePath, dueFenceWrite } from '../../guests/core/ownership.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { withLockedGuest } from '../../guests/guest.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
@@ -66,14 +65,6 @@ test.each(['protection: 1', 'template: 1', 'lock: mounted'])(
     await expect(restoreOnlyConfig()).rejects.toThrow(/unable to restore|is locked/);
   },
 );
-
-test('carries out a due storage fence before it replaces a guest', async () => {
-  const { store } = bed.services;
-  await register('hostname: old\n');
-  await store.commit([], [dueFenceWrite(100)]);
-  await restoreAll();
-  expect(store.get(dueFencePath(100))).toBeUndefined();
-});
 
 test('restores into a VMID that is reserved for it', async () => {
   await register('lock: create\n');

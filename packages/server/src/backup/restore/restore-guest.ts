@@ -4,7 +4,6 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { clearStandbyPoint } from '../../guests/core/config/standby-mark.ts';
-import { fenceBeforeRemoval } from '../../guests/core/copy/due-fence.ts';
 import { makeTemplate } from '../../guests/core/copy/template.ts';
 import { type GuestLock, guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -99,7 +98,6 @@ export function withRestoreOptions(
       assertReplaceable(services, type, vmid, requireGuestOwner(services.store, vmid));
       // A damaged record would otherwise fail the restore only after all data has been written.
       restoreRecords(services.store, vmid);
-      await fenceBeforeRemoval(services, backupStrategies[type].driver, vmid, task);
       if (!removesFirst) return work(resolved, lock).catch(suggestRemoveFirst);
       const beforeAllocate = (plan: RestorePlan) =>
         removeReplacedFirst(services, { ...request, ...resolved }, plan, task);
@@ -138,8 +136,6 @@ export async function commitRestore(
   const { store, settings } = services;
   // Reading can fail, so it must happen before the present guest is replaced.
   const firewall = await readFirewall();
-  // A storage that was unreachable when the restore began may have returned.
-  await fenceBeforeRemoval(services, strategy.driver, vmid, task);
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
   const replacement = planReplacement(
     services,

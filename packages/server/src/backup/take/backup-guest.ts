@@ -7,6 +7,7 @@ import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { toleratingFailedFences } from '../../guests/core/copy/tolerated-fences.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { writeFileAtomic } from '../../host/files.ts';
@@ -133,7 +134,9 @@ async function writeBackup(
     task.log(msg`[backup.mode] backup mode: ${mode}`);
     const restart = isUp && mode === 'stop';
     if (restart) await pause.shutDown(locked, settings.stopWait * 60);
-    return destination.write({ guest: locked, settings, ...details, restart, hooks: pause.hooks }, task);
+    return toleratingFailedFences(task, () =>
+      destination.write({ guest: locked, settings, ...details, restart, hooks: pause.hooks }, task),
+    );
   });
 }
 

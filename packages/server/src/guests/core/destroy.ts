@@ -8,7 +8,6 @@ import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-a
 import { mayBelongToOriginal, mayBelongToOtherHost } from '../../storage/deletion/guest-volumes.ts';
 import { rescannedVolumes } from '../../storage/deletion/volume-marks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { fenceBeforeRemoval } from './copy/due-fence.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
@@ -25,7 +24,6 @@ export async function destroyGuest(
 ): Promise<void> {
   driver.lifecycle.assertRemovable(services, vmid, options);
   await driver.lifecycle.kill(services, vmid, task);
-  await fenceBeforeRemoval(services, driver, vmid, task);
   const { file, problems } = salvageGuest(services.store, driver.type, services.settings.node, vmid);
   for (const { line, problem } of problems) {
     task.warn(

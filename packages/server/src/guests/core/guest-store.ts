@@ -262,7 +262,7 @@ export async function registerGuest(
   }
 }
 
-/** Removes all documents of a guest, and releases its VMID. */
+/** Removes all documents of a guest except its due fences, and releases its VMID. */
 export async function removeGuest(
   store: ConfigStore,
   type: GuestType,
@@ -277,7 +277,9 @@ export async function removeGuest(
     store,
     vmid,
     [],
-    guestDocumentPaths(node, vmid).map((path) => ({ path, text: null })),
+    guestDocumentPaths(node, vmid)
+      .filter((path) => path !== catalog.dueFence.path(vmid))
+      .map((path) => ({ path, text: null })),
     { author, isTemporary: isTemporary || isClaim },
   );
 }

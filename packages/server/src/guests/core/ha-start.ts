@@ -19,8 +19,7 @@ import { cgroupMounts, createGuestCgroup } from '../../host/process/cgroup.ts';
 import type { ConfigRules, StartOptions } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimPath, type GuestType, guestLabel, readGuest } from './guest-store.ts';
-import { dueFencePath } from './ownership.ts';
-import { fenceDisks } from './storage-fencing.ts';
+import { fenceDisks, hasDueFence } from './storage-fencing.ts';
 
 export const resourcesPath = catalog.haResources.path();
 
@@ -114,8 +113,8 @@ export async function beginEpoch(
 }
 
 /**
- * Fences the disks of an HA guest, or of any guest whose fence is due. This must happen before the start opens any of them, such as the state of a TPM,
- * because the clients on this node are fenced too.
+ * Fences the disks of an HA guest, or of any guest that has a disk whose fence is due. This must happen before the start
+ * opens any of them, such as the state of a TPM, because the clients on this node are fenced too.
  */
 export async function fenceBeforeStart(
   services: GuestServices,
@@ -124,46 +123,12 @@ export async function fenceBeforeStart(
   { withoutQuorum }: Pick<StartOptions, 'withoutQuorum'> = {},
 ): Promise<void> {
   const isHaGuest = haGuests(services.store).has(vmid);
-  if (!isHaGuest && !services.store.get(dueFencePath(vmid))) return;
-  await fenceAndRecord(services, rules, vmid, async () => {
+  if (!isHaGuest && !hasDueFence(services, rules, vmid)) return;
+  await fenceDisks(services, rules, vmid, async () => {
     if (isHaGuest) await assertGuardAlive(services, rules.type, vmid);
     // The user's confirmation replaces the claim, as in `claimForStart`.
     if (isHaGuest || !withoutQuorum) await beginEpoch(services, rules.type, vmid);
   });
-}
-
-/** Carries out a due fence before a start applies pending changes, which can detach and delete the disks that it must cover. */
-export async function fenceBeforePendingChanges(
-  services: GuestServices,
-  rules: ConfigRules,
-  vmid: number,
-  options: Pick<StartOptions, 'withoutQuorum'>,
-): Promise<void> {
-  const { store, settings } = services;
-  if (!store.get(dueFencePath(vmid))) return;
-  const { pending } = readGuest(store, rules.type, settings.node, vmid).file;
-  if (Object.keys({ ...pending.properties, ...pending.delete }).length > 0)
-    await fenceBeforeStart(services, rules, vmid, options);
-}
-
-/** Like `fenceDisks`, but also removes the record of a due fence. */
-export async function fenceAndRecord(
-  services: GuestServices,
-  rules: ConfigRules,
-  vmid: number,
-  claim: () => Promise<void>,
-): Promise<void> {
-  const { store, log } = services;
-  const due = store.get(dueFencePath(vmid));
-  await fenceDisks(services, rules, vmid, claim);
-  if (!due) return;
-  const { path, revision } = due;
-  // The condition keeps the record of a later takeover. A record that remains only causes another fence.
-  await store
-    .commit([{ path, revision }], [{ path, text: null }], { author: 'ha' })
-    .catch((error: unknown) =>
-      log.warn({ vmid, err: error }, 'a completed storage fence could not be recorded'),
-    );
 }
 
 export interface GuardedStart {

@@ -5,7 +5,6 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigStore, ConflictError, type Write } from '../../config-store/store.ts';
 import { type GuestConfigFile, serializeConfigFile } from './config/config-file.ts';
 import { claimPath, type GuestType, guestPath, readGuest } from './guest-store.ts';
@@ -15,8 +14,8 @@ export interface Handover {
   readonly vmid: number;
   readonly from: string;
   readonly to: string;
-  /** Set if `from` may still have writes queued for the guest's disks. */
-  readonly needsFence?: boolean;
+  /** Committed in the same transaction. */
+  readonly relatedWrites?: readonly Write[];
 }
 
 /**
@@ -25,7 +24,7 @@ export interface Handover {
  */
 export async function handOver(
   store: ConfigStore,
-  { type, vmid, from, to, needsFence }: Handover,
+  { type, vmid, from, to, relatedWrites = [] }: Handover,
   author: string,
   edit: (file: GuestConfigFile) => GuestConfigFile = (file) => file,
 ): Promise<void> {
@@ -43,7 +42,7 @@ export async function handOver(
         { path: guest.path, text: null },
         { path: claimPath(vmid), text: `${type} ${to}\n` },
         { path: target, text: serializeConfigFile(edit(guest.file), type) },
-        ...(needsFence ? [dueFenceWrite(vmid)] : []),
+        ...relatedWrites,
       ],
       { author },
     );
@@ -56,15 +55,3 @@ export async function handOver(
     );
   }
 }
-
-/**
- * Exists while a failed node that the guest has left may still have writes queued for its disks. The record belongs to
- * the guest, so it also holds after the guest has left HA. `fenceAndRecord` removes it.
- */
-export const dueFencePath = (vmid: number): string => catalog.dueFence.path(vmid);
-
-/** Returns the write that records the fence. It must be part of the transaction that changes the owner. */
-export const dueFenceWrite = (vmid: number): Write => ({ path: dueFencePath(vmid), text: '1\n' });
-
-export const guestsWithDueFence = (store: Pick<ConfigStore, 'list'>): number[] =>
-  catalog.dueFence.list(store).map(({ path }) => Number(catalog.dueFence.match(path)?.vmid));

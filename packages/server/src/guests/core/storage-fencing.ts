@@ -7,6 +7,7 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
+import { completeDueFences, dueFencesOf } from '../../storage/activation/due-fence-records.ts';
 import type { StorageConfig } from '../../storage/driver.ts';
 import { ownerOf } from '../../storage/images/volume-ids.ts';
 import {
@@ -28,9 +29,21 @@ const maxAttempts = 3;
 export const reliesOnStorageFence = (storage: StorageConfig): boolean =>
   storage.type === 'rbd' || usesReservations(storage);
 
+export function attachedVolids(
+  { store, settings }: GuestServices,
+  rules: ConfigRules,
+  vmid: number,
+): string[] {
+  const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
+  return attachedVolumesIn(properties, rules).map(({ volid }) => volid);
+}
+
+export const hasDueFence = (services: GuestServices, rules: ConfigRules, vmid: number): boolean =>
+  attachedVolids(services, rules, vmid).some((volid) => dueFencesOf(services.store, volid).length > 0);
+
 /**
  * Fences a guest's disks. A transaction must have decided the guest's start or new owner, so that no other node is
- * entitled to have the disks open. `claim` may commit it, and runs before each attempt. Throws 'state' if a disk relies
+ * entitled to have the disks open. `claim` may commit it. Throws 'state' if a disk relies
  * on a fence that has failed. A disk that another guest also uses is skipped, because the failed node resets instead.
  */
 export async function fenceDisks(
@@ -39,27 +52,46 @@ export async function fenceDisks(
   vmid: number,
   claim?: () => Promise<void>,
 ): Promise<void> {
+  const volids = attachedVolids(services, rules, vmid);
+  const due = volids.flatMap((volid) => dueFencesOf(services.store, volid));
+  const isShared = (volid: string) => isAttachedElsewhere(services, vmid, volid);
+  await fenceVolumes(services, volids, { claim, isShared });
+  await completeDueFences(services, due);
+}
+
+interface FenceOptions {
+  /** Runs before each attempt that has something to fence. A rejection ends the attempts. */
+  readonly claim?: (() => Promise<void>) | undefined;
+  /** Runs once the clients of a volume are known. A rejection spares them, and fails the attempt. */
+  readonly confirm?: () => Promise<void>;
+  readonly isShared?: (volid: string) => boolean;
+}
+
+/** Throws 'state' if a volume relies on a fence that has failed. */
+export async function fenceVolumes(
+  services: GuestServices,
+  volids: readonly string[],
+  options: FenceOptions,
+): Promise<void> {
   for (let attempt = 1; ; attempt++) {
-    const [failure] = await attemptFences(services, rules, vmid, claim);
+    const [failure] = await attemptFences(services, volids, options);
     if (!failure) return;
     if (attempt === maxAttempts) throw failure;
   }
 }
 
-/** Returns the failures of the fences that the guest relies on. */
+/** Returns the failures of the fences that the volumes rely on. */
 async function attemptFences(
   services: GuestServices,
-  rules: ConfigRules,
-  vmid: number,
-  claim: (() => Promise<void>) | undefined,
+  volids: readonly string[],
+  { claim, confirm, isShared }: FenceOptions,
 ): Promise<RyokanError[]> {
-  const { store, settings, storage, log } = services;
-  const { properties } = readGuest(store, rules.type, settings.node, vmid).file;
+  const { storage, log } = services;
   const failures: RyokanError[] = [];
   const noteFailure =
     (volid: string) =>
     (error: unknown): undefined => {
-      log.warn({ vmid, volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
+      log.warn({ volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
       const config = storage.configs().find(({ storage: id }) => volid.startsWith(`${id}:`));
       if (config && reliesOnStorageFence(config))
         failures.push((config.type === 'rbd' ? notFencedError : lunNotFencedError)(volid, error));
@@ -71,15 +103,13 @@ async function attemptFences(
       return () =>
         storage
           .driver(storageId)
-          .then(() => fenceVolume(services, volid, lockoutPolicy(services)))
+          .then(() => fenceVolume(services, volid, lockoutPolicy(services), confirm))
           .catch((error: unknown) => void failures.push(lunNotFencedError(volid, error)));
     const driver = await storage.driver(storageId);
-    if (!driver.seize || isAttachedElsewhere(services, vmid, volid)) return undefined;
-    return () => driver.seize?.(name).catch(noteFailure(volid));
+    if (!driver.seize || isShared?.(volid)) return undefined;
+    return () => driver.seize?.(name, confirm).catch(noteFailure(volid));
   };
-  const fences = await Promise.all(
-    attachedVolumesIn(properties, rules).map(({ volid }) => fenceOf(volid).catch(noteFailure(volid))),
-  );
+  const fences = await Promise.all(volids.map((volid) => fenceOf(volid).catch(noteFailure(volid))));
   if (fences.some(Boolean)) await claim?.();
   await Promise.all(fences.map((fence) => fence?.()));
   return failures;

@@ -26,6 +26,7 @@ import {
 import { epochOf } from '../../guests/core/ha-start.ts';
 import { handOver } from '../../guests/core/ownership.ts';
 import { isGuestRunning } from '../../guests/drivers.ts';
+import { fenceWritesFor } from '../../guests/due-fences.ts';
 import { every } from '../../host/every.ts';
 import { readRecord as readUpdateRecord } from '../../launch/lxc/image-update/record.ts';
 import { notify } from '../../notifications/outbox.ts';
@@ -294,8 +295,10 @@ export class ClusterEnv implements Env {
     if (refusal !== undefined) this.log('warning', `'${sid}' was not taken over: ${refusal}`);
     if (refusal !== undefined || epochOf(store, vmid) !== epoch) return false;
     try {
-      const needsFence = this.reliesOnStorageFence(sid);
-      await handOver(store, { type: owner.type, vmid, from, to, needsFence }, author, (file) =>
+      const config = store.get(guestPath(owner.type, from, vmid));
+      const relatedWrites =
+        config && this.reliesOnStorageFence(sid) ? fenceWritesFor(store, vmid, owner.type, config.text) : [];
+      await handOver(store, { type: owner.type, vmid, from, to, relatedWrites }, author, (file) =>
         withoutSafeLock(store, vmid, file),
       );
       return true;

@@ -15,9 +15,11 @@ import { waitForBaseLun } from '../san/base-lun.ts';
 import { targetOf } from '../san/configured.ts';
 import { usesReservations, waitForRegistration } from '../san/reservations.ts';
 import { isForNode, isOn, mountsItself, storageConfigPath } from '../storage-config.ts';
+import { type FenceGate, withFenceGate } from './fence-gate.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
-type Context = FolderContext & HostContext & { readonly log: Logger; readonly claims?: VolumeClaims };
+type Context = FolderContext &
+  HostContext & { readonly log: Logger; readonly claims?: VolumeClaims; readonly fenceGate?: FenceGate };
 
 /**
  * How long an activation stays valid. Afterwards the storage is activated again, which detects and reconnects
@@ -128,7 +130,7 @@ export class DriverCache {
         : type.create(config, host);
     const running: CachedDriver = {
       definition,
-      driver: type.create(config, host),
+      driver: withFenceGate(type.create(config, host), config, this.context.fenceGate),
       ...(type.createOnNetwork ? { createFor } : {}),
       activatedAt: 0,
     };

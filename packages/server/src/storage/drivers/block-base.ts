@@ -85,7 +85,7 @@ export interface FlatBackend {
   /** See `StorageDriver.release`. */
   release?(vmid: number): Promise<void>;
   /** See `StorageDriver.seize`. */
-  seize?(file: string): Promise<void>;
+  seize?(file: string, confirm?: () => Promise<void>): Promise<void>;
   /** See `StorageDriver.usage`. */
   usage?(file: string): Promise<ImageUsage>;
   /** See `StorageDriver.isServingData`. */
@@ -141,7 +141,7 @@ class FlatDriver implements StorageDriver {
   readonly prepare?: (name: string) => Promise<void>;
   readonly mapDevice?: (name: string) => Promise<QemuBlockSource>;
   readonly release?: (vmid: number) => Promise<void>;
-  readonly seize?: (name: string) => Promise<void>;
+  readonly seize?: (name: string, confirm?: () => Promise<void>) => Promise<void>;
   readonly usage?: (name: string) => Promise<ImageUsage>;
   readonly isServingData?: () => Promise<boolean>;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
@@ -170,7 +170,7 @@ class FlatDriver implements StorageDriver {
     if (usage) this.usage = async (name) => usage(this.parse(name).file);
     if (backend.release) this.release = async (vmid) => backend.release?.(vmid);
     if (backend.isServingData) this.isServingData = backend.isServingData.bind(backend);
-    if (backend.seize) this.seize = async (name) => backend.seize?.(this.parse(name).file);
+    if (backend.seize) this.seize = async (name, confirm) => backend.seize?.(this.parse(name).file, confirm);
     if (backend.snapshots?.followRename)
       this.finishRename = async (name, to) =>
         backend.snapshots?.followRename?.(this.parse(name).file, this.parse(to).file);

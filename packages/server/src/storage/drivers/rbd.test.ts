@@ -239,6 +239,13 @@ it('fences a recorded client that has neither a watch nor the lock, but no mappi
   expect(await records()).toEqual(own);
 });
 
+it('fences no client if the confirmation fails after the clients were listed', async () => {
+  await writeFile(join(root, 'status'), '{"watchers":[{"address":"watcher"}]}');
+  const confirm = async () => Promise.reject(new Error(await calls()));
+  await expect((await driverOf('aaaa', '0')).seize?.(disk, confirm)).rejects.toThrow(/lock ls/);
+  expect(await blocklisted()).toEqual([]);
+});
+
 it('keeps the record of a client that could not be blocklisted', async () => {
   await writeFile(join(root, 'records/ryokan.client.failed'), '');
   await writeFile(join(root, 'fail-osd'), '');

@@ -254,7 +254,7 @@ class CephPool implements FlatBackend {
   }
 
   /** Blocklists every client that it can find, even if a step fails, and then rejects with the first error. */
-  async seize(file: string): Promise<void> {
+  async seize(file: string, confirm?: () => Promise<void>): Promise<void> {
     const errors: unknown[] = [];
     const recordError = <T>(error: unknown): T[] => {
       errors.push(error);
@@ -277,6 +277,7 @@ class CephPool implements FlatBackend {
     const others = [...watchers, ...lockHolders].filter(({ address, isKernel }) =>
       isKernel ? !this.usesKrbd : !mirrors.includes(address),
     );
+    await confirm?.();
     for (const address of new Set([...recorded, ...others.map((client) => client.address)])) {
       // A mapping of this node may still be flushing the writes of the guest's last run.
       if (own.includes(address)) continue;

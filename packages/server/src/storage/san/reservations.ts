@@ -111,11 +111,15 @@ export interface LockoutPolicy {
   hasGivenUp(node: string, volumes: readonly string[]): boolean;
 }
 
-/** Makes sure that no other node can still write to a volume. A lockout takes the LUN from the node's other guests too. */
+/**
+ * Makes sure that no other node can still write to a volume. A lockout takes the LUN from the node's other guests too.
+ * For `confirm`, see `StorageDriver.seize`.
+ */
 export async function fenceVolume(
   { store, settings }: Pick<SanContext, 'store' | 'settings'>,
   volid: string,
   { isOnline, hasGivenUp }: LockoutPolicy,
+  confirm?: () => Promise<void>,
 ): Promise<void> {
   const users = () => usersOfVolume({ store, settings }, volid);
   const timeoutMs = withdrawalTimeout.ms();
@@ -126,6 +130,7 @@ export async function fenceVolume(
         'state',
         msg`[san.volumeStillOpen] Node '${node}' still has the volume open. Restore its paths, reboot it, or run '${`ha-manager fence ${node}`}'.`,
       );
+    await confirm?.();
     const lun = readSanDevices().find((candidate) => candidate.wwid === wwid);
     await onAnyPath(lun, (path) => lockOut(path, keyOf(settings.node), key, node));
   }

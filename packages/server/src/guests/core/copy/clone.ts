@@ -23,6 +23,7 @@ import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { type CloneSize, withSize } from './clone-size.ts';
 import { assertCloneTarget } from './clone-target.ts';
+import { toleratingFailedFences } from './tolerated-fences.ts';
 import {
   allocateCopyTarget,
   assertSpaceForCopies,
@@ -203,7 +204,9 @@ async function withCloneLock(
   work: () => Promise<void>,
 ): Promise<void> {
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
-  await (file.properties.template === '1' ? work() : guestLock(services, type, vmid, task, work));
+  await (file.properties.template === '1'
+    ? work()
+    : guestLock(services, type, vmid, task, () => toleratingFailedFences(task, work)));
 }
 
 /**

@@ -21,8 +21,8 @@ import {
 import { withoutForeignReferences } from '../owned-volumes.ts';
 import { recordVolumeSize, reserveDiskSpace } from '../quota/reserve.ts';
 import type { LimitFor } from './bandwidth.ts';
-import { fenceBeforeRemoval } from './due-fence.ts';
 import { dropStaleEntry, findUnusedEntries } from './stale-entries.ts';
+import { toleratingFailedFences } from './tolerated-fences.ts';
 import { awaitQuorumUndo, dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
 import {
   allocateCopyTarget,
@@ -101,8 +101,7 @@ export async function moveVolume(
 ): Promise<void> {
   const { vmid } = request;
   let stale: VolumeUser[] = [];
-  await guestLock(services, driver.type, vmid, task, async () => {
-    await fenceBeforeRemoval(services, driver, vmid, task);
+  const work = async () => {
     const copy = await steps.plan();
     const source = copy.source.volid;
     if (!request.delete) await reserveDiskSpace(services.store, vmid, copy.size);
@@ -122,7 +121,8 @@ export async function moveVolume(
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, source), task.user);
     if (removal) task.log(msg`[storage.volumeRemoved] removed volume '${source}'`);
-  });
+  };
+  await guestLock(services, driver.type, vmid, task, () => toleratingFailedFences(task, work));
   for (const user of stale) await dropStaleEntry(services, user, task);
 }
 

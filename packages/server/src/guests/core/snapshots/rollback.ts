@@ -9,7 +9,6 @@ import { assertNewestSnapshot } from '../../../storage/volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { clearStandbyPoint } from '../config/standby-mark.ts';
 import { unfinishedRestoreOf, withoutUnfinishedRestore } from '../config/unfinished-restore.ts';
-import { fenceIfDue } from '../copy/due-fence.ts';
 import { awaitQuorumUndo } from '../copy/undo-names.ts';
 import type { GuestDriver } from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
@@ -91,7 +90,6 @@ export async function rollbackGuest(
     await assertCanRollBack(services, driver, vmid, name);
     // A start that was waiting for the lock may have run in between.
     if (driver.lifecycle.isRunning(services.paths, vmid)) await driver.lifecycle.stop(services, vmid, task);
-    await fenceIfDue(services, driver, vmid);
     task.signal.throwIfAborted();
     await assertGuestCurrent(
       services.store,

@@ -19,7 +19,6 @@ import type { ChangeContext, GuestServices } from '../../core/guest-services.ts'
 import { assertGuestUnlocked, readGuest } from '../../core/guest-store.ts';
 import {
   containerStartGroup,
-  fenceBeforePendingChanges,
   fenceBeforeStart,
   guardedStart,
   haGuests,
@@ -61,7 +60,6 @@ export async function startContainer(
   await claimForStart(services, containerConfigRules, vmid, options.withoutQuorum === true);
   if (!options.skiplock) await reserveStart(services, vmid);
   await services.beforeStart(vmid, context);
-  await fenceBeforePendingChanges(services, containerConfigRules, vmid, options);
   const config = await configForStart(services, vmid, options, context);
   // Clean up after an earlier run that ended while the machine or the daemon was down.
   if (hasLeftovers(services.paths, vmid)) await handleGuestExit(services, containerRuntime, vmid, context);

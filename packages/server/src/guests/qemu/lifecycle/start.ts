@@ -24,13 +24,7 @@ import type { StartOptions } from '../../core/driver.ts';
 import type { GuestLock } from '../../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, type StoredGuest } from '../../core/guest-store.ts';
-import {
-  fenceBeforePendingChanges,
-  fenceBeforeStart,
-  type GuardedStart,
-  guardedStart,
-  haGuests,
-} from '../../core/ha-start.ts';
+import { fenceBeforeStart, type GuardedStart, guardedStart, haGuests } from '../../core/ha-start.ts';
 import { postStart, preStart, scheduleStopHook } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { removeDroppedVolumes } from '../../core/owned-volumes.ts';
@@ -110,7 +104,6 @@ export async function startVm(
   const state = incoming ? undefined : (snapshotState ?? suspendedState(services, vmid));
   if (state && !snapshotState) assertOwnState(services, vmid, state);
   const hardware = (incoming ?? state)?.hardware;
-  if (!hardware && !incoming) await fenceBeforePendingChanges(services, vmConfigRules, vmid, options);
   const stored = hardware ? configForState(guest) : await configForStart(services, guest, options, context);
   const isHaStart = haGuests(services.store).has(vmid);
   const config = incoming ? stored : await withAvailableMedia(services, vmid, stored, context, isHaStart);
