@@ -211,7 +211,7 @@ test('shows a failed hotplug as a pending change with its reason and allows reve
   await dialog().getByRole('spinbutton', { name: 'VLAN tag' }).fill('5');
   await dialog().getByRole('button', { name: 'Save', exact: true }).click();
   await dialog()
-    .getByText(/hotplug problem - tag=5: .* The change is saved/)
+    .getByText(/[Hh]otplug problem - tag=5: .* The change is saved/)
     .waitFor();
   await dialog().getByText('Saved, but not applied to the running guest').waitFor();
   expect(await dialog().getByRole('button', { name: 'Save', exact: true }).isDisabled()).toBe(true);

@@ -1,5 +1,16 @@
 import { expect, test } from 'vitest';
-import { joinTexts, localize, msg, textFromWire, textIn, textsIn, toSingleLine, withTexts } from './text.ts';
+import {
+  capitalized,
+  joinSentences,
+  joinTexts,
+  localize,
+  msg,
+  textFromWire,
+  textIn,
+  textsIn,
+  toSingleLine,
+  withTexts,
+} from './text.ts';
 
 const japanese = { 'a.busy': '{0} は使用中です', 'a.of': '{0}: {1}' };
 const busy = (disk: string) => msg`[a.busy] ${disk} is in use`;
@@ -37,4 +48,21 @@ test('translates joined messages and messages collapsed to one line', () => {
   expect(localize(both, japanese)).toBe('x は使用中です\nb');
   expect(toSingleLine(' a\n\n b ')).toBe('a b');
   expect(localize(toSingleLine(busy('x\ny')), japanese)).toBe('x y は使用中です');
+});
+
+test('capitalizes a first word, but not a name, a value or text without an ID', () => {
+  expect(String(capitalized(msg`[a.full] the disk is full`))).toBe('The disk is full');
+  for (const text of [
+    msg`[a.slow] etcd is slow`,
+    busy('local'),
+    msg`[a.try] ${busy('web')}. Wait`,
+    'mount failed',
+  ])
+    expect(capitalized(text)).toBe(text);
+});
+
+test('joins errors and sentences into sentences that can still be translated', () => {
+  const text = joinSentences([busy('x'), msg`[a.wait] Wait.`, msg`[a.full] the disk is full`]);
+  expect(String(text)).toBe('x is in use. Wait. The disk is full.');
+  expect(localize(text, japanese)).toContain('x は使用中です');
 });

@@ -130,6 +130,41 @@ export function joinTexts(texts: readonly AnyText[], separator: string): AnyText
   return new Text(listId, texts.join(separator), [separator, ...texts]);
 }
 
+/** Programs and options that begin a message. Names with a digit or hyphen need no entry. */
+const lowercaseName =
+  /^(?:apt|chrony|debootstrap|dpkg|etcd|ha|lxc|lxcfs|macaddr|osd|pveceph|romfile|sdn|systemd|unprivileged|vlan)$/;
+
+const startsWithValue = (text: Text, word: string): boolean =>
+  text.values.some((value) =>
+    value instanceof Text ? startsWithValue(value, word) : String(value).split(/[ ,]/)[0] === word,
+  );
+
+/**
+ * Capitalizes an error message for a place where it begins a sentence, unless its first word is a name or a
+ * value. Text without an ID stays as it is, because it may come from another program.
+ */
+export function capitalized(text: AnyText): AnyText {
+  if (typeof text === 'string') return text;
+  const word = /^[a-z][a-z']*(?=,? )/.exec(text.text)?.[0];
+  if (word === undefined || lowercaseName.test(word) || startsWithValue(text, word)) return text;
+  return new Text(text.id, word.charAt(0).toUpperCase() + text.text.slice(1), text.values);
+}
+
+/** Capitalizes a message and ends it with a period, which error messages lack. */
+export const asSentence = (text: AnyText): AnyText => withPeriod(capitalized(text));
+
+function withPeriod(text: AnyText): AnyText {
+  if (/(?:^|[.?!])$/.test(String(text))) return text;
+  return typeof text === 'string' ? `${text}.` : new Text(text.id, `${text}.`, text.values);
+}
+
+/** Joins messages, which may include errors, into sentences. The first may follow a colon, so it keeps its case. */
+export const joinSentences = (texts: readonly AnyText[]): AnyText =>
+  joinTexts(
+    texts.map((text, index) => (index === 0 ? withPeriod(text) : asSentence(text))),
+    ' ',
+  );
+
 /** Collapses a message to a single line. */
 export function toSingleLine(text: AnyText): AnyText {
   if (typeof text === 'string')

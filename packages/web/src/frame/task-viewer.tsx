@@ -14,7 +14,7 @@ import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { TaskState } from '../components/feedback/task-state.tsx';
 import { Time } from '../components/time.tsx';
 import { useT } from '../i18n/index.ts';
-import { localized } from '../i18n/messages.ts';
+import { localizedLine } from '../i18n/messages.ts';
 import { describeTask, type LogLine } from '../util/task-text.ts';
 import { useFormat } from '../util/use-format.ts';
 import { useNow } from '../util/use-now.ts';
@@ -111,7 +111,7 @@ function useLog(node: string, upid: string, follow: boolean) {
     const add = (rows: readonly NumberedLine[]) =>
       setLines(
         (before) =>
-          new Map([...before, ...rows.map((row) => [row.n, localized(textIn(row, 't') ?? '')] as const)]),
+          new Map([...before, ...rows.map((row) => [row.n, localizedLine(textIn(row, 't') ?? '')] as const)]),
       );
     const load = () =>
       api

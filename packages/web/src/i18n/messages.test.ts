@@ -1,13 +1,20 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { msg } from '@ryokan/api/text.ts';
 import { expect, it } from 'vitest';
-import { localized } from './messages.ts';
+import { localized, localizedLine } from './messages.ts';
 
 it('adds a final period to multi-sentence messages, but not to commands or single sentences', () => {
   expect(localized('The guest is locked. Wait for the task')).toBe('The guest is locked. Wait for the task.');
   expect(localized('The guest is locked. Wait.')).toBe('The guest is locked. Wait.');
   expect(localized('etcd is missing. Install it: apt install etcd-server')).toMatch(/server$/);
   expect(localized('storage local does not exist')).toBe('storage local does not exist');
+});
+
+it('capitalizes an error, but not a line of a log', () => {
+  const error = msg`[a.locked] the guest is locked. Wait for the task`;
+  expect(localized(error)).toBe('The guest is locked. Wait for the task.');
+  expect(localizedLine(error)).toMatch(/^the guest/);
 });
 
 it('no component shows an error through `messageOf`, which is always English', () => {

@@ -3,7 +3,7 @@
  * covers all messages. The English catalog covers only messages whose wording the public API fixes for use by
  * programs, and replaces them with friendlier text.
  */
-import { type AnyText, localize } from '@ryokan/api/text.ts';
+import { type AnyText, capitalized, localize, Text } from '@ryokan/api/text.ts';
 import type { Language } from '../util/preferences.ts';
 
 type MessageCatalog = Readonly<Record<string, string>>;
@@ -14,20 +14,28 @@ const loaders: Readonly<Record<Language, () => Promise<MessageCatalog>>> = {
 };
 
 let catalog: MessageCatalog = {};
+let isEnglish = true;
 
 /** Loads the message catalog for a language. Returns a function that activates it. */
 export async function loadMessages(language: Language): Promise<() => void> {
   const loaded = await loaders[language]();
   return () => {
     catalog = loaded;
+    isEnglish = language === 'en';
   };
 }
 
-/** Returns a message in the current UI language. */
-export const localized = (text: AnyText): string => withFinalPeriod(localize(text, catalog).trim());
+/** Returns a line of a log in the current UI language. */
+export const localizedLine = (text: AnyText): string => withFinalPeriod(localize(text, catalog).trim());
+
+/** Returns a message in the current UI language. It begins with a capital, although errors do not. */
+export function localized(text: AnyText): string {
+  const line = localizedLine(text);
+  return isEnglish && text instanceof Text ? String(capitalized(new Text(text.id, line, text.values))) : line;
+}
 
 /**
- * Adds a final period to a message with several sentences. The English source messages have no final period,
+ * Adds a final period to a message with several sentences. Error messages have no final period,
  * because the CLI prints them unchanged. No period is added if the last sentence contains a colon, because a
  * command or program output may follow the colon.
  */

@@ -3,7 +3,7 @@ import { textIn } from '@ryokan/api/text.ts';
 import { useCall } from '../../api/query.ts';
 import { outcome, type Task } from '../../api/rows.ts';
 import { useT } from '../../i18n/index.ts';
-import { localized } from '../../i18n/messages.ts';
+import { localized, localizedLine } from '../../i18n/messages.ts';
 import { warningsIn } from '../../util/task-text.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { Badge } from '../badge.tsx';
@@ -62,7 +62,7 @@ function RunningState({ task }: { task: TaskStateFields }) {
         </>
       )}
       {task.note ? (
-        <span className="ry-ellipsis ry-subtle">{localized(textIn(task, 'note') ?? '')}</span>
+        <span className="ry-ellipsis ry-subtle">{localizedLine(textIn(task, 'note') ?? '')}</span>
       ) : null}
     </span>
   );

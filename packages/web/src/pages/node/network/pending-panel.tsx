@@ -15,7 +15,7 @@ import { api } from '../../../api/session.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { localized } from '../../../i18n/messages.ts';
+import { localized, localizedLine } from '../../../i18n/messages.ts';
 import {
   commitNetworkChange,
   type Interface,
@@ -102,7 +102,7 @@ export function PendingPanel({ node, change, interfaces, mayChange }: Props) {
     >
       {trial?.phase === 'reverted' || trial?.phase === 'failed' ? (
         <Alert isInline variant="warning" title={t('hostNetwork.wasReverted')}>
-          {textsIn(trial, 'log').slice(-2).map(localized).join('; ')}
+          {textsIn(trial, 'log').slice(-2).map(localizedLine).join('; ')}
         </Alert>
       ) : null}
       <Problems problems={problems} />
