@@ -12,7 +12,7 @@ export function assertDisksUnchanged(present: readonly Disk[], disks: readonly P
     const disk = present.find(({ name }) => `/dev/${name}` === planned.path);
     if (disk && isSameDisk(planned, disk)) continue;
     throw new InstallError({
-      en: `Disk ${planned.path} has been removed, replaced, changed or mounted since it was selected. Nothing was written. Start the installer again.`,
+      en: `disk ${planned.path} has been removed, replaced, changed or mounted since it was selected. Nothing was written. Start the installer again`,
       ja: `ディスク ${planned.path} は、選択した後に取り外し、交換、変更、またはマウントされました。何も書き込んでいません。インストーラを起動し直してください。`,
     });
   }
@@ -29,7 +29,7 @@ export function assertGroupNameFree(present: readonly Disk[], { disks, volumeGro
   if (others.length === 0) return;
   const { en, ja } = describeDisks(others);
   throw new InstallError({
-    en: `A volume group '${volumeGroup.name}' has appeared on ${en} since the disks were selected. Nothing was written. Select the disks again.`,
+    en: `a volume group '${volumeGroup.name}' has appeared on ${en} since the disks were selected. Nothing was written. Select the disks again`,
     ja: `ディスクを選択した後に、${ja} でボリュームグループ「${volumeGroup.name}」が見つかりました。何も書き込んでいません。ディスクを選択し直してください。`,
   });
 }

@@ -299,7 +299,7 @@ describe('install', () => {
     'unmounts and leaves the disk unmarked if "%s" fails',
     async (failing) => {
       const { start, commands, matching } = prepare(ext4, { failing });
-      await expect(start()).rejects.toThrow(/^The step ".+" failed: no space$/);
+      await expect(start()).rejects.toThrow(/^the step ".+" failed: no space$/);
       expect(commands.at(-1)).toBe('umount --recursive /target');
       expect(matching(/ryokan-system/)).toEqual([]);
     },

@@ -146,7 +146,7 @@ class Installation {
     if (error instanceof InstallError) return error;
     const { en, ja } = this.current.text;
     return new InstallError(
-      { en: `The step "${en}" failed: ${reason}`, ja: `「${ja}」に失敗しました: ${reason}` },
+      { en: `the step "${en}" failed: ${reason}`, ja: `「${ja}」に失敗しました: ${reason}` },
       error,
     );
   }

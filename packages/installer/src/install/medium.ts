@@ -13,7 +13,7 @@ export async function assertMediumIntact({ run, medium }: Machine): Promise<void
     const reason = messageOf(error);
     throw new InstallError(
       {
-        en: `The installation medium is damaged or unreadable (${reason}). Nothing was written. Verify the checksum of the ISO and write it to the medium again.`,
+        en: `the installation medium is damaged or unreadable (${reason}). Nothing was written. Verify the checksum of the ISO and write it to the medium again`,
         ja: `インストールメディアが破損しているか、読み取れません (${reason})。何も書き込んでいません。ISO のチェックサムを確認して、メディアに書き込み直してください。`,
       },
       error,

@@ -17,7 +17,7 @@ export async function requirePoolFiles(machine: Machine, packages: readonly stri
     if (file !== undefined) folders.add(dirname(file));
     else if (!(await isInstalled(machine, name)))
       throw new InstallError({
-        en: `The installation medium lacks the package ${name}. Nothing was written. Verify the checksum of the ISO and write it to the medium again.`,
+        en: `the installation medium lacks the package ${name}. Nothing was written. Verify the checksum of the ISO and write it to the medium again`,
         ja: `インストールメディアにパッケージ ${name} がありません。何も書き込んでいません。ISO のチェックサムを確認して、メディアに書き込み直してください。`,
       });
   }

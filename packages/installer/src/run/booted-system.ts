@@ -53,7 +53,7 @@ async function mountLabel(label: string): Promise<string | undefined> {
   if (device === undefined) return undefined;
   if (others.length > 0)
     throw new Error(
-      `Several devices have the label '${label}': ${[device, ...others].join(', ')}. Keep only one.`,
+      `several devices have the label '${label}': ${[device, ...others].join(', ')}. Keep only one`,
     );
   const folder = await mkdtemp('/run/ryokan-answer-');
   await mountUnchanged(loggedRun, device, folder);

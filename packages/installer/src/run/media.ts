@@ -31,8 +31,8 @@ export async function mountUnchanged(run: Run, device: string, folder: string): 
   } catch (error) {
     await run('blockdev', ['--setrw', device]);
     throw new Error(
-      `Cannot mount ${device} without writing to it (${messageOf(error)}). ` +
-        'If the disk was unplugged while it was mounted, mount it on another machine and unmount it.',
+      `cannot mount ${device} without writing to it (${messageOf(error)}). ` +
+        'If the disk was unplugged while it was mounted, mount it on another machine and unmount it',
       { cause: error },
     );
   }

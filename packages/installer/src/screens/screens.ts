@@ -1,5 +1,6 @@
 /** The interactive installation, from the first screen to the reboot. */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { asSentence, Text } from '@ryokan/api/text.ts';
 import { InstallError } from '../install/machine.ts';
 import { secretsOf } from '../plan/secrets.ts';
 import type { Ending, LiveSystem } from '../run/live-system.ts';
@@ -29,7 +30,8 @@ export async function runScreens(
     try {
       await installWithProgress(confirmed, system, terminal, t);
     } catch (error) {
-      const reason = error instanceof InstallError ? t(error.text.en, error.text.ja) : messageOf(error);
+      const english = String(asSentence(new Text('', messageOf(error))));
+      const reason = error instanceof InstallError ? t(english, error.text.ja) : english;
       const title = t('The installation failed', 'インストールに失敗しました');
       const choice = await choose(terminal, t, title, failureRows(reason, t), {
         back: t('Back', '戻る'),

@@ -15,12 +15,12 @@ export async function fetchAnswer(system: LiveSystem): Promise<Buffer> {
   const media = await system.findMedia();
   if (media.length > 1)
     throw new Error(
-      `Several installation media are attached, which may have different answers: ${media.join(', ')}. Keep only one and reboot.`,
+      `several installation media are attached, which may have different answers: ${media.join(', ')}. Keep only one and reboot`,
     );
   const settingsFile = join(system.mediumFolder, isoFiles.settings);
   if (!existsSync(settingsFile))
     throw new Error(
-      "This ISO is not prepared for an unattended installation. Use 'ryokan installer prepare-iso'.",
+      "this ISO is not prepared for an unattended installation. Use 'ryokan installer prepare-iso'",
     );
   const settings = parseSettings(await readFile(settingsFile, 'utf8'));
   if (settings.mode === 'http') return fromServer(settings, system);
@@ -37,12 +37,12 @@ async function fromPartition(label: string, system: LiveSystem): Promise<Buffer>
     if (folder !== undefined) {
       const path = join(folder, isoFiles.answer);
       if (!existsSync(path))
-        throw new Error(`The partition with the label '${label}' has no ${isoFiles.answer}.`);
+        throw new Error(`the partition with the label '${label}' has no ${isoFiles.answer}`);
       return readFile(path);
     }
     await system.sleep(1000);
   }
-  throw new Error(`No partition has the label '${label}'. Connect the disk that has the answer file.`);
+  throw new Error(`no partition has the label '${label}'. Connect the disk that has the answer file`);
 }
 
 async function fromServer(settings: FetchSettings, system: LiveSystem): Promise<Buffer> {
@@ -50,12 +50,12 @@ async function fromServer(settings: FetchSettings, system: LiveSystem): Promise<
   const offered = await system.requestLease();
   const inventory = await system.probeNetwork();
   if (!inventory.dhcp)
-    throw new Error('Cannot reach the answer server, because no DHCP server has responded.');
+    throw new Error('cannot reach the answer server, because no DHCP server has responded');
   const server =
     [settings, offered].find(({ url }) => url) ?? (await serverInDns(inventory.dhcp.domain, system));
   if (server.url === undefined)
     throw new Error(
-      'The URL of the answer server is not on the ISO, in DHCP option 250 or in the TXT record ' +
+      'the URL of the answer server is not on the ISO, in DHCP option 250 or in the TXT record ' +
         `proxmox-auto-installer.${inventory.dhcp.domain ?? 'DOMAIN'}.`,
     );
   system.say(`Requesting the answer from ${displayUrl(server.url)}.`);

@@ -21,11 +21,11 @@ export async function fetchFirstBootScript(
 ): Promise<Buffer> {
   const path = join(system.mediumFolder, isoFiles.firstBoot);
   if (source === 'from-iso' && !existsSync(path))
-    throw new Error("The ISO has no first-boot script. Add it with 'prepare-iso --on-first-boot'.");
+    throw new Error("the ISO has no first-boot script. Add it with 'prepare-iso --on-first-boot'");
   const script = await (source === 'from-iso'
     ? readFile(path)
     : fetchWithRetries({ url, fingerprint }, system));
   const problem = scriptProblem(script);
-  if (problem) throw new Error(`The first-boot script ${problem}.`);
+  if (problem) throw new Error(`the first-boot script ${problem}`);
   return script;
 }

@@ -46,7 +46,7 @@ export async function fetchWithRetries(request: HttpRequest, { say, sleep }: Ret
     try {
       return await fetchOnce(request, maxRedirects);
     } catch (error) {
-      const message = `The request to ${displayUrl(request.url)} failed: ${messageOf(error)}`;
+      const message = `the request to ${displayUrl(request.url)} failed: ${messageOf(error)}`;
       const isPermanent = error instanceof PermanentError || error instanceof CertificateError;
       if (isPermanent || attempt === maxAttempts) throw new Error(message, { cause: error });
       say(`${message}. Trying again (${attempt + 1} of ${maxAttempts}).`);

@@ -123,7 +123,7 @@ describe('an answer on a partition', () => {
   });
 
   test('is reported as missing with the label', async () => {
-    expect((await boot({ mode: 'partition' })).output).toContain("No partition has the label 'proxmox-ais'");
+    expect((await boot({ mode: 'partition' })).output).toContain("no partition has the label 'proxmox-ais'");
   });
 });
 

@@ -25,7 +25,7 @@ export async function installUnattended(system: LiveSystem): Promise<Ending> {
   let answer: Answer | undefined;
   let outcome = 'The installation failed. No disk was changed.';
   try {
-    answer = requireValue(parseAnswer(await fetchAnswer(system)), 'The answer is not valid:');
+    answer = requireValue(parseAnswer(await fetchAnswer(system)), 'the answer is not valid:');
     const { inventory, plan, secrets, checkDisks } = await prepare(answer, system);
     for (const line of summarize(plan)) system.say(line.en);
     for (const warning of plan.warnings) system.say(`Warning: ${formatProblem(warning)}`);
@@ -59,19 +59,19 @@ async function prepare(answer: Answer, system: LiveSystem) {
     await system.requestLease();
   }
   const inventory = await system.probe();
-  const plan = requireValue(makePlan(answer, inventory), 'The answer does not fit this machine:');
+  const plan = requireValue(makePlan(answer, inventory), 'the answer does not fit this machine:');
   if (sendsRequests && !isUsableLease(inventory.dhcp, plan.network.address))
     await system.useAddress(plan.network);
   const firstBootScript = firstBoot && (await fetchFirstBootScript(firstBoot, system));
   // A disk on a slow controller appears after the first probe. It may have a node, or match a filter too.
   const checkDisks = (disks: Disk[]) => {
-    const heading = 'The disks have changed since the plan was made. Nothing was written.';
+    const heading = 'the disks have changed since the plan was made. Nothing was written';
     const current = requireValue(makePlan(answer, { ...inventory, disks }), heading);
     if (
       !isDeepStrictEqual(summarize(current), summarize(plan)) ||
       current.volumeGroup?.name !== plan.volumeGroup?.name
     )
-      throw new Error(`${heading} Boot the installer again.`);
+      throw new Error(`${heading}. Boot the installer again`);
   };
   return { inventory, plan, checkDisks, secrets: { ...secretsOf(answer), firstBootScript } };
 }
