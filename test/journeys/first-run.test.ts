@@ -49,7 +49,7 @@ test('reads a file again after a backup, a removal and a restore', { timeout }, 
   await output('backup demo');
   expect((await ryokan('remove demo')).stderr).toContain('confirm with --yes');
   await output('remove demo --yes');
-  expect((await ryokan('ssh demo')).stderr).toContain("No guest has the name or VMID 'demo'");
+  expect((await ryokan('ssh demo')).stderr).toContain("no guest has the name or VMID 'demo'");
   await output('restore demo --start');
   expect(await output('ssh demo -- cat note')).toBe('旅館\n');
 });

@@ -182,7 +182,7 @@ describe('errors', () => {
     };
     const { code, err } = await run('qm list');
     expect(code).toBe(1);
-    expect(err).toMatch(/The node closed the connection/);
+    expect(err).toMatch(/the node closed the connection/);
   });
 });
 

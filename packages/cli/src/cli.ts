@@ -142,7 +142,7 @@ function withDisplayNameHint(error: unknown, spec: CommandSpec, { params }: Pars
   const { status, message, errors } = error;
   const key = ['name', 'hostname'].find((name) => name in errors && /\P{ASCII}/u.test(String(params[name])));
   if (key === undefined) return error;
-  const hint = 'Use a host name such as web-1 here, and --display-name for a name in any language.';
+  const hint = 'Use a host name such as web-1 here, and --display-name for a name in any language';
   return new ApiError(status, message, { ...errors, [key]: `${errors[key]?.trimEnd()}\n${hint}` });
 }
 

@@ -117,8 +117,8 @@ describe('usage errors', () => {
   it('reports a stopped daemon and a wrong data directory', async () => {
     const { code, err } = await runTest(['qm', 'list']);
     expect(code).toBe(1);
-    expect(err).toContain('The node is not running: nothing answers at /nonexistent/daemon.sock.');
+    expect(err).toContain('the node is not running: nothing answers at /nonexistent/daemon.sock.');
     const noData = await runTest(['qm', 'list', '--data', '/elsewhere']);
-    expect(noData.err).toContain('There is no node in /elsewhere');
+    expect(noData.err).toContain('there is no node in /elsewhere');
   });
 });

@@ -70,7 +70,7 @@ async function confirmKeyReplacement({ api, system }: Session, path: string): Pr
   const answer = await system.askLine(
     'A node recovery key already exists. It will not decrypt the copies that are made from now on.\nReplace it (yes/no)? ',
   );
-  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('The node recovery key was not changed');
+  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('the node recovery key was not changed');
   return undefined;
 }
 
@@ -78,7 +78,7 @@ async function confirmKeyReplacement({ api, system }: Session, path: string): Pr
 async function confirmEnrollment({ system }: Session): Promise<void> {
   if (!system.askLine || !system.stdoutIsTerminal) return;
   const answer = await system.askLine(`${bitLockerWarning}\nEnroll the certificates (yes/no)? `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('The EFI disk was not changed');
+  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('the EFI disk was not changed');
 }
 
 /** Implements `vzdump --stdout`. The task writes the archive to a FIFO, and its log goes to stderr. */

@@ -29,7 +29,7 @@ async function firstLine(prompt: string): Promise<string> {
     lines.once('close', () => {
       process.stdin.pause();
       if (line === undefined)
-        reject(new LocalError(`${prompt.trim()} nothing was entered, because stdin is empty.`));
+        reject(new LocalError(`${prompt.trim()} nothing was entered, because stdin is empty`));
       else resolve(line);
     });
   });

@@ -54,7 +54,7 @@ function readNodeName(system: System, dataDir: string): string {
   const text = system.readText(path);
   if (text === undefined) {
     throw new LocalError(
-      `There is no node in ${dataDir} (no node.json). Start one with 'ryokan up', or name its folder with --data.`,
+      `there is no node in ${dataDir} (no node.json). Start one with 'ryokan up', or name its folder with --data`,
     );
   }
   try {
@@ -65,5 +65,5 @@ function readNodeName(system: System, dataDir: string): string {
       cause: error,
     });
   }
-  throw new LocalError(`${path} does not name the node.`);
+  throw new LocalError(`${path} does not name the node`);
 }

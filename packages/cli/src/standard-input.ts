@@ -45,7 +45,7 @@ async function copy(input: NodeJS.ReadableStream, file: FileHandle, folder: stri
     const { bavail, bsize } = await files.statfs(folder);
     if (bavail * bsize < reservedBytes)
       throw new LocalError(
-        `The backup does not fit in ${folder}. Set TMPDIR to a folder with more free space`,
+        `the backup does not fit in ${folder}. Set TMPDIR to a folder with more free space`,
       );
   }
 }
@@ -56,10 +56,10 @@ async function copy(input: NodeJS.ReadableStream, file: FileHandle, folder: stri
  */
 async function assertComplete(file: FileHandle): Promise<void> {
   const { size } = await file.stat();
-  if (size === 0) throw new LocalError('Standard input is empty, so there is no backup to restore');
+  if (size === 0) throw new LocalError('standard input is empty, so there is no backup to restore');
   const read = async (position: number, length: number) =>
     (await file.read(Buffer.alloc(length), 0, length, position)).buffer;
   if ((await read(257, 5)).toString('latin1') !== 'ustar') return;
   if (size % 512 !== 0 || (await read(Math.max(0, size - 1024), 1024)).some(Boolean))
-    throw new LocalError('The backup on standard input is incomplete. Check the command that sends it');
+    throw new LocalError('the backup on standard input is incomplete. Check the command that sends it');
 }

@@ -90,7 +90,7 @@ export class UnixTransport implements Transport {
     try {
       yield* readServerEvents(response);
     } catch (error) {
-      if (!signal.aborted) throw new LocalError('The connection to the node broke.', { cause: error });
+      if (!signal.aborted) throw new LocalError('the connection to the node broke', { cause: error });
     }
   }
 
@@ -101,9 +101,7 @@ export class UnixTransport implements Transport {
     });
     if (response.statusCode === 101) return response.socket;
     await readEnvelope(response);
-    throw new LocalError(
-      "The node runs an earlier release. Restart it with 'ryokan up' to use this command.",
-    );
+    throw new LocalError("the node runs an earlier release. Restart it with 'ryokan up' to use this command");
   }
 
   private async open(verb: Verb, path: string, outgoing: Outgoing): Promise<IncomingMessage> {
@@ -146,15 +144,15 @@ function connectionError(error: NodeJS.ErrnoException, socketPath: string): Erro
     case 'ENOENT':
     case 'ECONNREFUSED':
       return new LocalError(
-        `The node is not running: nothing answers at ${socketPath}. Start it with 'ryokan up', or name its folder with --data.`,
+        `the node is not running: nothing answers at ${socketPath}. Start it with 'ryokan up', or name its folder with --data`,
         { cause: error },
       );
     case 'EACCES':
     case 'EPERM':
-      return new LocalError(`Only root may use ${socketPath}: run this with sudo.`, { cause: error });
+      return new LocalError(`only root may use ${socketPath}: run this with sudo`, { cause: error });
     case 'ECONNRESET':
     case 'EPIPE':
-      return new LocalError('The node closed the connection before it had answered.', { cause: error });
+      return new LocalError('the node closed the connection before it had answered', { cause: error });
     default:
       return error.name === 'AbortError'
         ? error
@@ -194,7 +192,7 @@ async function readText(response: IncomingMessage): Promise<string> {
   try {
     for await (const chunk of response) chunks.push(chunk as Buffer);
   } catch (error) {
-    throw new LocalError('The node closed the connection in the middle of its answer.', { cause: error });
+    throw new LocalError('the node closed the connection in the middle of its answer', { cause: error });
   }
   return Buffer.concat(chunks).toString('utf8');
 }

@@ -295,7 +295,7 @@ describe('when the daemon is down', () => {
     await node.down();
     const result = await runCommandLine('qm list');
     expect(result.code).toBe(1);
-    expect(result.stderr).toContain('The node is not running');
+    expect(result.stderr).toContain('the node is not running');
     expect((await runCommandLine('qm help start')).code).toBe(0);
     const started = performance.now();
     await run(program(), ['--complete', 'start', ''], { env: environment() });

@@ -41,5 +41,5 @@ async function askForConsent({ api, system }: Session, { directory }: ParamValue
   // Without a terminal, `askSecret` reads the reply from stdin.
   const reply = await (system.askLine ?? system.askSecret)('Do you agree to the above terms? [y|N]: ');
   if (/^y(es)?$/i.test(reply.trim())) return { tos_url: terms };
-  throw new LocalError('The account was not registered, because the terms of service were not accepted');
+  throw new LocalError('the account was not registered, because the terms of service were not accepted');
 }

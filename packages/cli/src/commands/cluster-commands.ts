@@ -39,11 +39,11 @@ async function readCluster(session: Session): Promise<Cluster> {
   ]);
   const cluster = status.find(({ type }) => type === 'cluster');
   if (!cluster)
-    throw new LocalError("This node is not part of a cluster. Create one with 'pvecm create NAME'");
+    throw new LocalError("this node is not part of a cluster. Create one with 'pvecm create NAME'");
   const { state, witness, behind } = isRecord(standing) ? standing : {};
   if (state === 'removed')
     throw new LocalError(
-      `This node was removed from cluster '${printable(String(cluster.name))}'. Its guests keep running, but nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
+      `this node was removed from cluster '${printable(String(cluster.name))}'. Its guests keep running, but nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
     );
   const votesOf = (name: unknown) => Number(config.find((entry) => entry.name === name)?.quorum_votes ?? 0);
   return {
@@ -189,7 +189,7 @@ const expectedCommand: LocalCommand = {
     // Lowering the expected votes would allow split brain: a minority could write its own diverging config.
     if (wanted !== undefined && Number(wanted) !== votes)
       throw new LocalError(
-        `The cluster expects ${votes} ${votes === 1 ? 'vote' : 'votes'}, and this cannot be set to ${wanted}. Start the missing nodes, or remove those that are gone for good with 'pvecm delnode NODE' while the cluster has a quorum`,
+        `the cluster expects ${votes} ${votes === 1 ? 'vote' : 'votes'}, and this cannot be set to ${wanted}. Start the missing nodes, or remove those that are gone for good with 'pvecm delnode NODE' while the cluster has a quorum`,
       );
     session.system.out(votesText(cluster));
     return exitCode.ok;
@@ -296,7 +296,7 @@ const qdeviceRemove: LocalCommand = {
   plain: true,
   run: async (session) => {
     const { witness } = await readCluster(session);
-    if (!witness) throw new LocalError('This cluster has no witness');
+    if (!witness) throw new LocalError('this cluster has no witness');
     await session.api.call('DELETE', `/cluster/config/nodes/${encodeURIComponent(witness.name)}`, {});
     return exitCode.ok;
   },

@@ -47,7 +47,7 @@ export const firewallCommands: readonly LocalCommand[] = [
   command('restart', "The same as 'compile', because changes apply immediately.", check),
   command('stop', 'Explains how to turn the firewall off.', () => {
     throw new LocalError(
-      "The firewall has no service to stop. To turn it off on all nodes, run 'pvesh set /cluster/firewall/options --enable 0'",
+      "the firewall has no service to stop. To turn it off on all nodes, run 'pvesh set /cluster/firewall/options --enable 0'",
     );
   }),
 ];

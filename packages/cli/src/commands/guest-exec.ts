@@ -60,7 +60,7 @@ export const guestExecCommand: LocalCommand = {
 async function readInputText({ system }: Session): Promise<string> {
   const bytes = await system.readInput();
   if (isUtf8(bytes)) return bytes.toString();
-  throw new LocalError('Standard input is not UTF-8 text. Encode it with base64, and decode it in the guest');
+  throw new LocalError('standard input is not UTF-8 text. Encode it with base64, and decode it in the guest');
 }
 
 /**

@@ -72,7 +72,7 @@ export async function promptForJoin(system: System, params: ParamValues): Promis
   );
   if (answer.trim().toLowerCase() !== 'yes')
     throw new LocalError(
-      "Nothing was changed. 'pvecm token' on the other node prints the fingerprint that it should have",
+      "nothing was changed. 'pvecm token' on the other node prints the fingerprint that it should have",
     );
   return { ...answers, fingerprint: certificate.fingerprint };
 }

@@ -58,7 +58,7 @@ const waitCommand: LocalCommand = {
     for (;;) {
       const { data } = await session.api.call('GET', path, {});
       if (isRecord(data) && data.status === 'stopped') return exitCode.ok;
-      if (Date.now() >= deadline) throw new ApiError(500, 'The guest has not stopped in time.');
+      if (Date.now() >= deadline) throw new ApiError(500, 'the guest has not stopped in time');
       await session.system.sleep(1000);
     }
   },

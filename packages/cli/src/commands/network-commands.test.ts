@@ -42,7 +42,7 @@ it('requires confirmation from a new login when run in a remote session', async 
 
   phases.splice(0, 9, 'waiting', 'reverting', 'reverted');
   const reverted = await apply({ remoteSessionStart: () => 5 });
-  expect(reverted.err).toContain('Not kept: reverting: not in time; as before');
+  expect(reverted.err).toContain('not kept: reverting: not in time; as before');
   expect(reverted.code).not.toBe(0);
 });
 

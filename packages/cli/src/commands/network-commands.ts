@@ -37,10 +37,10 @@ async function waitForTrialStart(session: Session, path: string): Promise<Trial>
     if (trial?.phase === 'waiting') return trial;
     // Ignore a finished trial that is left over from an earlier change.
     begun ||= trial !== undefined && !isFinished(trial);
-    if (begun && trial && isFinished(trial)) throw trialError('Not applied', trial);
+    if (begun && trial && isFinished(trial)) throw trialError('not applied', trial);
     await session.system.sleep(500);
   }
-  throw new LocalError("The change was not applied. 'pvenode task list' shows why");
+  throw new LocalError("the change was not applied. 'pvenode task list' shows why");
 }
 
 const trialError = (what: string, { log }: Trial): LocalError =>
@@ -51,7 +51,7 @@ async function waitForConfirmation(session: Session, path: string): Promise<void
   for (;;) {
     const trial = await readTrial(session, path);
     if (!trial || trial.phase === 'kept') return;
-    if (isFinished(trial)) throw trialError('Not kept', trial);
+    if (isFinished(trial)) throw trialError('not kept', trial);
     await session.system.sleep(500);
   }
 }

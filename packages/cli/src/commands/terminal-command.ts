@@ -59,11 +59,11 @@ async function openSocket(path: string, vmid: string, iface: string): Promise<So
     socket.once('connect', () => resolve(socket));
     socket.once('error', (cause: NodeJS.ErrnoException) => {
       if (cause.code === 'EACCES')
-        return reject(new LocalError(`Only root may use ${path}: run this with sudo.`, { cause }));
+        return reject(new LocalError(`only root may use ${path}: run this with sudo`, { cause }));
       reject(
         new LocalError(
           `VM ${vmid} does not run, or has no serial port ${iface} of type socket. ` +
-            `Add one with 'qm set ${vmid} --${iface} socket' and start the guest again.`,
+            `Add one with 'qm set ${vmid} --${iface} socket' and start the guest again`,
           { cause },
         ),
       );
@@ -113,7 +113,7 @@ export function bridgeTerminal(
     socket.on('data', (data) => stdout.write(data)).resume();
     socket.once('close', () => finish());
     socket.once('error', (cause) =>
-      finish(new LocalError(`The connection to the console was lost: ${cause.message}`, { cause })),
+      finish(new LocalError(`the connection to the console was lost: ${cause.message}`, { cause })),
     );
   });
 }

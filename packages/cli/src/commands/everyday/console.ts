@@ -17,8 +17,7 @@ function readAcknowledgement(stream: Duplex): Promise<void> {
       stream.off('readable', onReadable);
       resolve();
     };
-    const fail = () =>
-      reject(new LocalError('The node closed the console. Check that the guest is running.'));
+    const fail = () => reject(new LocalError('the node closed the console. Check that the guest is running'));
     stream.on('readable', onReadable).once('close', fail).once('error', fail);
   });
 }
@@ -35,7 +34,7 @@ export const consoleCommand: LocalCommand = {
     const escapeKey = escapeCode(escapeText, spec.words);
     const guest = await findGuest(session, singleParam(parsed, 'guest') ?? '');
     if ((await currentStatus(session, guest)).status === 'stopped')
-      throw new ApiError(500, `${guestLabel(guest)} is stopped. Start it with 'ryokan start ${guest.vmid}'.`);
+      throw new ApiError(500, `${guestLabel(guest)} is stopped. Start it with 'ryokan start ${guest.vmid}'`);
     const { data } = await session.api.call('POST', `${guestPath(guest)}/termproxy`, {});
     const { user, ticket, port } = data as { user: string; ticket: string; port: number | string };
     const params = { port: String(port), vncticket: ticket };

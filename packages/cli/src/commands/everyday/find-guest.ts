@@ -71,8 +71,8 @@ export function selectGuest(
   const hint =
     hints.length > 0
       ? `Did you mean ${hints.map((name) => `'${printable(name)}'`).join(' or ')}?`
-      : "'ryokan list' shows all guests.";
-  throw new ApiError(404, `No guest has the name or VMID '${printable(typed)}'. ${hint}`);
+      : "'ryokan list' shows all guests";
+  throw new ApiError(404, `no guest has the name or VMID '${printable(typed)}'. ${hint}`);
 }
 
 export const findGuest = async (session: Session, typed: string): Promise<GuestRow> =>

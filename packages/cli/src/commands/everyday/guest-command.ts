@@ -71,7 +71,7 @@ export async function waitForHa(
     if (Date.now() >= deadline || current?.ha?.state === 'error')
       throw new ApiError(
         500,
-        `HA has not brought the guest to the state '${wanted}'. Check 'ha-manager status'.`,
+        `HA has not brought the guest to the state '${wanted}'. Check 'ha-manager status'`,
       );
   }
 }

@@ -27,19 +27,19 @@ async function assertRemovable({ api }: Session, guest: GuestRow): Promise<void>
   if (Number(protection) === 1)
     throw new ApiError(
       500,
-      `${guestLabel(guest)} is protected, so nothing was removed. To allow it, run '${program} set ${guest.vmid} --protection 0' on ${guest.node}.`,
+      `${guestLabel(guest)} is protected, so nothing was removed. To allow it, run '${program} set ${guest.vmid} --protection 0' on ${guest.node}`,
     );
   if (lock !== undefined && lock !== hibernated)
     throw new ApiError(
       500,
-      `${guestLabel(guest)} is locked (${lock}), so nothing was removed. Wait until that operation has ended.`,
+      `${guestLabel(guest)} is locked (${lock}), so nothing was removed. Wait until that operation has ended`,
     );
 }
 
 async function confirm(session: Session, guests: readonly GuestRow[]): Promise<void> {
   const { askLine } = session.system;
   if (!askLine)
-    throw new UsageError('Nothing was removed. Without a terminal, confirm with --yes', spec.words);
+    throw new UsageError('nothing was removed. Without a terminal, confirm with --yes', spec.words);
   const lines = guests.map(
     (guest) => `  ${guestLabel(guest)} on ${guest.node}, ${guest.template ? 'template' : guest.status}\n`,
   );
@@ -47,7 +47,7 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
     `This powers off and deletes the following, with all disks, snapshots and job entries. Backups are kept.\n${lines.join('')}`,
   );
   if (!/^y(es)?$/i.test((await askLine('Remove (yes/no)? ')).trim().normalize('NFKC')))
-    throw new LocalError('Nothing was removed.');
+    throw new LocalError('nothing was removed');
   // The question may have been open for hours, in which a VMID can pass to another guest.
   const current = await findGuests(
     session,
@@ -56,7 +56,7 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
   const changed = guests.find(
     ({ uid, name }, index) => uid !== current[index]?.uid || name !== current[index]?.name,
   );
-  if (changed) throw new LocalError(`${guestLabel(changed)} has changed meanwhile, so nothing was removed.`);
+  if (changed) throw new LocalError(`${guestLabel(changed)} has changed meanwhile, so nothing was removed`);
 }
 
 async function remove(session: Session, guest: GuestRow): Promise<number> {

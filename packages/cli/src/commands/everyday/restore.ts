@@ -146,17 +146,17 @@ async function findBackup(session: Session, typed: string): Promise<IdentifiedBa
   const byVmid = backups.find(({ vmid }) => String(vmid) === foldName(typed));
   const matches = byVmid ? [await identify(session, byVmid)] : await backupsNamed(session, backups, typed);
   const [match, other] = matches;
-  if (!match) throw new ApiError(404, `No backup has a guest with the name or VMID '${printable(typed)}'.`);
+  if (!match) throw new ApiError(404, `no backup has a guest with the name or VMID '${printable(typed)}'`);
   if (other)
     throw new ApiError(
       400,
-      `Several guests were named '${printable(typed)}', so nothing was restored. Use the VMID of one:\n${matches.map((match) => `  ${describe(match)}`).join('\n')}`,
+      `several guests were named '${printable(typed)}', so nothing was restored. Use the VMID of one:\n${matches.map((match) => `  ${describe(match)}`).join('\n')}`,
     );
   const backup = await newestOfGuest(session, backups, match);
   if (backup.config === '' || backup.damaged || backup.verification?.state === 'failed')
     throw new ApiError(
       500,
-      `The newest backup is damaged or unreadable: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'.`,
+      `the newest backup is damaged or unreadable: ${describe(backup)}. Restore an older one with 'qmrestore' or 'pct restore'`,
     );
   return backup;
 }
@@ -170,7 +170,7 @@ function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): v
       type === 'lxc' ? `pct restore ${vmid} ${backup.volid}` : `qmrestore ${backup.volid} ${vmid}`;
     throw new ApiError(
       500,
-      `${guestLabel(original)} exists, so nothing was restored. To replace it with this backup, run '${printable(command)} --force' on ${node}.`,
+      `${guestLabel(original)} exists, so nothing was restored. To replace it with this backup, run '${printable(command)} --force' on ${node}`,
     );
   }
   const namesake = guests.find(
@@ -179,7 +179,7 @@ function assertRemoved(guests: readonly GuestRow[], backup: IdentifiedBackup): v
   if (namesake)
     throw new ApiError(
       500,
-      `${guestLabel(namesake)} has the name of the guest in the backup, so nothing was restored. Rename it first, or use 'qmrestore' or 'pct restore'.`,
+      `${guestLabel(namesake)} has the name of the guest in the backup, so nothing was restored. Rename it first, or use 'qmrestore' or 'pct restore'`,
     );
 }
 
@@ -235,7 +235,7 @@ export const restoreCommand: LocalCommand = {
     if (!nodes.includes(node))
       throw new ApiError(
         400,
-        `'${printable(node)}' cannot read the newest backup. Choose ${nodes.join(' or ')}.`,
+        `'${printable(node)}' cannot read the newest backup. Choose ${nodes.join(' or ')}`,
       );
     const type = typeOf(backup.format);
     const isTaken = guests.some(({ vmid }) => vmid === backup.vmid);

@@ -61,7 +61,5 @@ export async function generateKey(path: string): Promise<void> {
     stdio: 'ignore',
   });
   if (status !== 0)
-    throw new LocalError(
-      `The SSH key ${path} could not be created. Specify one with --ssh-public-keys FILE.`,
-    );
+    throw new LocalError(`the SSH key ${path} could not be created. Specify one with --ssh-public-keys FILE`);
 }

@@ -26,7 +26,7 @@ async function waitForConnection(
   const status = await currentStatus(session, guest);
   // A task that has locked the guest resumes it by itself.
   if (isPaused(status) && !status.lock)
-    throw new ApiError(500, `${guestLabel(guest)} is paused. Resume it with 'ryokan start ${guest.vmid}'.`);
+    throw new ApiError(500, `${guestLabel(guest)} is paused. Resume it with 'ryokan start ${guest.vmid}'`);
   const seconds = timeoutSeconds ?? bootSeconds - (status.uptime ?? 0);
   const deadline = Date.now() + seconds * 1000;
   if (seconds > 0) note(session, `Waiting for SSH in ${guestLabel(guest)}; Ctrl-C ends only the wait`);
@@ -110,8 +110,8 @@ export const sshCommand: LocalCommand = {
     const connection = await waitForConnection(session, guest, timeout ? Number(timeout) : undefined);
     const { state, address, message } = connection;
     if (state === 'stopped')
-      throw new ApiError(500, `${guestLabel(guest)} is stopped. Start it with 'ryokan start ${guest.vmid}'.`);
-    const fallback = `'ryokan console ${guest.vmid}' works without a network.`;
+      throw new ApiError(500, `${guestLabel(guest)} is stopped. Start it with 'ryokan start ${guest.vmid}'`);
+    const fallback = `'ryokan console ${guest.vmid}' works without a network`;
     if (address === undefined) throw new ApiError(500, `${guestLabel(guest)}: ${message} ${fallback}`);
     const user = singleParam(parsed, 'user') ?? typedUser ?? connection.user;
     const identity = singleParam(parsed, 'identity');

@@ -11,7 +11,7 @@ export async function vmidHint(session: Session, { params }: ParsedArguments): P
   return names
     .flatMap((name) => matchingGuests(guests, name))
     .map(
-      (guest) => `\nThis command takes a VMID. Use ${guest.vmid} for ${guestLabel(guest)} on ${guest.node}.`,
+      (guest) => `\nThis command takes a VMID. Use ${guest.vmid} for ${guestLabel(guest)} on ${guest.node}`,
     )
     .join('');
 }

@@ -84,9 +84,9 @@ function classCommand(verb: string, definition: Definition): LocalCommand {
         if (yes === '1') return;
         const { askLine } = session.system;
         if (!askLine)
-          throw new UsageError('Nothing was changed. Without a terminal, confirm with --yes', words);
+          throw new UsageError('nothing was changed. Without a terminal, confirm with --yes', words);
         if (!/^y(es)?$/i.test((await askLine(`${question} (yes/no)? `)).trim().normalize('NFKC')))
-          throw new LocalError('Nothing was changed.');
+          throw new LocalError('nothing was changed');
       };
       return definition.run({ session, words, params, confirm });
     },
@@ -143,7 +143,7 @@ async function showPreview(session: Session, { members, leaving, ignored, errors
   for (const { row, text } of ignored) note(session, `Row ${row} is not a member: ${printable(text)}`);
   for (const user of leaving) note(session, `${user} is no longer listed, and loses access.`);
   for (const { message } of errors) session.system.err(`${printable(message)}\n`);
-  if (errors.length > 0) throw new ApiError(400, 'The roster has errors, so nothing was changed.');
+  if (errors.length > 0) throw new ApiError(400, 'the roster has errors, so nothing was changed');
 }
 
 async function apply({ session, params, confirm }: Invocation): Promise<number> {

@@ -25,14 +25,14 @@ async function choose(
 ): Promise<Row> {
   const lines = rows.map((row, index) => `  ${index + 1}) ${cells(row).filter(Boolean).join('  ')}\n`);
   const row = rows[Number(await ask(session, `${title}\n${lines.join('')}Number: `)) - 1];
-  if (!row) throw new LocalError('That is not a number from the list. Nothing was changed');
+  if (!row) throw new LocalError('that is not a number from the list. Nothing was changed');
   return row;
 }
 
 async function chooseMember(session: Session, base: string, member: string | undefined): Promise<Row> {
   const members = listOf((await session.api.call('GET', `${base}/members`, {})).data).filter(isRecord);
   if (member !== undefined) return members.find((row) => row.member === member) ?? { member };
-  if (members.length === 0) throw new LocalError('The node has no md array, btrfs mirror or ZFS pool');
+  if (members.length === 0) throw new LocalError('the node has no md array, btrfs mirror or ZFS pool');
   return choose(session, 'Disk to replace:', members, (row) => [row.array, row.state, row.disk, row.label]);
 }
 
@@ -40,7 +40,7 @@ async function chooseDisk(session: Session, base: string): Promise<string> {
   const { data } = await session.api.call('GET', `${base}/list`, { type: 'unused', skipsmart: '1' });
   const disks = listOf(data).filter(isRecord);
   if (disks.length === 0)
-    throw new LocalError('The node has no empty disk. Connect the new disk, and wipe it if it has been used');
+    throw new LocalError('the node has no empty disk. Connect the new disk, and wipe it if it has been used');
   const cells = (row: Row) => [row.devpath, bytes(Number(row.size)), row.model, row.serial];
   return String((await choose(session, 'New disk:', disks, cells)).devpath);
 }
@@ -86,7 +86,7 @@ export const diskReplaceCommand: LocalCommand = {
     }
     const answer =
       singleParam(parsed, 'yes') === '1' ? 'yes' : await ask(session, `${planText(plan)}Continue (yes/no)? `);
-    if (!/^y(?:es)?$/i.test(answer.trim())) throw new LocalError('Nothing was changed');
+    if (!/^y(?:es)?$/i.test(answer.trim())) throw new LocalError('nothing was changed');
     const { data } = await api.call('POST', `${base}/replace`, params);
     if (upidNode(data) === undefined) return exitCode.ok;
     return followAndReport(session, String(data), output.quiet ? () => {} : system.out);

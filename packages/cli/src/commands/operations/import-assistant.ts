@@ -52,7 +52,7 @@ const connect = command('connect', {
     if (params.path !== undefined) params.path = resolve(String(params.path));
     if (params['ssh-key'] !== undefined) {
       const key = system.readText(String(params['ssh-key']));
-      if (key === undefined) throw new LocalError('The file of --ssh-key does not exist.');
+      if (key === undefined) throw new LocalError('the file of --ssh-key does not exist');
       params['ssh-key'] = key;
     }
     if (params.type === 'pve') {
@@ -71,9 +71,9 @@ async function pinServer(session: Session, base: string, params: ParamValues): P
   const { data } = await session.api.call('GET', `${base}/identify`, Object.fromEntries(address));
   const pins = Object.entries(data as Record<string, string>).filter(([name]) => !params[name]);
   const options = pins.map(([name, value]) => `  --${name} ${value}\n`).join('');
-  const found = `The server presents these fingerprints:\n${options}`;
-  if (!(await confirms(session, `${found}Are they the ones shown on the server itself`)))
-    throw new LocalError(`${found}Compare them on the server itself, and add them to the command.`);
+  const found = `server presents these fingerprints:\n${options}`;
+  if (!(await confirms(session, `The ${found}Are they the ones shown on the server itself`)))
+    throw new LocalError(`the ${found}Compare them on the server itself, and add them to the command`);
   Object.assign(params, Object.fromEntries(pins));
 }
 
@@ -121,7 +121,7 @@ const plan = command('plan', {
 async function readEntry({ api }: Session, base: string, id: unknown): Promise<ImportQueueEntry> {
   const entries = (await api.call('GET', `${base}/queue`, {})).data as ImportQueueEntry[];
   const entry = entries.find((candidate) => candidate.id === id);
-  if (!entry) throw new LocalError(`The import '${id}' is not in the queue.`);
+  if (!entry) throw new LocalError(`the import '${id}' is not in the queue`);
   return entry;
 }
 
@@ -194,7 +194,7 @@ const screenshot = command('screenshot', {
   async run({ api }, base, { id, file }) {
     const { data } = await api.call('GET', `${base}/queue/${segment(id)}/screenshot`, {});
     const png = (data as { screenshot?: string }).screenshot;
-    if (png === undefined) throw new LocalError(`The import '${id}' has no screenshot.`);
+    if (png === undefined) throw new LocalError(`the import '${id}' has no screenshot`);
     writeFileSync(String(file), png, 'base64');
     return exitCode.ok;
   },

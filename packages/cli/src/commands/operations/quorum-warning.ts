@@ -27,5 +27,5 @@ export async function confirmQuorumLoss(
   system.err(`warning: ${printable(String(data.warning))}\n`);
   if (!system.askLine || !system.stdoutIsTerminal || params['dry-run'] === '1') return;
   const answer = await system.askLine('Continue (yes/no)? ');
-  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('The node keeps running');
+  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('the node keeps running');
 }
