@@ -132,7 +132,7 @@ test(
     await lab.api.call('POST', `${path}/0/out`);
     await expect(destroy()).rejects.toThrow('osd is still running (up == 1)');
     await stop(0);
-    await expect(destroy()).rejects.toThrow('It is not safe to destroy osd.0');
+    await expect(destroy()).rejects.toThrow('it is not safe to destroy osd.0');
     await lab.api.call('POST', `${path}/0/in`);
   },
   timeout,
@@ -207,7 +207,7 @@ ceph osd crush set osd.1 0.01 root=default host=dead
 ceph osd out 1`);
     const destroyWithOverride = async () =>
       lab.api.waitForTask(await lab.api.call<string>('DELETE', `${path}/1`, { override: 1 }), 120);
-    await expect(lab.api.call('DELETE', `${path}/1`)).rejects.toThrow('It is not safe to destroy osd.1');
+    await expect(lab.api.call('DELETE', `${path}/1`)).rejects.toThrow('it is not safe to destroy osd.1');
     const removed = await destroyWithOverride();
     expect(removed.exitstatus).toBe('WARNINGS: 1');
     expect(await lab.ceph('osd', 'tree')).not.toMatch(/osd\.1|dead/);

@@ -33,7 +33,7 @@ test('offers the network and the empty disks, and forecasts the capacity', async
 });
 
 test('changes nothing if the choices are incomplete or a check blocks them', async () => {
-  await expect(lab.api.call('POST', path)).rejects.toThrow('Name the disks');
+  await expect(lab.api.call('POST', path)).rejects.toThrow('name the disks');
   await expect(lab.api.call('POST', path, { resume: true })).rejects.toThrow('no unfinished setup');
   await expect(lab.api.run('POST', path, { disks: `pve1:${labDisks[0]}` })).rejects.toThrow('three copies');
   await expect(lab.api.call('POST', '/nodes/pve1/ceph/install')).rejects.toThrow('does not manage packages');

@@ -150,7 +150,7 @@ test('recovers no guests from a node whose firewall drops all requests', async (
   );
   try {
     await expect(cli(third, 'pvecm recover-guests pve4 --powered-off 1')).rejects.toThrow(
-      'A machine is running',
+      'a machine is running',
     );
   } finally {
     await nft('delete table ip quiet');

@@ -244,7 +244,7 @@ test('recovers the guests of a powered-off node on another node, except those wi
   await expect(second.cli([...recover, '1'])).rejects.toThrow('responds, so it is not powered off');
   await first.cutPower();
   await expectClusterHealthy([second, third]);
-  await expect(second.cli([...recover, '0'])).rejects.toThrow('Make sure that node');
+  await expect(second.cli([...recover, '0'])).rejects.toThrow('make sure that node');
   await second.cli([...recover, '1']);
   const guests = async () =>
     (await get<{ vmid?: number; node: string; status: string }[]>(third, '/cluster/resources')).flatMap(

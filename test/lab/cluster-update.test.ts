@@ -137,7 +137,7 @@ test('refuses to start while a guest cannot migrate', async () => {
 test('stops at the node on which a package fails to install', async () => {
   await pve3.shell('touch /etc/lab-fails');
   const { code, stdout } = await update(pve1, '--yes', '--shutdown-guests', '--no-refresh');
-  expect(stdout).toContain("Error: Node 'pve3': The installation of these packages is incomplete: lab-tool");
+  expect(stdout).toContain("Error: node 'pve3': the installation of these packages is incomplete: lab-tool");
   expect(code).toBe(1);
   expect(await stepsOf(pve2)).toEqual(['pve2 done', 'pve3 install', 'pve1 waiting']);
   expect(cluster.reboots).toEqual(['pve2']);
@@ -182,7 +182,7 @@ test('a stopped update can be resumed on another node', async () => {
   await pve2.shell('touch /run/go');
   expect((await update(pve3, 'resume')).stdout).toBe('State: done (coordinator: pve3)\npve2: done\n');
   expect(await versionOn(pve2)).toBe('3');
-  expect((await update(pve3, 'cancel')).stderr).toContain('There is no unfinished cluster update');
+  expect((await update(pve3, 'cancel')).stderr).toContain('there is no unfinished cluster update');
   await expect.poll(guestPlaces, { timeout: 30_000 }).toContain('100 pve2 running');
 }, 600_000);
 
@@ -191,7 +191,7 @@ test('stops if an HA guest cannot return to the updated node, and brings it back
   const postinst = `mv ${qemu} /root/qemu; cp /bin/false ${qemu}`;
   await repository.add({ name: 'lab-tool', version: 4, postinst });
   const { code, stdout } = await update(pve3, '--yes', '--nodes', 'pve1', '--reboot', 'always');
-  expect(stdout).toContain("Guest 101: HA could not bring it back to node 'pve1'");
+  expect(stdout).toContain("guest 101: HA could not bring it back to node 'pve1'");
   expect(code).toBe(1);
   await pve1.shell(`mv /root/qemu ${qemu}`);
   await expect(update(pve3, 'resume', '--reboot', 'never')).rejects.toThrow('--reboot has no effect');

@@ -119,7 +119,7 @@ test('pages, filters, searches and follows a journal of a million lines', async 
   const { total = 0 } = await get('syslog', {});
   expect(total).toBeGreaterThan(lineCount);
   for (const start of [total - 50, 500_000]) expect((await get('syslog', { start })).data).toHaveLength(50);
-  await expect(journal({ startcursor: 'nonsense' })).rejects.toThrow('Failed to read the system log');
+  await expect(journal({ startcursor: 'nonsense' })).rejects.toThrow('failed to read the system log');
   const { data: report } = await get<string>('report', {});
   expect(report).toContain('quorum: yes');
   expect(report).not.toMatch(/^ERROR: /m);

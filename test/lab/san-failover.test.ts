@@ -91,7 +91,7 @@ test('refuses the array test on a node that uses the storage, and while another 
   await expect(testArray(owner.name)).rejects.toThrow('do not use the storage');
   await spare.cli('pvesm list san');
   await spare.sh('sg_turs /dev/sda || true; sg_persist --out --register --param-sark=0xabc /dev/sda');
-  await expect(testArray(spare.name)).rejects.toThrow('Another host');
+  await expect(testArray(spare.name)).rejects.toThrow('another host');
   await spare.sh('sg_persist --out --register --param-rk=0xabc /dev/sda');
 });
 

@@ -129,7 +129,7 @@ async function sendRequest<T>(
     response = await doFetch(`${options.baseUrl ?? ''}/api2/json${path}${query}`, init);
   } catch (cause) {
     if (call.signal?.aborted) throw cause;
-    throw new ApiError(0, msg`[api.noAnswer] The server does not respond.`, {}, { cause });
+    throw new ApiError(0, msg`[api.noAnswer] the server does not respond`, {}, { cause });
   }
   if (!response.ok) {
     if (response.status === 401) options.onUnauthenticated?.(csrf);

@@ -1,5 +1,5 @@
 /** Mock server routes for the Health page. */
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { capitalized, msg, withTexts } from '@ryokan/api/text.ts';
 import type { MockData } from './mock-data.ts';
 import { ok, type Route } from './mock-reply.ts';
 
@@ -52,7 +52,7 @@ const findingsWith = (nameOf: (vmid: number) => string) => [
     since: hoursAgo(1),
     ...withTexts({
       text: msg`[health.noFailover] ${nameOf(vmid)} cannot fail over to another node.`,
-      evidence: msg`[ha.noQuorumLeft] The other nodes have no quorum without this node`,
+      evidence: capitalized(msg`[ha.noQuorumLeft] the other nodes have no quorum without this node`),
     }),
   })),
   ...['pve1', 'pve2'].map((node) => ({

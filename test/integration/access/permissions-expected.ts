@@ -172,7 +172,7 @@ export const extraHandlerGrants: Readonly<
 };
 
 const needsTicket = {
-  text: '403 The console ticket is invalid or has already been used. Open the console again',
+  text: '403 the console ticket is invalid or has already been used. Open the console again',
   reason: 'a console takes the ticket that the call before has given, beside the privilege',
 };
 

@@ -97,7 +97,7 @@ test('reports a full backup storage and leaves the guest running', async () => {
     const { exitstatus, log } = await admin.waitForTask(await begin({ storage }));
     expect(exitstatus).toMatch(/VM 420 could not be backed up/);
     expect(log.join('\n')).toContain(
-      `The backup storage '${storage}' is full. Remove old backups or choose another storage`,
+      `the backup storage '${storage}' is full. Remove old backups or choose another storage`,
     );
     await expectUnharmed();
   }
@@ -224,7 +224,7 @@ test('leaves no guest behind when restoring a truncated archive fails', async ()
   const { exitstatus } = await admin.waitForTask(
     await admin.call<string>('POST', `${node.path}/qemu`, params),
   );
-  expect(exitstatus).toMatch(/The backup is damaged/);
+  expect(exitstatus).toMatch(/the backup is damaged/);
   expect((await admin.request('GET', `${node.path}/qemu/421/config`)).status).toBe(500);
   expect(await readdir(join(node.dataDir, 'storage/images'))).toEqual(['420']);
 });

@@ -49,7 +49,7 @@ async function addDisk(storage: string, deduplicate: number) {
 
 test('names the full storage, backs up the next guest, and frees space after deduplication is switched off', async () => {
   const disk = await addDisk('usb', 1);
-  expect((await backUp('usb', `${large},${small}`)).exitstatus).toContain("The backup storage 'usb' is full");
+  expect((await backUp('usb', `${large},${small}`)).exitstatus).toContain("the backup storage 'usb' is full");
   const [volid = ''] = await backupsOn('usb');
   expect(volid).toContain(`vm/${small}/`);
   await rmdir(join(disk.path, 'snippets'));

@@ -27,7 +27,7 @@ test('fails the restart of a manager that does not come back', async () => {
   await task('mgr/second');
   // The new process runs, but the monitors ignore it.
   await lab.ceph('auth', 'caps', 'mgr.second', 'mon', 'allow r');
-  await expect(task('restart', { service: 'mgr.second', timeout: 30 })).rejects.toThrow('Gave up');
+  await expect(task('restart', { service: 'mgr.second', timeout: 30 })).rejects.toThrow('gave up');
 }, 300_000);
 
 test('refuses an override of an API token for the removal of a daemon', async () => {

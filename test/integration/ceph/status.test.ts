@@ -147,7 +147,7 @@ test('responds without quorum, and keeps the earlier findings', async () => {
     '/nodes/pve1/ceph/crush',
   ];
   const startedAt = performance.now();
-  await Promise.all(paths.map((path) => expect(get(path)).rejects.toThrow(/got timeout|Cannot connect/)));
+  await Promise.all(paths.map((path) => expect(get(path)).rejects.toThrow(/got timeout|cannot connect/)));
   // The limit is 5 s. The margin is for a busy machine; Ceph's own timeout is 300 s.
   expect(performance.now() - startedAt).toBeLessThan(15_000);
   await waitForFinding('ceph-RYOKAN_UNREACHABLE');

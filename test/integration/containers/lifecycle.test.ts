@@ -71,7 +71,7 @@ test('manages the container lifecycle with pct', async () => {
 
 test('creates a container from the path of a template, only for root', async () => {
   const path = (await node.cli('pvesm', 'path', template)).stdout.trim();
-  await expect(lab.create(191, { ostemplate: path })).rejects.toThrow('Only root@pam');
+  await expect(lab.create(191, { ostemplate: path })).rejects.toThrow('only root@pam');
   await node.cli('pct', 'create', '191', path, '--rootfs', 'local:0.1');
   expect((await lab.config(191)).ostype).toBe('unmanaged');
   await node.cli('pct', 'destroy', '191');

@@ -232,7 +232,7 @@ test('suspends and stops a container with a corrupt config, then repairs the con
   const putDocument = (session: typeof lab.admin, to: string) =>
     session.request('PUT', document, { text: to });
   expect((await putDocument(lab.admin, 'still: not\nright')).reason).toMatch(
-    /^Nothing was changed.*: line 2/,
+    /^nothing was changed.*: line 2/,
   );
   expect((await putDocument(lab.admin, `${good}mp9: /etc,mp=/x\n`)).reason).toMatch(/only root/);
   await lab.node.cli('pvesh', 'set', document, '--text', good);

@@ -59,7 +59,7 @@ describe('the import assistant', { timeout: 400_000 }, () => {
   test('lists the guests, and fails a plan that has no storage', async () => {
     expect(await cli('guests', 'old')).toContain(guest);
     const { stdout } = await node.cliWith({ okCodes: [255] }, 'import', 'plan', 'old', guest);
-    expect(stdout).toMatch(/BLOCKER: \w+: Choose a storage/);
+    expect(stdout).toMatch(/BLOCKER: \w+: choose a storage/);
   });
 
   test('refuses a storage, a pool and a folder that the user may not use', async () => {

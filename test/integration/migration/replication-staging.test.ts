@@ -99,7 +99,7 @@ describe.each([
     ['the changes', () => stage(sizeMib)],
     ['the merge', () => stage(4, () => disk.fill())],
   ])('keeps the replica and nothing else if there is no space for %s', async (_step, attempt) => {
-    await expect(attempt()).rejects.toThrow("Storage 'small' on node 'test'");
+    await expect(attempt()).rejects.toThrow("storage 'small' on node 'test'");
     expect([...stagedOn('small'), ...stagedOn('other')]).toEqual([]);
     await merge();
     for (const volid of volumes) await expectContent(volid, 0, 4);
@@ -120,7 +120,7 @@ describe.each([
   test('hides and protects a committed increment until its interrupted merge is finished', async () => {
     const last = (await stage(12)).at(-1) ?? '';
     disk.fill();
-    await expect(merge()).rejects.toThrow("The storage of 'small:");
+    await expect(merge()).rejects.toThrow("the storage of 'small:");
     await removeAbandonedSegments(services);
     expect((await services.storage.list('small')).map(({ volid }) => volid)).toEqual([volumes[0]]);
     await expect(services.storage.remove(last, 'requested')).rejects.toThrow(job);

@@ -120,7 +120,7 @@ describe('tunnel', () => {
       await vi.waitUntil(() => tunnels.signal.aborted, waitOptions);
       throw new Error('interrupted');
     });
-    await expect(sent).rejects.toThrow(/The tunnel at 127.0.0.1.*TLS handshake/);
+    await expect(sent).rejects.toThrow(/the tunnel at 127.0.0.1.*TLS handshake/);
     expect(serve).not.toHaveBeenCalled();
   });
 });

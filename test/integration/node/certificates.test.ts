@@ -211,7 +211,7 @@ describe.skipIf(typeof programs === 'string')(
       const before = await customRow();
       await servers.curl('-d', '{"host":"far.example.org."}', 'http://127.0.0.1:8055/set-servfail');
       await configure({ acme: 'domains=far.example.org', delete: 'acmedomain0,acmedomain1' });
-      expect((await failedRenewal()).exitstatus).toMatch(/Failed to validate far.example.org: .*port 80/);
+      expect((await failedRenewal()).exitstatus).toMatch(/failed to validate far.example.org: .*port 80/);
       await configure({ acmedomain0: 'f.example.org,plugin=proxy', delete: 'acme' });
       await setPlugin('mistyped-secret');
       expect((await failedRenewal()).exitstatus).toContain('wrong password <masked>');
@@ -261,7 +261,7 @@ describe.skipIf(typeof programs === 'string')(
         expect(await admin.get(`${node.path}/warnings`)).toContainEqual(
           expect.objectContaining({
             id: 'certificate-renewal',
-            evidence: expect.stringContaining('Cannot reach'),
+            evidence: expect.stringContaining('cannot reach'),
           }),
         );
       }, waitOptions);

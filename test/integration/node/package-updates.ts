@@ -30,7 +30,7 @@ export async function checkRefresh(system: Debian13, packages: string): Promise<
   const sources = `${repository.sourceLine}\ndeb file:/missing ./\n`;
   await system.run(['tee', '/etc/apt/sources.list'], { input: sources });
 
-  expect(await failureOf(system, 'pvenode updates refresh')).toContain('Failed to refresh the package lists');
+  expect(await failureOf(system, 'pvenode updates refresh')).toContain('failed to refresh the package lists');
   expect(await pvesh(system, 'get', `${apt}/status`)).toHaveProperty('refresh-error');
   await system.shell(`pvesh create ${apt}/repositories --path /etc/apt/sources.list --index 1 --enabled 0`);
   await system.shell('pvenode updates refresh --notify 1');

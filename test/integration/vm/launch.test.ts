@@ -56,7 +56,7 @@ afterAll(async () => {
 });
 
 test('creates a key, the NAT bridge and linked clones with one command', async () => {
-  await expect(launch(student)).rejects.toThrow('No bridge is available to you');
+  await expect(launch(student)).rejects.toThrow('no bridge is available to you');
   const env = { ...process.env, RYOKAN_DATA: lab.node.dataDir, HOME: lab.folder, SUDO_USER: '' };
   const words = 'launch debian-13 web --count 2 --memory 64M --disk 1G --timeout 0 --forward-ssh'.split(' ');
   const { stdout, stderr } = await run(join(projectRoot, 'ryokan'), words, { env, timeout: 300_000 });
@@ -176,7 +176,7 @@ test('launches a qcow2 image named .img from a path, an upload and a URL', async
   });
   const imported = { scsi0: expect.stringContaining('size=2G'), net0: expect.stringContaining('vmbr0') };
   expect(await config(JSON.parse(stdout)[0].vmid)).toMatchObject({ ...imported, ciuser: 'ubuntu' });
-  await expect(launch(student, { image: file })).rejects.toThrow('Only root@pam');
+  await expect(launch(student, { image: file })).rejects.toThrow('only root@pam');
 
   await copyFile(file, join(lab.folder, 'office.img'));
   await lab.node.cli('pvesm', 'upload', 'local', join(lab.folder, 'office.img'), '--content', 'import');

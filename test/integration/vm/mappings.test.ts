@@ -207,7 +207,7 @@ describe('guest with mapped devices', () => {
     await writeFile(join(shared, 'from-host'), 'hello 旅館');
     const map = `node=${node.name},path=${shared}`;
     const refused = await admin.request('PUT', '/cluster/mapping/dir/mine', { map: [map] });
-    expect(`${refused.status} ${refused.reason}`).toMatch(/^403 .*Guests cannot use/);
+    expect(`${refused.status} ${refused.reason}`).toMatch(/^403 .*guests cannot use/);
     await node.cli('pvesh', 'set', '/cluster/mapping/dir/mine', '--map', map);
     const args = `-kernel ${initrd.kernel} -initrd ${initrd.initrd} -append 'console=ttyS0 quiet'`;
     await node.cli('qm', 'set', '100', '--virtiofs0', 'mine', '--serial0', 'socket', '--args', args);

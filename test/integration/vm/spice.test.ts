@@ -55,7 +55,7 @@ test('QEMU rejects a wrong or superseded password', async () => {
 
 test('the proxy rejects an invalid ticket', async () => {
   const fields = await open(100);
-  const refused = /^HTTP\/1\.1 403 The SPICE ticket is invalid or has expired/;
+  const refused = /^HTTP\/1\.1 403 the SPICE ticket is invalid or has expired/;
   for (const host of [fields.host.replace(':100:', ':101:'), `${fields.host}0`, '127.0.0.1'])
     await expect(linkSpice({ ...fields, host }), host).rejects.toThrow(refused);
 });
@@ -75,7 +75,7 @@ test('ending a session disconnects its viewer and invalidates its tickets', asyn
     await admin.call('DELETE', `/access/sessions/${currentSession?.id}`);
     await closed;
     await expect(linkSpice(fields)).rejects.toThrow(
-      /^HTTP\/1\.1 403 The session that opened this console has ended/,
+      /^HTTP\/1\.1 403 the session that opened this console has ended/,
     );
   } finally {
     session.close();

@@ -46,7 +46,7 @@ function openRelay(path: string, token: string): Duplex {
 }
 
 function refuse(client: Duplex, reply: HttpReply): void {
-  const noStream = new RyokanError('unsupported', msg`[api.notAStream] This method is not a WebSocket`);
+  const noStream = new RyokanError('unsupported', msg`[api.notAStream] this method is not a WebSocket`);
   const { status, reason, body } = reply.status === 200 ? failure(noStream, 'json') : reply;
   client.write(`HTTP/1.1 ${status} ${reason}\r\nContent-Length: ${body.length}\r\nConnection: close\r\n\r\n`);
   client.end(body);

@@ -81,7 +81,7 @@ export async function cephAttempt(args: readonly string[], options: CephOptions 
   const text = result.stderr.trim() || result.stdout.trim();
   if (result.code !== 0 && connectionFailure.test(text))
     throw new CephUnreachableError(
-      msg`[ceph.cannotConnect] Cannot connect to Ceph: ${text.split('\n').at(-1) ?? ''}. Check the monitors and the files in /etc/ceph`,
+      msg`[ceph.cannotConnect] cannot connect to Ceph: ${text.split('\n').at(-1) ?? ''}. Check the monitors and the files in /etc/ceph`,
     );
   return { ...result, text };
 }
@@ -95,7 +95,7 @@ export async function cephQuery<T>(args: readonly string[], options: CephOptions
   } catch {
     // The parser's message is omitted because it quotes the output, which may contain keys.
     throw new CephUnreachableError(
-      msg`[ceph.unreadable] The response to 'ceph ${args.join(' ')}' is not valid JSON. Try again`,
+      msg`[ceph.unreadable] the response to 'ceph ${args.join(' ')}' is not valid JSON. Try again`,
     );
   }
 }

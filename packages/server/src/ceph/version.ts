@@ -62,7 +62,7 @@ export async function installedCephVersion(
   if (!version)
     throw new RyokanError(
       'failed',
-      msg`[ceph.unknownVersion] Cannot read the version of ${path} from '${stdout.trim()}'. Reinstall the package`,
+      msg`[ceph.unknownVersion] cannot read the version of ${path} from '${stdout.trim()}'. Reinstall the package`,
     );
   versions.set(program, { ctimeMs, version });
   return version;
@@ -81,6 +81,6 @@ export async function assertNotOlderThanCluster(program: CephProgram, options?: 
   if (!local || !oldest || local.parts[0] >= oldest.parts[0]) return;
   throw new RyokanError(
     'state',
-    msg`[ceph.olderThanCluster] This node has ${program} ${local.version}, but the cluster runs Ceph ${oldest.version}. Upgrade Ceph on this node first`,
+    msg`[ceph.olderThanCluster] this node has ${program} ${local.version}, but the cluster runs Ceph ${oldest.version}. Upgrade Ceph on this node first`,
   );
 }

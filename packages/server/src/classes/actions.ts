@@ -92,7 +92,7 @@ export const replacePasswords: ClassAction = async (run, target, named) => {
     if (!own.has(member))
       throw new RyokanError(
         'forbidden',
-        msg`[class.foreignAccount] The account does not belong to this class alone. Ask an administrator to change its password`,
+        msg`[class.foreignAccount] the account does not belong to this class alone. Ask an administrator to change its password`,
       );
     const password = newPassword();
     const hash = await hashPassword(password);

@@ -85,7 +85,7 @@ export function authorizeGrowth(
     const grows = plan[option] && (!before?.[option] || (ceilings.length > 0 && newMembers > 0));
     if (grows && !ownPermission[option] && !allows((ceiling) => ceiling[option]))
       throw forbidden(
-        msg`[class.optionNotDelegated] The option '${option}' is not delegated to you. Ask an administrator to allow it with 'ryokan class delegate'`,
+        msg`[class.optionNotDelegated] the option '${option}' is not delegated to you. Ask an administrator to allow it with 'ryokan class delegate'`,
       );
   }
   const createsUsers =
@@ -93,13 +93,13 @@ export function authorizeGrowth(
   if (newMembers === 0 || createsUsers) return;
   if (group === undefined && ceilings.length === 0)
     throw forbidden(
-      msg`[class.noCeiling] You may not create accounts in '${pool}'. Ask an administrator to allow members with 'ryokan class delegate'`,
+      msg`[class.noCeiling] you may not create accounts in '${pool}'. Ask an administrator to allow members with 'ryokan class delegate'`,
     );
   for (const ceiling of ceilings) {
     const total = membersBelow(services, ceiling.pool) + newMembers;
     if (total > ceiling.members)
       throw forbidden(
-        msg`[class.tooManyMembers] The classes in '${ceiling.pool}' may have ${ceiling.members} members, but this would need ${total}. Remove former members, or ask an administrator to raise the limit`,
+        msg`[class.tooManyMembers] the classes in '${ceiling.pool}' may have ${ceiling.members} members, but this would need ${total}. Remove former members, or ask an administrator to raise the limit`,
       );
   }
 }

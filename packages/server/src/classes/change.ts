@@ -63,12 +63,12 @@ export async function planChange(
   if (isChanged('bridge')) authorizeBridgeUse(store, caller, plan);
   if (before?.['own-networks'] && !plan['own-networks'] && plan.bridge === undefined)
     throw new ParameterError({
-      bridge: msg`[class.bridgeRequired] Specify the network to which the guests move from their own networks`,
+      bridge: msg`[class.bridgeRequired] specify the network to which the guests move from their own networks`,
     });
   const isShared = plan.bridge !== undefined && !plan['own-networks'];
   if (plan['forward-ssh'] && isShared && !canForwardTo(services, plan.bridge))
     throw new ParameterError({
-      'forward-ssh': msg`[class.cannotForward] Ports can be forwarded only into a private network or the NAT bridge. Omit the option, or choose another network`,
+      'forward-ssh': msg`[class.cannotForward] ports can be forwarded only into a private network or the NAT bridge. Omit the option, or choose another network`,
     });
   const images = new Set<string>();
   // A new template under a known VMID is accepted only if the request names it.
@@ -121,7 +121,7 @@ function assertGuestsFit(
     const [need, limit] = [needOf(next), limitOf(next)];
     if (need > limit && !(before && need <= needOf(before) && limit >= limitOf(before)))
       throw new ParameterError({
-        [option]: msg`[class.guestsTooLarge] Each member would need ${need}, but the limit '${resource}' is ${limit}. Make the guests smaller, or raise the limit`,
+        [option]: msg`[class.guestsTooLarge] each member would need ${need}, but the limit '${resource}' is ${limit}. Make the guests smaller, or raise the limit`,
       });
   }
 }
@@ -173,7 +173,7 @@ function memberSource(
   { roster, group, 'login-prefix': prefix, delete: removed = '' }: ClassRequest,
 ): Pick<ClassPlan, 'group' | 'roster'> {
   if (roster === undefined ? group === undefined && !stored : group !== undefined)
-    throw new ParameterError({ group: msg`[class.sourceRequired] Specify either a group or a roster file` });
+    throw new ParameterError({ group: msg`[class.sourceRequired] specify either a group or a roster file` });
   if (roster === undefined) return group === undefined ? {} : { group, roster: undefined };
   const chosen = prefix ?? (splitList(removed).includes('login-prefix') ? '' : undefined);
   const { members, errors } = previewRoster(store, stored, roster, chosen);
@@ -183,7 +183,7 @@ function memberSource(
       roster:
         errors.length === 1
           ? first.message
-          : msg`[class.rosterErrors] The roster has ${errors.length} errors. The first is: ${first.message}`,
+          : msg`[class.rosterErrors] the roster has ${errors.length} errors. The first is: ${first.message}`,
     });
   return {
     group: undefined,

@@ -88,7 +88,7 @@ export const poolEndingBefore = (store: ConfigStore, pool: string, end: number):
   withParents(pool).find((id) => endOf(readQuotas(store), [id]) < end);
 
 export const endsEarlier = (pool: string) =>
-  msg`[class.endBeyondPool] Pool '${pool}' ends before that date. An administrator can change its end date with 'pveum quota set'`;
+  msg`[class.endBeyondPool] pool '${pool}' ends before that date. An administrator can change its end date with 'pveum quota set'`;
 
 /** A limit or an end date that was changed for one member is kept. */
 export async function applyQuotas(

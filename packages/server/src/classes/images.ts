@@ -74,7 +74,7 @@ async function planImage(
   if (isTemplateReplaced(services.store, plan, image))
     throw new RyokanError(
       'state',
-      msg`[class.templateReplaced] Guest ${image} is not the template that the class was given, but has taken its VMID. To use it, pass it again with 'ryokan class apply --image'`,
+      msg`[class.templateReplaced] guest ${image} is not the template that the class was given, but has taken its VMID. To use it, pass it again with 'ryokan class apply --image'`,
     );
   const { vmid, node, driver, config } = requireTemplate(services, caller, Number(image));
   authorizeAllocateSpace(caller, ...(plan.storage ? [plan.storage] : storagesIn(config.properties, driver)));

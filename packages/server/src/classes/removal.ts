@@ -26,7 +26,7 @@ interface Removal {
 
 export function planRemoval(store: ConfigStore, target: StoredClass, scope: Scope): Removal {
   if (scope.former && scope.member)
-    throw new ParameterError({ former: msg`[class.formerOrMember] Specify either members or 'former'` });
+    throw new ParameterError({ former: msg`[class.formerOrMember] specify either members or 'former'` });
   const present = new Set(presentMembers(readUserConfig(store), target).values());
   const endsClass = !scope.former && !scope.member;
   const leaving =
@@ -63,7 +63,7 @@ export function requireRemoval(
   if (digest === undefined || digest === removal.digest) return removal;
   throw new RyokanError(
     'conflict',
-    msg`[class.removalChanged] The class has changed since the list was shown, so nothing was removed. Try again`,
+    msg`[class.removalChanged] the class has changed since the list was shown, so nothing was removed. Try again`,
   );
 }
 

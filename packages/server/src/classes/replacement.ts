@@ -33,7 +33,7 @@ export async function assertImagesUsable(images: ClassImages, { plan }: StoredCl
       if (!(cause instanceof RyokanError)) throw cause;
       throw new RyokanError(
         'state',
-        msg`[class.imageUnusable] Nothing was deleted, because the image '${image}' is gone or cannot be used. Restore it, or give the class another image. The reason is: ${reasonOf(cause)}`,
+        msg`[class.imageUnusable] nothing was deleted, because the image '${image}' is gone or cannot be used. Restore it, or give the class another image. The reason is: ${reasonOf(cause)}`,
         { cause },
       );
     });
@@ -67,7 +67,7 @@ export async function assertReplaceable(
     task.signal.throwIfAborted();
     throw new RyokanError(
       'state',
-      msg`[class.notReplaceable] Nothing was deleted, because the new guests could not be created: ${reasonOf(cause)}`,
+      msg`[class.notReplaceable] nothing was deleted, because the new guests could not be created: ${reasonOf(cause)}`,
       { cause },
     );
   }

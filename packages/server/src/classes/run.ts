@@ -90,6 +90,6 @@ export function assertNoneFailed(failed: readonly Member[], total: number): void
   if (failed.length > 0)
     throw new RyokanError(
       'failed',
-      msg`[class.someFailed] The action failed for ${failed.length} of ${total} members. Correct the causes in the task log and repeat it`,
+      msg`[class.someFailed] the action failed for ${failed.length} of ${total} members. Correct the causes in the task log and repeat it`,
     );
 }

@@ -330,7 +330,7 @@ test.each<[string, Partial<ClassRequest>]>([
   await create();
   const before = store.list('');
   const error = await apply(poolid, request).catch((refusal: Error) => refusal);
-  expect(JSON.stringify(error)).toMatch(new RegExp(`${option}.*Each member would need`));
+  expect(JSON.stringify(error)).toMatch(new RegExp(`${option}.*each member would need`));
   expect(store.list('')).toEqual(before);
 });
 

@@ -53,12 +53,12 @@ export async function admitMember(
   if (present && present.authority !== applicant.authority && hasReported(store, name))
     throw new RyokanError(
       'exists',
-      msg`[cluster.nodeExists] The cluster already has a node named '${name}'. If that is a former installation of this machine, remove it first: 'pvecm delnode ${name}'`,
+      msg`[cluster.nodeExists] the cluster already has a node named '${name}'. If that is a former installation of this machine, remove it first: 'pvecm delnode ${name}'`,
     );
   if (isWitness && members.witness && members.witness.name !== name)
     throw new RyokanError(
       'exists',
-      msg`[cluster.witnessExists] The cluster already has a witness, '${members.witness.name}'. Remove it first: 'pvecm delnode ${members.witness.name}'`,
+      msg`[cluster.witnessExists] the cluster already has a witness, '${members.witness.name}'. Remove it first: 'pvecm delnode ${members.witness.name}'`,
     );
   await changeMembers(store, (now) => {
     const ids = [...allMembers(now).values()].map(({ id }) => id);
@@ -98,4 +98,4 @@ function assertAllMembersHaveCa(members: Members): void {
 }
 
 export const upgradeFirst = (names: readonly string[]): Text =>
-  msg`[cluster.upgradeFirst] Upgrade Ryokan on these nodes before another one joins: ${names.join(', ')}`;
+  msg`[cluster.upgradeFirst] upgrade Ryokan on these nodes before another one joins: ${names.join(', ')}`;

@@ -70,7 +70,7 @@ export async function withClusterLock<T>(
     if (performance.now() - renewedAt < expiry * 0.75) return;
     throw new RyokanError(
       'state',
-      msg`[cluster.lockLost] The lock '${name}' could not be renewed. Check this node's connection to the cluster`,
+      msg`[cluster.lockLost] the lock '${name}' could not be renewed. Check this node's connection to the cluster`,
     );
   };
   try {

@@ -125,7 +125,7 @@ export function fetchTrustedFingerprint(host: string, port: number): Promise<str
         isConnected
           ? new RyokanError(
               'parameter',
-              msg`[cluster.fingerprintNeeded] Cannot verify the certificate of ${host}: ${cause.message}. Specify its fingerprint; 'pvecm token' on that node prints it`,
+              msg`[cluster.fingerprintNeeded] cannot verify the certificate of ${host}: ${cause.message}. Specify its fingerprint; 'pvecm token' on that node prints it`,
               { cause },
             )
           : new RyokanError('unavailable', unreachableText({ address: host, port }, cause), { cause }),
@@ -156,8 +156,8 @@ async function post<Answer>(
   if (response.status === 501 || (response.status === 401 && response.reason === 'No ticket'))
     throw new RyokanError(
       'unsupported',
-      msg`[cluster.olderCluster] The cluster runs an older release of Ryokan that cannot admit this node. Upgrade its nodes first, one at a time, then join`,
+      msg`[cluster.olderCluster] the cluster runs an older release of Ryokan that cannot admit this node. Upgrade its nodes first, one at a time, then join`,
     );
   const reason = textsOfBody(body).message ?? response.reason;
-  throw new RyokanError('failed', msg`[cluster.joinRefused] The cluster refused this node: ${reason}`);
+  throw new RyokanError('failed', msg`[cluster.joinRefused] the cluster refused this node: ${reason}`);
 }

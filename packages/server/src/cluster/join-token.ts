@@ -54,10 +54,10 @@ export function assertValidJoinToken(store: ConfigStore, node: string, token: st
   if (stored?.node !== undefined && stored.node !== node)
     throw new RyokanError(
       'unauthenticated',
-      msg`[cluster.joinTokenOfOtherNode] This join token has expired, or the clocks of nodes '${stored.node}' and '${node}' differ. Synchronize their time, or run 'pvecm token' on '${node}'`,
+      msg`[cluster.joinTokenOfOtherNode] this join token has expired, or the clocks of nodes '${stored.node}' and '${node}' differ. Synchronize their time, or run 'pvecm token' on '${node}'`,
     );
   throw new RyokanError(
     'unauthenticated',
-    msg`[cluster.badJoinToken] This join token is wrong or has expired. 'pvecm token' on a node of the cluster makes a new one`,
+    msg`[cluster.badJoinToken] this join token is wrong or has expired. 'pvecm token' on a node of the cluster makes a new one`,
   );
 }

@@ -141,6 +141,6 @@ export async function askToRemove(
   }
   throw new RyokanError(
     'unavailable',
-    msg`[cluster.cannotLeave] The other nodes of the cluster did not confirm that this node leaves: ${reason}. If they are gone for good, use 'pvecm leave --force'`,
+    msg`[cluster.cannotLeave] the other nodes of the cluster did not confirm that this node leaves: ${reason}. If they are gone for good, use 'pvecm leave --force'`,
   );
 }

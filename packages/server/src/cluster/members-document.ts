@@ -152,6 +152,6 @@ export function requireMembers(members: Members | undefined): Members {
   if (members) return members;
   throw new RyokanError(
     'state',
-    msg`[cluster.notMember] This node is not part of a cluster. Create one with 'pvecm create NAME'`,
+    msg`[cluster.notMember] this node is not part of a cluster. Create one with 'pvecm create NAME'`,
   );
 }

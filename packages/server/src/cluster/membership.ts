@@ -250,7 +250,7 @@ export class Membership {
     if (name === this.parts.settings.node)
       throw new RyokanError(
         'state',
-        msg`[cluster.removeSelf] A node cannot remove itself. Run this on another node of the cluster, or 'pvecm leave' here to let this node run alone`,
+        msg`[cluster.removeSelf] a node cannot remove itself. Run this on another node of the cluster, or 'pvecm leave' here to let this node run alone`,
       );
   }
 
@@ -352,7 +352,7 @@ export class Membership {
     if ((this.requireMembers().restored?.time ?? 0) < time)
       throw new RyokanError(
         'unavailable',
-        msg`[cluster.notFollowingYet] This node has not received the restored configuration from '${node}' yet. Check the connection between the nodes`,
+        msg`[cluster.notFollowingYet] this node has not received the restored configuration from '${node}' yet. Check the connection between the nodes`,
       );
   }
 
@@ -363,7 +363,7 @@ export class Membership {
 
   assertStandalone(): void {
     if (this.parts.store.isClustered)
-      throw new RyokanError('state', msg`[cluster.alreadyMember] This node is already part of a cluster`);
+      throw new RyokanError('state', msg`[cluster.alreadyMember] this node is already part of a cluster`);
   }
 
   /**
@@ -384,7 +384,7 @@ export class Membership {
     if (!members)
       throw new RyokanError(
         'state',
-        msg`[cluster.notMember] This node is not part of a cluster. Create one with 'pvecm create NAME'`,
+        msg`[cluster.notMember] this node is not part of a cluster. Create one with 'pvecm create NAME'`,
       );
     return members;
   }

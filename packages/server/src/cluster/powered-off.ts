@@ -34,12 +34,12 @@ export async function assertPoweredOff(
   if (responds)
     throw new RyokanError(
       'state',
-      msg`[cluster.recoverNodeAnswers] Node '${name}' responds, so it is not powered off. Migrate its guests instead, or power it off first`,
+      msg`[cluster.recoverNodeAnswers] node '${name}' responds, so it is not powered off. Migrate its guests instead, or power it off first`,
     );
   if (liveAddress !== undefined)
     throw new RyokanError(
       'state',
-      msg`[cluster.recoverHostUp] A machine is running at ${liveAddress}, the address of node '${name}'. Guests keep running while Ryokan is stopped, so power the node off first. If the address belongs to another machine now, run 'pvecm recover-guests' with '--address-reused 1'`,
+      msg`[cluster.recoverHostUp] a machine is running at ${liveAddress}, the address of node '${name}'. Guests keep running while Ryokan is stopped, so power the node off first. If the address belongs to another machine now, run 'pvecm recover-guests' with '--address-reused 1'`,
     );
 }
 
@@ -57,7 +57,7 @@ export async function assertReplacedMachineOff(
   if (liveAddress !== undefined)
     throw new RyokanError(
       'state',
-      msg`[cluster.replacedHostUp] Node '${name}' was not replaced, because a machine is running at its address ${liveAddress}. Guests keep running while Ryokan is stopped, so power the node off first. If the address belongs to another machine now, first run '${`pvecm delnode ${name}`}' in the cluster`,
+      msg`[cluster.replacedHostUp] node '${name}' was not replaced, because a machine is running at its address ${liveAddress}. Guests keep running while Ryokan is stopped, so power the node off first. If the address belongs to another machine now, first run '${`pvecm delnode ${name}`}' in the cluster`,
     );
 }
 

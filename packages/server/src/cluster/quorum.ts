@@ -39,8 +39,8 @@ export function quorumLoss(paths: DataPaths): RyokanError | undefined {
   const missing = loss.missing.join(', ');
   const text =
     missing === ''
-      ? msg`[cluster.lostQuorum] The cluster has no quorum, so its configuration cannot be changed. Check the network between the nodes.`
-      : msg`[cluster.lostNodes] The cluster has no quorum, so its configuration cannot be changed. Start these nodes or restore their network connection: ${missing}`;
+      ? msg`[cluster.lostQuorum] the cluster has no quorum, so its configuration cannot be changed. Check the network between the nodes`
+      : msg`[cluster.lostNodes] the cluster has no quorum, so its configuration cannot be changed. Start these nodes or restore their network connection: ${missing}`;
   return new NoQuorumError('unavailable', text, { context: { missing } });
 }
 

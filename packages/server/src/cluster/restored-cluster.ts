@@ -49,7 +49,7 @@ export async function detachRestored(paths: DataPaths): Promise<void> {
     if (existsSync(clusterFiles(paths).cert) && !readMembers(store)) {
       throw new RyokanError(
         'state',
-        msg`[cluster.backupWithoutCluster] The restored backup was made while this node was not in a cluster. The node does not start, because it would run alone and the other nodes could start its guests too. Restore a later backup with 'ryokan restore-config FILE', adding --cluster only to take the whole cluster back. To undo the restore, restore the file ${paths.configDb}.replaced-… without --cluster. If no other node exists any more, rename ${clusterFiles(paths).cert} to run this node alone`,
+        msg`[cluster.backupWithoutCluster] the restored backup was made while this node was not in a cluster. The node does not start, because it would run alone and the other nodes could start its guests too. Restore a later backup with 'ryokan restore-config FILE', adding --cluster only to take the whole cluster back. To undo the restore, restore the file ${paths.configDb}.replaced-… without --cluster. If no other node exists any more, rename ${clusterFiles(paths).cert} to run this node alone`,
       );
     }
     if (isForCluster(paths)) await store.exclusively(() => store.replica.detach(() => true));

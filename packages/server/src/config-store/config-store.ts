@@ -311,7 +311,7 @@ export class NodeStore implements ConfigStore {
 const removedError = (): RyokanError =>
   new RyokanError(
     'state',
-    msg`[cluster.wasRemoved] This node was removed from its cluster, so nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
+    msg`[cluster.wasRemoved] this node was removed from its cluster, so nothing can be changed. 'pvecm leave' lets it run alone with its guests; 'pvecm add ADDRESS' joins a cluster again`,
   );
 
 async function assertEtcdEmpty(client: EtcdClient, prefix: string, timeoutMs: number): Promise<void> {
@@ -320,6 +320,6 @@ async function assertEtcdEmpty(client: EtcdClient, prefix: string, timeoutMs: nu
   if (toNumber(count) > 0)
     throw new RyokanError(
       'exists',
-      msg`[cluster.exists] This etcd already contains the configuration of a cluster`,
+      msg`[cluster.exists] this etcd already contains the configuration of a cluster`,
     );
 }

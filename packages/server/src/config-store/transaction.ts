@@ -16,18 +16,18 @@ export function checkTransaction(conditions: readonly Condition[], writes: reado
     if (!Number.isSafeInteger(revision) || revision < 0)
       throw new RyokanError('parameter', `${revision} is no revision that '${path}' could have`);
     if ((expected.get(path) ?? revision) !== revision)
-      throw new RyokanError('parameter', `One transaction expects two revisions of '${path}'`);
+      throw new RyokanError('parameter', `one transaction expects two revisions of '${path}'`);
     expected.set(path, revision);
   }
   const written = new Set<string>();
   for (const { path, text } of writes) {
     checkPath(path);
-    if (written.has(path)) throw new RyokanError('parameter', `One transaction writes '${path}' twice`);
+    if (written.has(path)) throw new RyokanError('parameter', `one transaction writes '${path}' twice`);
     written.add(path);
     if (text !== null && !isStorable(text))
       throw new RyokanError(
         'parameter',
-        msg`[config.badCharacters] The text for '${path}' contains characters that cannot be stored (NUL or an incomplete surrogate pair).`,
+        msg`[config.badCharacters] the text for '${path}' contains characters that cannot be stored (NUL or an incomplete surrogate pair)`,
       );
   }
 }
@@ -47,5 +47,5 @@ function isStorable(text: string): boolean {
 
 /** Returns the error for using a store after `close`. */
 export function closedError(): RyokanError {
-  return new RyokanError('unavailable', msg`[config.closed] The configuration store is closed`);
+  return new RyokanError('unavailable', msg`[config.closed] the configuration store is closed`);
 }

@@ -111,7 +111,7 @@ export class ConsoleSessions {
     ) {
       throw new RyokanError(
         'forbidden',
-        msg`[console.invalidTicket] The console ticket is invalid or has already been used. Open the console again`,
+        msg`[console.invalidTicket] the console ticket is invalid or has already been used. Open the console again`,
       );
     }
     clearTimeout(entry.timer);
@@ -129,7 +129,7 @@ export class ConsoleSessions {
     if (!isStillAuthorized())
       throw new RyokanError(
         'forbidden',
-        msg`[console.sessionEnded] The session that opened this console has ended. Log in again`,
+        msg`[console.sessionEnded] the session that opened this console has ended. Log in again`,
       );
     const { user } = caller;
     return this.tokenFor({ port: 0, user, path, ticket: '', target, onEnd: () => {}, isStillAuthorized });
@@ -210,7 +210,7 @@ export class ConsoleSessions {
     }
     throw new RyokanError(
       'failed',
-      msg`[console.tooMany] Too many consoles are being opened at the same time. Try again in a minute`,
+      msg`[console.tooMany] too many consoles are being opened at the same time. Try again in a minute`,
     );
   }
 

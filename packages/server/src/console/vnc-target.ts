@@ -31,7 +31,7 @@ export function assertConsoleFontInstalled(): void {
   if (existsSync(fontPath)) return;
   throw new RyokanError(
     'unsupported',
-    msg`[console.noFont] The VNC console requires the package unifont, which is not installed: apt install unifont`,
+    msg`[console.noFont] the VNC console requires the package unifont, which is not installed: apt install unifont`,
   );
 }
 

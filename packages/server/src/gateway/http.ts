@@ -47,7 +47,7 @@ export function handleRequest(
     sendErrorResponse(
       response,
       500,
-      msg`[api.gatewayFailed] The gateway could not process this request. See the log of the node for the error.`,
+      msg`[api.gatewayFailed] the gateway could not process this request. See the log of the node for the error`,
     );
   };
   runInCallContext(fail, () => {
@@ -137,7 +137,7 @@ function readBody(
     sendErrorResponse(
       response,
       408,
-      msg`[api.bodyTimeout] The request timed out before its body was complete.`,
+      msg`[api.bodyTimeout] the request timed out before its body was complete`,
     );
     request.destroy();
   }, bodyTimeoutMs);

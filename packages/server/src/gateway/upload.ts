@@ -98,11 +98,11 @@ function receiveLocalUpload(
       limits: { files: 1, fields: 16, fieldSize: 4096, parts: 20 },
     });
   } catch {
-    return refuse(400, msg`[upload.malformed] The upload is not valid multipart/form-data.`);
+    return refuse(400, msg`[upload.malformed] the upload is not valid multipart/form-data`);
   }
   request.setTimeout(idleTimeoutMs, () => request.destroy());
   const fieldsTimer = setTimeout(
-    () => refuse(408, msg`[upload.timeout] The upload timed out before the file was sent. Try again.`),
+    () => refuse(408, msg`[upload.timeout] the upload timed out before the file was sent. Try again`),
     fieldsTimeoutMs,
   );
   request.once('close', () => clearTimeout(fieldsTimer));
@@ -117,9 +117,9 @@ function receiveLocalUpload(
       response.destroy();
     });
   });
-  parser.on('error', () => refuse(400, msg`[upload.malformed] The upload is not valid multipart/form-data.`));
+  parser.on('error', () => refuse(400, msg`[upload.malformed] the upload is not valid multipart/form-data`));
   parser.on('close', () => {
-    if (!file) refuse(400, msg`[upload.noFile] The upload does not contain a file.`);
+    if (!file) refuse(400, msg`[upload.noFile] the upload does not contain a file`);
   });
   request.pipe(parser);
 
@@ -160,7 +160,7 @@ const writeBufferBytes = 1024 ** 2;
 const isFailure = (body: Buffer): boolean => body.subarray(0, 12).toString() === '{"success":0';
 
 const aborted = () =>
-  new RyokanError('failed', msg`[upload.aborted] The upload was aborted before the file was complete.`);
+  new RyokanError('failed', msg`[upload.aborted] the upload was aborted before the file was complete`);
 
 /** Streams a file part to disk. Rejects if the client aborts the upload. */
 function store(stream: Readable, request: IncomingMessage, path: string): Promise<void> {
@@ -185,7 +185,7 @@ function store(stream: Readable, request: IncomingMessage, path: string): Promis
         error.code === 'ENOSPC'
           ? new RyokanError(
               'no-space',
-              msg`[upload.noSpace] The node has no space left for the upload. Free up space in the data folder of the node.`,
+              msg`[upload.noSpace] the node has no space left for the upload. Free up space in the data folder of the node`,
             )
           : error,
       ),

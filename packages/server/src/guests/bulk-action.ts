@@ -16,7 +16,7 @@ import {
   qemuStatusCurrent,
   qemuSuspend,
 } from '@ryokan/api/methods/qemu/qemu.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { type AnyText, capitalized, msg } from '@ryokan/api/text.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { GuestServices } from './core/guest-services.ts';
@@ -136,7 +136,7 @@ export async function actOnGuests(
         }
       } catch (error) {
         task.signal.throwIfAborted();
-        task.warn(msg`[guest.bulkFailed] Guest ${vmid}: ${textOf(error)}`);
+        task.warn(capitalized(msg`[guest.bulkFailed] guest ${vmid}: ${textOf(error)}`));
       }
       task.progress(++done / vmids.length, msg`[guest.bulkStep] Guest ${vmid}`);
     }
@@ -155,7 +155,7 @@ async function actOn(
   task: TaskContext,
   followUp: FollowUp,
 ): Promise<boolean> {
-  const fail = (warning: Text) => {
+  const fail = (warning: AnyText) => {
     task.warn(warning);
     return false;
   };
@@ -175,7 +175,7 @@ async function actOn(
   if (!apiRequest) return fail(msg`[guest.bulkNotPossible] Guest ${vmid}: containers cannot do this`);
   const upid = String(await client.send(node, apiRequest.method, { ...apiRequest.params, node, vmid }));
   const { outcome, status } = await client.waitForTaskEnd(node, upid);
-  if (outcome === 'failed') return fail(msg`[guest.bulkFailed] Guest ${vmid}: ${status}`);
+  if (outcome === 'failed') return fail(capitalized(msg`[guest.bulkFailed] guest ${vmid}: ${status}`));
   await followUp(vmid, upid, apiRequest.params);
   if (outcome === 'ok') task.log(msg`[guest.bulkDone] Guest ${vmid}: done`);
   else task.warn(msg`[guest.bulkWarned] Guest ${vmid}: done with warnings. See task ${upid}`);

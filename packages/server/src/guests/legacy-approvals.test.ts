@@ -59,7 +59,7 @@ test("approves existing directories and hook scripts, except paths inside the no
   expect((await services.storage.summary('keys')).active).toBe(false);
   for (const name of ['shared', 'mounted']) await requireAllowedGuestFolder(services, join(folder, name));
   await expect(requireAllowedGuestFolder(services, join(folder, 'other'))).rejects.toThrow(
-    /Guests cannot use/,
+    /guests cannot use/,
   );
   expect(readApprovals(services.store)?.hookscripts).toEqual({
     'local:snippets/hook.sh': { review: true, sha256: expect.stringMatching(/^[0-9a-f]{64}$/) },

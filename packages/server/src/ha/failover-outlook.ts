@@ -1,5 +1,5 @@
 /** Determines whether each service would fail over if its node failed now, and if not, why. */
-import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { type AnyText, capitalized, joinTexts, msg } from '@ryokan/api/text.ts';
 import type { ServiceConfig } from './configuration.ts';
 import type { HaClusterState } from './forecast.ts';
 import { effectiveRules } from './placement/effective-rules.ts';
@@ -75,7 +75,7 @@ export class FailoverOutlook {
       return msg`[ha.isFrozen] HA has put it on hold until node '${node}' is back`;
     const rest = this.onlineNodesExcept(node);
     if (present.nodes.length > 1 && !present.isQuorum(rest))
-      return msg`[ha.noQuorumLeft] The other nodes have no quorum without this node`;
+      return capitalized(msg`[ha.noQuorumLeft] the other nodes have no quorum without this node`);
     if (rest.length === 0) return msg`[ha.noNodeLeft] No other node is online`;
     return present.unguardedReason(sid, node);
   }

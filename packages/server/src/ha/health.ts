@@ -135,7 +135,7 @@ export const capacityCheck = (state: () => HaClusterState): HealthCheck => ({
     if (isAlone && [...present.configuration.services.keys()].some(isHa))
       throw new RyokanError(
         'state',
-        msg`[health.capacityAlone] No other node is online to take over the HA guests.`,
+        msg`[health.capacityAlone] no other node is online to take over the HA guests`,
       );
     let outlook: FailoverOutlook | undefined;
     const canRunOn = (sid: string, node: string) => {

@@ -43,10 +43,10 @@ export async function assertRecoverable(
   if (source === settings.node)
     throw new RyokanError(
       'parameter',
-      msg`[cluster.recoverSameNode] The guests of '${source}' already belong to this node`,
+      msg`[cluster.recoverSameNode] the guests of '${source}' already belong to this node`,
     );
   if (guestsOf(services, source).length === 0)
-    throw new RyokanError('not-found', msg`[cluster.recoverNoGuests] Node '${source}' has no guests`);
+    throw new RyokanError('not-found', msg`[cluster.recoverNoGuests] node '${source}' has no guests`);
   await assertPoweredOff(store, source, isAddressReused === true);
 }
 

@@ -199,7 +199,7 @@ async function disarm(host: PauseHost, signal: AbortSignal): Promise<void> {
     return;
   throw new RyokanError(
     'state',
-    msg`[network.haNotDisarmed] High availability could not be disarmed, so the network was not changed. Wait until no guest is being moved or recovered, then try again.`,
+    msg`[network.haNotDisarmed] high availability could not be disarmed, so the network was not changed. Wait until no guest is being moved or recovered, then try again`,
   );
 }
 

@@ -12,7 +12,7 @@ import { plannedMove } from './placement/planned-move.ts';
 
 type RequestServices = HaServices & { readonly guests: Pick<GuestIndex, 'get'> };
 
-export const armFirst = msg`[ha.armFirst] High availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
+export const armFirst = msg`[ha.armFirst] high availability is disarmed. Arm it with 'ha-manager crm-command arm-ha'`;
 
 function refuse(sid: string, reason: AnyText | undefined): void {
   if (reason === undefined) return;

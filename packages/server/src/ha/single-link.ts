@@ -35,6 +35,6 @@ export function assertSecondLink(store: Pick<ConfigStore, 'get'>): void {
   if (!hasOneLink(store) || store.get(haPaths.singleLink)) return;
   throw new RyokanError(
     'state',
-    msg`[ha.oneLink] The nodes are connected by one network. If it fails, all of them freeze or stop their HA guests. Set up a second network ('pvecm links --link1 ADDRESS' on each node), or accept this with 'ha-manager crm-command arm-ha --accept-single-link 1'`,
+    msg`[ha.oneLink] the nodes are connected by one network. If it fails, all of them freeze or stop their HA guests. Set up a second network ('pvecm links --link1 ADDRESS' on each node), or accept this with 'ha-manager crm-command arm-ha --accept-single-link 1'`,
   );
 }

@@ -209,7 +209,7 @@ describe('database files', () => {
     const other = join(folder, 'notes.txt');
     writeFileSync(other, 'shopping list\n'.repeat(1000));
     expect(() => openSqlite(other)).toThrow(`'${other}' is not a SQLite database`);
-    expect(() => openSqlite(join(folder, 'none', 'x.db'))).toThrow('Cannot open the database');
+    expect(() => openSqlite(join(folder, 'none', 'x.db'))).toThrow('cannot open the database');
   });
 
   test('rejects use after close', () => {

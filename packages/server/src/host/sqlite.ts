@@ -251,7 +251,7 @@ class Database implements SqliteDatabase {
     if (!this.#native)
       throw new RyokanError(
         'unavailable',
-        msg`[config.databaseClosed] The database '${this.file}' is closed`,
+        msg`[config.databaseClosed] the database '${this.file}' is closed`,
       );
     return this.#native;
   }
@@ -259,7 +259,7 @@ class Database implements SqliteDatabase {
 
 function assertNoNul(value: SqlValue): void {
   if (typeof value === 'string' && value.includes('\0'))
-    throw new RyokanError('parameter', msg`[config.nulCharacter] Text with a NUL character cannot be stored`);
+    throw new RyokanError('parameter', msg`[config.nulCharacter] text with a NUL character cannot be stored`);
 }
 
 /**
@@ -311,7 +311,7 @@ function openError(file: string, error: unknown): RyokanError {
   if (code === 'SQLITE_CORRUPT')
     return new RyokanError(
       'failed',
-      msg`[config.databaseDamaged] The database '${file}' is damaged. Restore it from a backup`,
+      msg`[config.databaseDamaged] the database '${file}' is damaged. Restore it from a backup`,
       {
         context,
         cause: error,
@@ -320,7 +320,7 @@ function openError(file: string, error: unknown): RyokanError {
   if (isBusy(error))
     return new RyokanError(
       'unavailable',
-      msg`[config.databaseLocked] The database '${file}' is locked by another process`,
+      msg`[config.databaseLocked] the database '${file}' is locked by another process`,
       {
         context,
         cause: error,
@@ -328,7 +328,7 @@ function openError(file: string, error: unknown): RyokanError {
     );
   return new RyokanError(
     'failed',
-    msg`[config.databaseNotOpened] Cannot open the database '${file}': ${textOf(error)}`,
+    msg`[config.databaseNotOpened] cannot open the database '${file}': ${textOf(error)}`,
     {
       context,
       cause: error,

@@ -168,7 +168,7 @@ function assignSlot({ bus, base }: Controller, item: OvfItem, taken: Set<string>
   if (key === undefined)
     throw new RyokanError(
       'unsupported',
-      msg`[import.tooManyDrives] The VM has more than ${taken.size} drives. Export it with fewer, and import the other disks separately.`,
+      msg`[import.tooManyDrives] the VM has more than ${taken.size} drives. Export it with fewer, and import the other disks separately`,
     );
   taken.add(key);
   return key;

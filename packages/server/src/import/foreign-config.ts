@@ -60,7 +60,7 @@ export async function importConfig(
   if (Object.keys(file.properties).every((key) => key === 'description')) {
     throw new RyokanError(
       'parameter',
-      msg`[import.emptyConfig] The file has no settings of a guest. Copy it again from the node that it comes from.`,
+      msg`[import.emptyConfig] the file has no settings of a guest. Copy it again from the node that it comes from`,
     );
   }
   const referenced = new Map<string, MissingVolume>();
@@ -114,8 +114,8 @@ function assertGuestType(type: GuestType, { rootfs }: ConfigProperties, vmid: nu
   throw new RyokanError(
     'parameter',
     found === 'lxc'
-      ? msg`[lxc.configOfContainer] This is the configuration of a container. Import it with 'pct import-config ${vmid} FILE'.`
-      : msg`[lxc.configOfVm] This is the configuration of a virtual machine. Import it with 'qm import-config ${vmid} FILE'.`,
+      ? msg`[lxc.configOfContainer] this is the configuration of a container. Import it with 'pct import-config ${vmid} FILE'`
+      : msg`[lxc.configOfVm] this is the configuration of a virtual machine. Import it with 'qm import-config ${vmid} FILE'`,
     { context: { key: 'config' } },
   );
 }

@@ -104,7 +104,7 @@ export function parseOvf(source: string): OvfMachine {
   if (envelope.name !== 'Envelope' || !system || !hardware) {
     throw new RyokanError(
       'unsupported',
-      msg`[import.noMachine] The OVF descriptor does not describe a virtual machine`,
+      msg`[import.noMachine] the OVF descriptor does not describe a virtual machine`,
     );
   }
   const files = filesOf(envelope);

@@ -93,7 +93,7 @@ export function receivedConfig(type: GuestType, text: string, receiving: Receivi
 const invalidVolume = (key: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[standby.invalidVolume] The volume '${key}' in the backup is not valid here. Correct it at the source`,
+    msg`[standby.invalidVolume] the volume '${key}' in the backup is not valid here. Correct it at the source`,
   );
 
 export function attachmentOf(device: string): Attachment {

@@ -174,7 +174,7 @@ export async function requireOffer(
     const archive = (await containerOffers(services, caller, problems)).find(({ image }) => image === name);
     if (archive && !container && !name.includes(':'))
       throw new ParameterError({
-        image: msg`[launch.containerOnly] '${name}' exists only for containers. Add the option 'container'.`,
+        image: msg`[launch.containerOnly] '${name}' exists only for containers. Add the option 'container'`,
       });
     const named = archive ? [archive] : templates().filter(({ description }) => description === name);
     if (named.length > 0 || container) return named;
@@ -190,19 +190,19 @@ export async function requireOffer(
     throw new ParameterError({
       image:
         problems[0] ??
-        msg`[launch.unknownImage] '${name}' is not an image or a template that you can use. 'ryokan image list' shows them. An OCI image needs its tag, as in nginx:stable.`,
+        msg`[launch.unknownImage] '${name}' is not an image or a template that you can use. 'ryokan image list' shows them. An OCI image needs its tag, as in nginx:stable`,
     });
   if (found.length > 1 && offer.source.kind === 'file')
     throw new ParameterError({
-      image: msg`[launch.ambiguousUpload] Several images are named '${name}'. Specify one of ${found.map(({ image }) => image).join(', ')}.`,
+      image: msg`[launch.ambiguousUpload] several images are named '${name}'. Specify one of ${found.map(({ image }) => image).join(', ')}`,
     });
   if (found.length > 1)
     throw new ParameterError({
-      image: msg`[launch.ambiguousTemplate] Several templates are named '${name}'. Specify one of the VMIDs ${found.map(({ image }) => image).join(', ')}.`,
+      image: msg`[launch.ambiguousTemplate] several templates are named '${name}'. Specify one of the VMIDs ${found.map(({ image }) => image).join(', ')}`,
     });
   if (offer.source.kind === 'template' && offer.source.node !== services.settings.node)
     throw new ParameterError({
-      node: msg`[launch.templateElsewhere] The template '${name}' is on node '${offer.source.node}'. Launch it there.`,
+      node: msg`[launch.templateElsewhere] the template '${name}' is on node '${offer.source.node}'. Launch it there`,
     });
   return offer;
 }

@@ -121,7 +121,7 @@ export async function planLaunch(
   const keys = requireUsableSshKeys('ssh-public-keys', keyText).join('\n') || undefined;
   if (!isTemplate && !isApplication && keys === undefined && request.password === undefined)
     throw new ParameterError({
-      'ssh-public-keys': msg`[launch.noLogin] The guest would have no login. Specify a public SSH key or a password, or save a key in your account.`,
+      'ssh-public-keys': msg`[launch.noLogin] the guest would have no login. Specify a public SSH key or a password, or save a key in your account`,
     });
   const size = await planSize(services, request, isTemplate ? undefined : storage);
   const { source } = offer;
@@ -158,7 +158,7 @@ function assertUnused(request: LaunchRequest, options: readonly (keyof LaunchReq
   const option = options.find((name) => request[name]);
   if (option)
     throw new ParameterError({
-      [option]: msg`[launch.optionUnused] This option cannot be applied to '${request.image}'. Omit it.`,
+      [option]: msg`[launch.optionUnused] this option cannot be applied to '${request.image}'. Omit it`,
     });
 }
 
@@ -219,7 +219,7 @@ export async function requireStorage(
   if (storage !== undefined) return storage;
   throw new RyokanError(
     'state',
-    msg`[launch.noStorage] No active storage for the content '${content}' is available to you on this node. Ask an administrator for Datastore.AllocateSpace on one.`,
+    msg`[launch.noStorage] no active storage for the content '${content}' is available to you on this node. Ask an administrator for Datastore.AllocateSpace on one`,
   );
 }
 
@@ -235,17 +235,17 @@ async function planNetwork(
   const existing = request.nat ? nat : (request.bridge ?? defaultBridge(services, caller, usable, pool));
   if (existing !== undefined && !interfaceExists(existing))
     throw new ParameterError({
-      bridge: msg`[launch.noSuchBridge] The bridge '${existing}' does not exist on this node.`,
+      bridge: msg`[launch.noSuchBridge] the bridge '${existing}' does not exist on this node`,
     });
   const mayCreateNat = !nat && request.nat !== false && caller.can(`/nodes/${request.node}`, ['Sys.Modify']);
   if (existing === undefined && !mayCreateNat && usable.length > 0)
     throw new ParameterError({
-      bridge: msg`[launch.chooseBridge] Only private networks are available to you (${usable.join(', ')}). Specify one with the option 'bridge'.`,
+      bridge: msg`[launch.chooseBridge] only private networks are available to you (${usable.join(', ')}). Specify one with the option 'bridge'`,
     });
   if (existing === undefined && !mayCreateNat)
     throw new RyokanError(
       'state',
-      msg`[launch.noBridge] No bridge is available to you on this node. Ask an administrator for a bridge, and for SDN.Use on it.`,
+      msg`[launch.noBridge] no bridge is available to you on this node. Ask an administrator for a bridge, and for SDN.Use on it`,
     );
   const bridge = existing ?? freeBridgeName();
   authorizeBridgeUse(services.store, caller, { bridge, tag: request.tag });
@@ -258,7 +258,7 @@ async function planNetwork(
 }
 
 export const noVlansText = (bridge: string) =>
-  msg`[launch.noVlans] The bridge '${bridge}' has no VLANs. Omit the tag, or choose another bridge.`;
+  msg`[launch.noVlans] the bridge '${bridge}' has no VLANs. Omit the tag, or choose another bridge`;
 
 /** Unless a bridge is VLAN-aware, a VLAN needs a physical port of the bridge. */
 export const lacksVlans = (bridge: string): boolean =>

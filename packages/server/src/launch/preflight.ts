@@ -87,7 +87,7 @@ async function assertTemplateNetworks(
     } catch (cause) {
       throw new RyokanError(
         'state',
-        msg`[launch.templateNetwork] The network device ${key} of template ${vmid} cannot be connected: ${textOf(cause)}`,
+        msg`[launch.templateNetwork] the network device ${key} of template ${vmid} cannot be connected: ${textOf(cause)}`,
         { cause },
       );
     }

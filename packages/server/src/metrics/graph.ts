@@ -43,7 +43,7 @@ export async function drawGraph(request: GraphRequest): Promise<Buffer> {
     if (error instanceof ExecError && error.code === -1)
       throw new RyokanError(
         'unsupported',
-        msg`[metrics.noRrdtool] Graphs require the package rrdtool, which is not installed: apt install rrdtool`,
+        msg`[metrics.noRrdtool] graphs require the package rrdtool, which is not installed: apt install rrdtool`,
       );
     throw error;
   } finally {

@@ -106,7 +106,7 @@ export async function takeOver(
       if (error instanceof ConflictError)
         throw new RyokanError(
           'state',
-          msg`[migration.takenBack] The source node has cancelled the migration of guest ${vmid}`,
+          msg`[migration.takenBack] the source node has cancelled the migration of guest ${vmid}`,
           { cause: error },
         );
       const isUnknown = error instanceof RyokanError && error.code === 'unavailable';

@@ -87,7 +87,7 @@ async function hasCompleted(services: GuestServices, vmid: number, upid: string)
   if (end === undefined || (end === 'unknown' && mayReturn))
     throw new TemporaryError(
       'locked',
-      msg`[migration.targetUnfinished] Node '${target}' has not finished the migration yet`,
+      msg`[migration.targetUnfinished] node '${target}' has not finished the migration yet`,
     );
   return end !== 'unknown' && end.outcome !== 'failed';
 }

@@ -78,19 +78,19 @@ export function assertTargetReadsConfig(
   if (keys.length === 0) return;
   throw new RyokanError(
     'state',
-    msg`[migration.unreadableConfig] Node '${target}' cannot start the guest, because it cannot read these options: ${keys.join(', ')}. Correct them, or pass --skip-config-check 1`,
+    msg`[migration.unreadableConfig] node '${target}' cannot start the guest, because it cannot read these options: ${keys.join(', ')}. Correct them, or pass --skip-config-check 1`,
   );
 }
 
 function problemOf(vmid: number, target: string, verdict: Verdict, suitableNodes: string): Text {
   const { storages, bridges, devices, files, cpuFlags } = missingIn(verdict);
   if (storages.length > 0)
-    return msg`[migration.missingStorages] Storages of guest ${vmid} are not available on node '${target}': ${storages.join(', ')}. Nodes that have them: ${suitableNodes}`;
+    return msg`[migration.missingStorages] storages of guest ${vmid} are not available on node '${target}': ${storages.join(', ')}. Nodes that have them: ${suitableNodes}`;
   if (bridges.length > 0)
-    return msg`[migration.missingBridges] Node '${target}' does not have the bridges of the guest: ${bridges.join(', ')}. Nodes that have them: ${suitableNodes}`;
+    return msg`[migration.missingBridges] node '${target}' does not have the bridges of the guest: ${bridges.join(', ')}. Nodes that have them: ${suitableNodes}`;
   if (devices.length > 0)
-    return msg`[migration.missingDevices] Node '${target}' does not have the mapped devices of the guest: ${devices.join(', ')}. Nodes that have them: ${suitableNodes}`;
+    return msg`[migration.missingDevices] node '${target}' does not have the mapped devices of the guest: ${devices.join(', ')}. Nodes that have them: ${suitableNodes}`;
   if (files.length > 0)
-    return msg`[migration.missingFiles] Node '${target}' does not have the host paths or the approved script that these options refer to: ${files.join(', ')}. Nodes that have them: ${suitableNodes}. Provide them there, or shut the guest down first`;
-  return msg`[migration.otherCpu] The processor of node '${target}' lacks features that the guest uses: ${cpuFlags.join(', ')}. Nodes that have them: ${suitableNodes}. Choose a CPU type that all nodes have`;
+    return msg`[migration.missingFiles] node '${target}' does not have the host paths or the approved script that these options refer to: ${files.join(', ')}. Nodes that have them: ${suitableNodes}. Provide them there, or shut the guest down first`;
+  return msg`[migration.otherCpu] the processor of node '${target}' lacks features that the guest uses: ${cpuFlags.join(', ')}. Nodes that have them: ${suitableNodes}. Choose a CPU type that all nodes have`;
 }

@@ -34,7 +34,7 @@ export async function waitForLockedConfig(
   if (guest) return guest;
   throw new RyokanError(
     'state',
-    msg`[migration.configNotHere] The configuration of guest ${vmid} on node '${source}' has not reached this node. Check the cluster status`,
+    msg`[migration.configNotHere] the configuration of guest ${vmid} on node '${source}' has not reached this node. Check the cluster status`,
   );
 }
 

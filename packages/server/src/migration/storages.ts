@@ -82,6 +82,6 @@ export function requireTargetStorage(
   if (isOnNode(services, storage, target)) return storage;
   throw new RyokanError(
     'state',
-    msg`[migration.noStorage] Storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
+    msg`[migration.noStorage] storage '${storage}' is not available on node '${target}'. Choose a target storage for '${volid}'`,
   );
 }

@@ -95,8 +95,8 @@ async function startDhcp(server: DhcpServer): Promise<void> {
   } catch (cause) {
     const text = cause instanceof ExecError ? cause.stderr.trim() : String(cause);
     const reason = text.includes('in use')
-      ? msg`[network.dhcpPortInUse] The DHCP server of ${server.name} could not be started because another DNS or DHCP server listens on all addresses: ${text}`
-      : msg`[network.dhcpFailed] The DHCP server of ${server.name} could not be started: ${text}`;
+      ? msg`[network.dhcpPortInUse] the DHCP server of ${server.name} could not be started because another DNS or DHCP server listens on all addresses: ${text}`
+      : msg`[network.dhcpFailed] the DHCP server of ${server.name} could not be started: ${text}`;
     throw new RyokanError('failed', reason, { cause });
   }
 }

@@ -93,7 +93,7 @@ export function validateNatBridgeRequest(
   if (stored.name === name && (cidr === undefined || cidr === own)) return stored;
   throw new RyokanError(
     'exists',
-    msg`[network.otherNatBridge] This node already has the NAT bridge ${stored.name} (${own}). Remove it first.`,
+    msg`[network.otherNatBridge] this node already has the NAT bridge ${stored.name} (${own}). Remove it first`,
   );
 }
 
@@ -134,7 +134,7 @@ async function createNew(
     if (cause instanceof RyokanError) throw cause;
     throw new RyokanError(
       'failed',
-      msg`[network.natBridgeFailed] The NAT bridge ${name} could not be created: ${textOf(cause)}`,
+      msg`[network.natBridgeFailed] the NAT bridge ${name} could not be created: ${textOf(cause)}`,
       { cause },
     );
   }
@@ -284,7 +284,7 @@ function checkName(name: string): void {
   if (!/^[a-zA-Z][a-zA-Z0-9_]{0,14}$/.test(name)) {
     throw new RyokanError(
       'parameter',
-      msg`[network.badBridgeName] '${name}' is not a valid name for a NAT bridge. Use up to 15 letters, digits and underscores, starting with a letter.`,
+      msg`[network.badBridgeName] '${name}' is not a valid name for a NAT bridge. Use up to 15 letters, digits and underscores, starting with a letter`,
     );
   }
   if (interfaceExists(name)) {
@@ -308,7 +308,7 @@ async function freeSubnet(): Promise<Subnet> {
   }
   throw new RyokanError(
     'failed',
-    msg`[network.noFreeSubnet] No subnet of 10.77.0.0/16 is free. Specify the subnet of the NAT bridge.`,
+    msg`[network.noFreeSubnet] no subnet of 10.77.0.0/16 is free. Specify the subnet of the NAT bridge`,
   );
 }
 
@@ -323,7 +323,7 @@ async function checkSubnet(cidr: string): Promise<Subnet> {
   if (network.address === network.first || network.address === network.last) {
     throw new RyokanError(
       'parameter',
-      msg`[network.notHostAddress] '${cidr}' is the network or broadcast address of the subnet. Specify the address of the bridge.`,
+      msg`[network.notHostAddress] '${cidr}' is the network or broadcast address of the subnet. Specify the address of the bridge`,
     );
   }
   const clash = (await usedNetworks()).find((other) => overlaps(other, network));
@@ -331,7 +331,7 @@ async function checkSubnet(cidr: string): Promise<Subnet> {
     const taken = `${formatIpv4(clash.first)}/${clash.prefix}`;
     throw new RyokanError(
       'parameter',
-      msg`[network.subnetInUse] The subnet ${cidr} overlaps with ${taken}, which this node already uses.`,
+      msg`[network.subnetInUse] the subnet ${cidr} overlaps with ${taken}, which this node already uses`,
     );
   }
   return subnet(network);

@@ -39,6 +39,6 @@ export async function assertNewConnection(...args: Parameters<typeof isNewConnec
   if (await isNewConnection(...args)) return;
   throw new RyokanError(
     'state',
-    msg`[network.oldConnection] This connection is older than the change. Confirm the change over a new connection.`,
+    msg`[network.oldConnection] this connection is older than the change. Confirm the change over a new connection`,
   );
 }

@@ -60,7 +60,7 @@ export function assertDeviceNotForeign(ifname: string, dataDir: string): void {
   const other = (readDevice(ifname, 'ifalias') ?? '').slice(aliasPrefix.length);
   throw new RyokanError(
     'state',
-    msg`[network.portOfOtherNode] The network device ${ifname} is in use by a guest of another node on this host (data folder ${other}). Use another VMID, or run each node in its own network namespace.`,
+    msg`[network.portOfOtherNode] the network device ${ifname} is in use by a guest of another node on this host (data folder ${other}). Use another VMID, or run each node in its own network namespace`,
     { context: { tap: ifname, other } },
   );
 }

@@ -44,7 +44,7 @@ export function portName(kind: 'tap' | 'veth', vmid: number, index: number): str
   if (name.length > maxNameLength) {
     throw new RyokanError(
       'parameter',
-      msg`[network.vmidTooLong] VMID ${vmid} is too long for the network device net${index}: '${name}' has more than 15 characters.`,
+      msg`[network.vmidTooLong] VMID ${vmid} is too long for the network device net${index}: '${name}' has more than 15 characters`,
     );
   }
   return name;
@@ -107,7 +107,7 @@ export async function createBridgePort(name: string, options: PortOptions): Prom
     if (cause instanceof RyokanError) throw cause;
     throw new RyokanError(
       'failed',
-      msg`[network.portFailed] The network device ${name} could not be created on bridge '${bridge}': ${firstLine(cause)}`,
+      msg`[network.portFailed] the network device ${name} could not be created on bridge '${bridge}': ${firstLine(cause)}`,
       {
         context: { bridge, tap: name },
         cause,
@@ -132,7 +132,7 @@ export async function configureTap(name: string, settings: TapSettings): Promise
     if (cause instanceof RyokanError) throw cause;
     throw new RyokanError(
       'failed',
-      msg`[network.portNotChanged] The network device ${name} could not be changed: ${firstLine(cause)}`,
+      msg`[network.portNotChanged] the network device ${name} could not be changed: ${firstLine(cause)}`,
       {
         context: { bridge: settings.bridge, tap: name },
         cause,
@@ -187,8 +187,8 @@ export async function removeTap(name: string, dataDir: string): Promise<void> {
 export function assertBridgeExists(bridge: string): void {
   if (isBridge(bridge) || isOvsBridge(bridge)) return;
   const text = interfaceExists(bridge)
-    ? msg`[network.notBridge] '${bridge}' is not a bridge on this node. Choose another bridge.`
-    : msg`[network.noBridge] bridge '${bridge}' does not exist on this node. Create it, or choose another bridge.`;
+    ? msg`[network.notBridge] '${bridge}' is not a bridge on this node. Choose another bridge`
+    : msg`[network.noBridge] bridge '${bridge}' does not exist on this node. Create it, or choose another bridge`;
   throw new RyokanError('not-found', text, { context: { bridge } });
 }
 
@@ -199,20 +199,20 @@ async function portOf(settings: TapSettings): Promise<{ bridge: string; vlanAwar
   if ((tag || trunks) && isVnet(bridge))
     throw new RyokanError(
       'unsupported',
-      msg`[sdnNode.notVlanAware] VNet '${bridge}' is not VLAN-aware. Remove the VLAN tag and trunks from the network device.`,
+      msg`[sdnNode.notVlanAware] VNet '${bridge}' is not VLAN-aware. Remove the VLAN tag and trunks from the network device`,
       { context: { bridge } },
     );
   const onSwitch = isOvsBridge(bridge);
   if (trunks && onSwitch)
     throw new RyokanError(
       'unsupported',
-      msg`[network.trunksOnSwitch] trunks=${trunks}: on the Open vSwitch bridge '${bridge}', a guest is in one VLAN (tag) or in all of them. Remove the trunks.`,
+      msg`[network.trunksOnSwitch] trunks=${trunks}: on the Open vSwitch bridge '${bridge}', a guest is in one VLAN (tag) or in all of them. Remove the trunks`,
       { context: { bridge } },
     );
   if (trunks) {
     throw new RyokanError(
       'unsupported',
-      msg`[network.trunksNeedVlanAware] trunks=${trunks}: bridge '${bridge}' is not VLAN-aware. Make it VLAN-aware (bridge-vlan-aware yes), or remove the trunks.`,
+      msg`[network.trunksNeedVlanAware] trunks=${trunks}: bridge '${bridge}' is not VLAN-aware. Make it VLAN-aware (bridge-vlan-aware yes), or remove the trunks`,
       { context: { bridge } },
     );
   }

@@ -21,7 +21,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
   if (name === undefined) {
     throw new RyokanError(
       'unsupported',
-      msg`[network.vlanNameTooLong] tag=${tag}: the name of bridge '${bridge}' is too long to create a bridge for this VLAN. Make the bridge VLAN-aware (bridge-vlan-aware yes).`,
+      msg`[network.vlanNameTooLong] tag=${tag}: the name of bridge '${bridge}' is too long to create a bridge for this VLAN. Make the bridge VLAN-aware (bridge-vlan-aware yes)`,
     );
   }
   if (isBridge(name)) return name;
@@ -30,7 +30,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
   if (uplinks.length === 0) {
     throw new RyokanError(
       'unsupported',
-      msg`[network.vlanNoPort] tag=${tag}: bridge '${bridge}' has no physical port to send VLAN ${tag} through and is not VLAN-aware. Make it VLAN-aware (bridge-vlan-aware yes), or remove the VLAN tag.`,
+      msg`[network.vlanNoPort] tag=${tag}: bridge '${bridge}' has no physical port to send VLAN ${tag} through and is not VLAN-aware. Make it VLAN-aware (bridge-vlan-aware yes), or remove the VLAN tag`,
       { context: { bridge, tag } },
     );
   }
@@ -45,7 +45,7 @@ export async function ensureVlanBridge(bridge: string, tag: number): Promise<str
   if (own)
     throw new RyokanError(
       'state',
-      msg`[network.vlanOfNode] tag=${tag}: the node's interface ${own.name} is in VLAN ${tag} of bridge '${bridge}', and a guest in that VLAN would disconnect it. Make the bridge VLAN-aware (bridge-vlan-aware yes).`,
+      msg`[network.vlanOfNode] tag=${tag}: the node's interface ${own.name} is in VLAN ${tag} of bridge '${bridge}', and a guest in that VLAN would disconnect it. Make the bridge VLAN-aware (bridge-vlan-aware yes)`,
       { context: { bridge, tag } },
     );
   const options = { uplinks, mtu: deviceMtu(bridge), alias: vlanBridgeAlias(bridge, tag) };
@@ -153,12 +153,12 @@ function vlanError(bridge: string, tag: number, cause: unknown): RyokanError {
   return missing
     ? new RyokanError(
         'unsupported',
-        msg`[network.vlanUnsupported] tag=${tag}: this kernel has no VLAN devices (module 8021q). Bridge '${bridge}' needs them because it is not VLAN-aware.`,
+        msg`[network.vlanUnsupported] tag=${tag}: this kernel has no VLAN devices (module 8021q). Bridge '${bridge}' needs them because it is not VLAN-aware`,
         { context: { bridge, tag }, cause },
       )
     : new RyokanError(
         'failed',
-        msg`[network.vlanBridgeFailed] The bridge for VLAN ${tag} of '${bridge}' could not be created: ${reason ?? ''}`,
+        msg`[network.vlanBridgeFailed] the bridge for VLAN ${tag} of '${bridge}' could not be created: ${reason ?? ''}`,
         {
           context: { bridge, tag },
           cause,

@@ -31,7 +31,7 @@ export async function assertNetworkApplicable(
   if (errors.length > 0)
     throw new RyokanError(
       'state',
-      msg`[network.notApplicable] The pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
+      msg`[network.notApplicable] the pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
     );
 }
 
@@ -64,6 +64,6 @@ export async function applyNetworkOnTrial(
   if (end?.phase !== 'kept')
     throw new RyokanError(
       'failed',
-      msg`[network.reverted] The network change was reverted: ${end?.reason ?? ''}`,
+      msg`[network.reverted] the network change was reverted: ${end?.reason ?? ''}`,
     );
 }

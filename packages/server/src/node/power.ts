@@ -21,7 +21,7 @@ export function assertOwnsMachine(
   if (ownsMachine(paths) || runsAsService(membership)) return;
   throw new RyokanError(
     'unsupported',
-    msg`[node.sharesMachine] Node '${settings.node}' shares its machine with others (its data is not in the usual folder), so it cannot restart it`,
+    msg`[node.sharesMachine] node '${settings.node}' shares its machine with others (its data is not in the usual folder), so it cannot restart it`,
   );
 }
 
@@ -64,14 +64,14 @@ export function assertMachineIdle(services: Services): void {
   if (running.length > 0)
     throw new RyokanError(
       'state',
-      msg`[ha.testWithGuests] The test resets this node. Shut its guests down or migrate them first: ${running.join(', ')}`,
+      msg`[ha.testWithGuests] the test resets this node. Shut its guests down or migrate them first: ${running.join(', ')}`,
     );
   const { rows } = services.tasks.list({ source: 'active', limit: 1000 });
   const busy = rows.filter(({ type }) => !isEndlessTask(type)).map(({ type, id }) => `${type} ${id}`.trim());
   if (busy.length > 0)
     throw new RyokanError(
       'state',
-      msg`[ha.testWithTasks] The test resets this node. Wait until its tasks have ended: ${busy.join(', ')}`,
+      msg`[ha.testWithTasks] the test resets this node. Wait until its tasks have ended: ${busy.join(', ')}`,
     );
 }
 

@@ -212,7 +212,7 @@ function assertClusterSupport(store: ConfigStore): void {
   if (older.length === 0) return;
   throw new RyokanError(
     'state',
-    msg`[notification.olderNodes] Webhooks, Gotify and matcher expressions need a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
+    msg`[notification.olderNodes] webhooks, Gotify and matcher expressions need a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
   );
 }
 

@@ -27,13 +27,13 @@ export async function planAdoption(services: GuestServices, request: AdoptionReq
   if (!all.some(({ isAdoptable }) => isAdoptable))
     throw new RyokanError(
       'state',
-      msg`[reclaim.nothingToAdopt] Storage '${storage}' has no readable backup that guest ${vmid} can adopt. To list the candidates, run: pvesm reclaimable`,
+      msg`[reclaim.nothingToAdopt] storage '${storage}' has no readable backup that guest ${vmid} can adopt. To list the candidates, run: pvesm reclaimable`,
     );
   const prunes = upcomingPrunes(services, storage, vmid);
   if (prunes.length === 0)
     throw new RyokanError(
       'state',
-      msg`[reclaim.adoptWithoutRetention] No retention applies to guest ${vmid} on storage '${storage}' of this node. Set one in its backup job first, or remove the backups`,
+      msg`[reclaim.adoptWithoutRetention] no retention applies to guest ${vmid} on storage '${storage}' of this node. Set one in its backup job first, or remove the backups`,
     );
   const counted = all.filter(
     ({ relation, isAdoptable }) => isAdoptable || relation === 'own' || relation === 'adopted',

@@ -128,7 +128,7 @@ async function assertStillMissing(
     return;
   throw new RyokanError(
     'state',
-    msg`[diskRecovery.changed] The disks of the guest have changed since the plan. Run the restore again.`,
+    msg`[diskRecovery.changed] the disks of the guest have changed since the plan. Run the restore again`,
   );
 }
 

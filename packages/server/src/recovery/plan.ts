@@ -114,7 +114,7 @@ export async function missingDisks(
     const exists = await volumeExists(services, disk.volid).catch((cause: unknown) => {
       throw new RyokanError(
         'state',
-        msg`[diskRecovery.diskUnknown] It is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
+        msg`[diskRecovery.diskUnknown] it is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
         { cause },
       );
     });
@@ -124,7 +124,7 @@ export async function missingDisks(
     if (absentMount && targetStorage === undefined)
       throw new RyokanError(
         'state',
-        msg`[diskRecovery.diskNotMounted] It is unknown whether '${disk.volid}' exists. ${absentMount} Mount it, or choose a target storage (--target-storage) if it is lost.`,
+        msg`[diskRecovery.diskNotMounted] it is unknown whether '${disk.volid}' exists. ${absentMount} Mount it, or choose a target storage (--target-storage) if it is lost`,
       );
     if (absentMount) warn(absentMount);
     if (exists) await assertBaseExists(services, disk.volid);
@@ -142,7 +142,7 @@ async function assertBaseExists(services: GuestServices, volid: string): Promise
   if (await volumeExists(services, base)) return;
   throw new RyokanError(
     'state',
-    msg`[diskRecovery.baseLost] The linked clone '${volid}' has lost its base '${base}'. Put a copy of that volume back, or replace the guest from a backup.`,
+    msg`[diskRecovery.baseLost] the linked clone '${volid}' has lost its base '${base}'. Put a copy of that volume back, or replace the guest from a backup`,
   );
 }
 
@@ -208,7 +208,7 @@ async function assertTarget(
   } catch (cause) {
     throw new RyokanError(
       'state',
-      msg`[diskRecovery.noTarget] The disks need another target storage (--target-storage): ${textOf(cause)}`,
+      msg`[diskRecovery.noTarget] the disks need another target storage (--target-storage): ${textOf(cause)}`,
       { cause },
     );
   }

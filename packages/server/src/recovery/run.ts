@@ -1,7 +1,7 @@
 /** Restores one guest after the other. The failure of one does not hold up the rest. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { type AnyText, asSentence, joinSentences, joinTexts, msg } from '@ryokan/api/text.ts';
 import { guestLabel } from '../guests/core/guest-store.ts';
 import { parseStartup, startInOrder } from '../guests/startup-order.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -21,7 +21,8 @@ const nameOf = ({ type, vmid }: PlannedGuest): string => `${guestLabel(type)} ${
 /** One line for the plan or for the result. */
 export function summaryOf(guest: PlannedGuest, isDone = false): AnyText {
   const { restore, problem } = guest;
-  if (!restore) return msg`[diskRecovery.notRestored] ${nameOf(guest)}: not restored. ${problem ?? ''}`;
+  if (!restore)
+    return msg`[diskRecovery.notRestored] ${nameOf(guest)}: not restored. ${asSentence(problem ?? '')}`;
   const [name, keys, { volid }] = [
     nameOf(guest),
     restore.disks.map(({ key }) => key).join(', '),
@@ -31,7 +32,7 @@ export function summaryOf(guest: PlannedGuest, isDone = false): AnyText {
   const line = isDone
     ? msg`[diskRecovery.restored] ${name}: restored ${keys} from '${volid}' of ${time}.`
     : msg`[diskRecovery.planned] ${name}: ${keys} will be restored from '${volid}' of ${time}.`;
-  return problem ? joinTexts([line, problem], ' ') : line;
+  return problem ? joinSentences([line, problem]) : line;
 }
 
 export async function runRecovery(context: RunContext, task: TaskContext): Promise<void> {
@@ -67,7 +68,7 @@ export async function runRecovery(context: RunContext, task: TaskContext): Promi
   if (failed.length > 0)
     throw new RyokanError(
       'failed',
-      msg`[diskRecovery.incomplete] These guests still lack disks: ${failed.join(', ')}. Correct the causes in the log, and run the restore again`,
+      msg`[diskRecovery.incomplete] these guests still lack disks: ${failed.join(', ')}. Correct the causes in the log, and run the restore again`,
     );
 }
 

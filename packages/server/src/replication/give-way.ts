@@ -8,7 +8,7 @@ export class GaveWayError extends RyokanError {
   constructor() {
     super(
       'state',
-      msg`[replication.gaveWay] The run was interrupted because another task needs the guest. It is repeated afterward`,
+      msg`[replication.gaveWay] the run was interrupted because another task needs the guest. It is repeated afterward`,
     );
   }
 }

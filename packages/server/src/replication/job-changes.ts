@@ -30,11 +30,11 @@ export async function createReplicationJob(
 ): Promise<void> {
   const vmid = vmidOfJob(id);
   const owner = guestOwner(store, vmid);
-  if (!owner) throw new ParameterError({ id: msg`[replication.noGuest] Guest ${vmid} does not exist` });
+  if (!owner) throw new ParameterError({ id: msg`[replication.noGuest] guest ${vmid} does not exist` });
   if (!membership.members?.nodes[target])
     throw new ParameterError({ target: msg`[cluster.noSuchNode] no such node '${target}'` });
   if (owner.node === target)
-    throw new ParameterError({ target: msg`[replication.sameNode] The guest is on this node already` });
+    throw new ParameterError({ target: msg`[replication.sameNode] the guest is on this node already` });
   const { properties } = salvageGuest(store, owner.type, owner.node, vmid).file;
   if (properties.template === '1') throw new ParameterError({ id: templateText(vmid) });
   // The job of a destroyed guest stays until its target is online. Without it, that node sets the replica aside.
@@ -53,7 +53,7 @@ export async function createReplicationJob(
     if (others.some((job) => job.target === target))
       throw new RyokanError(
         'exists',
-        msg`[replication.targetTaken] Guest ${vmid} already has a replication job to node '${target}'`,
+        msg`[replication.targetTaken] guest ${vmid} already has a replication job to node '${target}'`,
       );
     const values = { ...options, target, source: owner.node };
     return [...sections, withOptions({ type, id, lines: [] }, values)];
@@ -95,14 +95,14 @@ function assertValidChange(
   const refused = removed.find((key) => !deletableKeys.includes(key));
   if (refused !== undefined)
     throw new ParameterError({
-      delete: msg`[replication.notDeletable] Option '${refused}' cannot be deleted. These options can: ${deletableKeys.join(', ')}`,
+      delete: msg`[replication.notDeletable] option '${refused}' cannot be deleted. These options can: ${deletableKeys.join(', ')}`,
     });
   const { source } = options;
   // The guest is on the target until the job has been reversed after a failover.
   const isTrue = source === guestOwner(store, job.vmid)?.node && source !== job.target;
   if (source !== undefined && source !== job.source && !isTrue)
     throw new ParameterError({
-      source: msg`[replication.wrongSource] The source must be the node of guest ${job.vmid}. Omit this option, because it is set automatically`,
+      source: msg`[replication.wrongSource] the source must be the node of guest ${job.vmid}. Omit this option, because it is set automatically`,
     });
 }
 

@@ -58,5 +58,5 @@ export const offerFieldFor = (type: GuestType): Pick<ReplicaOffer, 'isContainer'
 export const olderNodeError = (target: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[replication.olderNode] Node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
+    msg`[replication.olderNode] node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
   );

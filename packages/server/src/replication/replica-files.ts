@@ -29,7 +29,7 @@ export function inDataFolder<T>({ root }: DataPaths, write: Promise<T>): Promise
     if (!isNoSpace(cause)) throw cause;
     throw new RyokanError(
       'no-space',
-      msg`[replication.stagingFull] The file system of '${root}' on the target node has no space for the changes. Free space there`,
+      msg`[replication.stagingFull] the file system of '${root}' on the target node has no space for the changes. Free space there`,
       { cause },
     );
   });

@@ -60,7 +60,7 @@ async function runJob(
   if (!isHere())
     throw new RyokanError(
       'state',
-      msg`[replication.notHere] Guest ${job.vmid} of replication job '${id}' is not on node '${settings.node}'`,
+      msg`[replication.notHere] guest ${job.vmid} of replication job '${id}' is not on node '${settings.node}'`,
     );
   await setJobSource(store, job.vmid, settings.node);
   if (job.target === settings.node) {

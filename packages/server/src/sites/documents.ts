@@ -23,7 +23,7 @@ export const partnerNames = (store: ConfigStore): string[] => namesOf(catalog.si
 export const unknownSite = (site: string): RyokanError =>
   new RyokanError(
     'not-found',
-    msg`[site.missing] There is no site '${site}'. 'ryokan site list' shows the sites`,
+    msg`[site.missing] there is no site '${site}'. 'ryokan site list' shows the sites`,
   );
 
 export function requireLink(store: ConfigStore, site: string): SiteLink {
@@ -31,7 +31,7 @@ export function requireLink(store: ConfigStore, site: string): SiteLink {
   if (link) return link;
   throw new RyokanError(
     'not-found',
-    msg`[site.notPaired] This site is not paired with a main site '${site}'. Pair it with 'ryokan site pair'`,
+    msg`[site.notPaired] this site is not paired with a main site '${site}'. Pair it with 'ryokan site pair'`,
   );
 }
 
@@ -40,7 +40,7 @@ export function requirePartner(store: ConfigStore, site: string): Partner {
   if (partner) return partner;
   throw new RyokanError(
     'not-found',
-    msg`[site.notInvited] There is no second site '${site}'. Invite it with 'ryokan site invite'`,
+    msg`[site.notInvited] there is no second site '${site}'. Invite it with 'ryokan site invite'`,
   );
 }
 
@@ -90,6 +90,6 @@ export function assertAllNodesSupportSites(store: ConfigStore): void {
   if (!members || everyNodeHas(members, 'sites')) return;
   throw new RyokanError(
     'unsupported',
-    msg`[site.olderNodes] A node of this cluster runs a version that cannot pair sites. Update all nodes first`,
+    msg`[site.olderNodes] a node of this cluster runs a version that cannot pair sites. Update all nodes first`,
   );
 }

@@ -21,11 +21,11 @@ export function guestsForFailback(services: SiteServices, site: string): string[
     .map(({ uid }) => uid);
   if (uids.length === 0)
     throw new ParameterError({
-      failback: msg`[site.nothingToFailBack] No guest has failed over from a site '${site}'. Use the name under which this site is paired with it`,
+      failback: msg`[site.nothingToFailBack] no guest has failed over from a site '${site}'. Use the name under which this site is paired with it`,
     });
   if (reportOf(services.store, site).standby.some((uid) => !uids.includes(uid)))
     throw new ParameterError({
-      failback: msg`[site.followsOthers] Site '${site}' keeps standbys of other guests, which would lose their updates. Use its present access for the failback`,
+      failback: msg`[site.followsOthers] site '${site}' keeps standbys of other guests, which would lose their updates. Use its present access for the failback`,
     });
   return [...new Set(uids)];
 }

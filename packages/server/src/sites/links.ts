@@ -30,16 +30,16 @@ async function assertNewSite(store: ConfigStore, site: string, { id, type }: Pic
   if (id === (await clusterId(store, true)))
     throw new RyokanError(
       'parameter',
-      msg`[site.isOwn] That is this site itself. Run the command at the other site`,
+      msg`[site.isOwn] that is this site itself. Run the command at the other site`,
     );
   for (const name of linkNames(store)) {
     const link = requireLink(store, name);
     if (link.id === id && name !== site)
-      throw new RyokanError('exists', msg`[site.known] That site has already been added as '${name}'`);
+      throw new RyokanError('exists', msg`[site.known] that site has already been added as '${name}'`);
     if (name === site && (link.id !== id || link.type !== type))
       throw new RyokanError(
         'exists',
-        msg`[site.nameTaken] The name '${site}' belongs to another site. Choose another name, or remove that site first`,
+        msg`[site.nameTaken] the name '${site}' belongs to another site. Choose another name, or remove that site first`,
       );
   }
 }
@@ -84,7 +84,7 @@ export async function pairSite(context: DefinitionContext, request: PairRequest)
     } catch (cause) {
       throw new RyokanError(
         'failed',
-        msg`[site.pairedWithoutStorage] Site '${site}' is paired, but a storage could not be added: ${textOf(cause)}. Add it later with 'pvesm add site ID --site ${site} --datastore STORAGE'`,
+        msg`[site.pairedWithoutStorage] site '${site}' is paired, but a storage could not be added: ${textOf(cause)}. Add it later with 'pvesm add site ID --site ${site} --datastore STORAGE'`,
         { cause },
       );
     }
@@ -128,7 +128,7 @@ export async function setAddresses(
 ): Promise<void> {
   if (!store.get(catalog.siteLink.path(site)))
     throw new ParameterError({
-      address: msg`[site.hasNoAddress] This site does not connect to '${site}', so it needs no address for it`,
+      address: msg`[site.hasNoAddress] this site does not connect to '${site}', so it needs no address for it`,
     });
   const edit = (link = requireLink(store, site)) => ({ ...link, addresses });
   await catalog.siteLink.update(store, [site], edit, { author });

@@ -41,7 +41,7 @@ export function decodePairingCode(text: string): PairingCode {
     return { id, addresses: at, authority, token: key };
   } catch {
     throw new ParameterError({
-      'pairing-code': msg`[site.badCode] This is not a complete pairing code. Copy all of it from the main site`,
+      'pairing-code': msg`[site.badCode] this is not a complete pairing code. Copy all of it from the main site`,
     });
   }
 }

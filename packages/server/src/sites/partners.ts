@@ -66,7 +66,7 @@ function withGrant(partner: Partner, grant: Grant): Partner {
     return { ...partner, storages, withoutAnswer: undefined, allowsSwitch: false, failback: undefined };
   if (storages.length > 0 && withoutAnswer === undefined)
     throw new ParameterError({
-      'without-answer': msg`[site.chooseWithoutAnswer] Choose what a booting node does if the second site does not respond: 'start' the guests, which may then run twice, or 'wait'`,
+      'without-answer': msg`[site.chooseWithoutAnswer] choose what a booting node does if the second site does not respond: 'start' the guests, which may then run twice, or 'wait'`,
     });
   return { ...partner, storages, withoutAnswer, allowsSwitch, failback: failback || undefined };
 }

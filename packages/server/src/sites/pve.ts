@@ -57,7 +57,7 @@ export async function identifyPve(
   const pem = files.find(({ filename }) => filename === 'pve-root-ca.pem')?.pem;
   if (pem === undefined)
     throw new ParameterError({
-      address: msg`[site.notPve] This server has no certificate authority of Proxmox VE. Check the address`,
+      address: msg`[site.notPve] this server has no certificate authority of Proxmox VE. Check the address`,
     });
   const authority = new X509Certificate(pem);
   const id = rows.find((row) => row['cluster-id'])?.['cluster-id'] ?? authority.fingerprint256;

@@ -47,18 +47,18 @@ export function planRelease(store: ConfigStore, request: ReleaseRequest): Releas
   const { site, storage = storages.length === 1 ? storages[0] : undefined } = request;
   if (storage === undefined || !storages.includes(storage))
     throw new ParameterError({
-      storage: msg`[site.chooseStorage] Choose a storage that is shared with site '${site}': ${storages.join(', ') || '-'}`,
+      storage: msg`[site.chooseStorage] choose a storage that is shared with site '${site}': ${storages.join(', ') || '-'}`,
     });
   const vmids = request.vmids ?? vmidsOf(vmidsByUid(store), reportOf(store, site).standby);
   if (vmids.length === 0)
     throw new ParameterError({
-      vmid: msg`[site.followsNothing] Site '${site}' has reported no standby. Create a standby job there first`,
+      vmid: msg`[site.followsNothing] site '${site}' has reported no standby. Create a standby job there first`,
     });
   for (const vmid of vmids) {
     requireGuestOwner(store, vmid);
     if (standbyMarkOf(store, vmid)?.isCopy || currentIdentity(store, vmid)?.uid === undefined)
       throw new ParameterError({
-        vmid: msg`[site.notReleasable] Guest ${vmid} cannot be released, because it is a standby or has never been backed up`,
+        vmid: msg`[site.notReleasable] guest ${vmid} cannot be released, because it is a standby or has never been backed up`,
       });
   }
   return { site, vmids, storage };
@@ -140,7 +140,7 @@ async function waitForLocks(
     if (await waitUntil(areLocked, { intervalMs: pollMs, timeoutMs: replicationTimeoutMs, signal })) continue;
     throw new RyokanError(
       'unavailable',
-      msg`[site.lockNotReceived] Node '${node}' has not received the locks of its guests. Check its connection to the cluster, then try again`,
+      msg`[site.lockNotReceived] node '${node}' has not received the locks of its guests. Check its connection to the cluster, then try again`,
     );
   }
 }
@@ -168,7 +168,7 @@ async function assertStopped(
   if (running.length === 0) return;
   throw new RyokanError(
     'state',
-    msg`[site.stillRunning] These guests have not shut down: ${running.join(', ')}. Stop them, then try again`,
+    msg`[site.stillRunning] these guests have not shut down: ${running.join(', ')}. Stop them, then try again`,
   );
 }
 
@@ -208,7 +208,7 @@ async function takeFinalBackups(
     if (!volume?.startsWith(prefix) || !isDeduplicated(volume) || uid === undefined || !mark)
       throw new RyokanError(
         'failed',
-        msg`[site.noFinalBackup] Guest ${vmid} has no new deduplicated backup on '${storage}'. See the log of the backup task`,
+        msg`[site.noFinalBackup] guest ${vmid} has no new deduplicated backup on '${storage}'. See the log of the backup task`,
       );
     task.log(msg`[site.finalBackup] Guest ${vmid}: the final backup is '${volume}'`);
     const { since: lockedAt, wasStopped = false } = mark;

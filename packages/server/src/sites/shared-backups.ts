@@ -35,7 +35,7 @@ export function assertShareable(services: Services, storages: readonly string[])
     if (config && (['pbs', 's3'].includes(config.type) || isOn(config.properties.deduplicate))) continue;
     throw new ParameterError({
       storage: config
-        ? msg`[site.notDeduplicated] A second site reads only deduplicated backups. Turn on 'deduplicate' for storage '${storage}', or choose another`
+        ? msg`[site.notDeduplicated] a second site reads only deduplicated backups. Turn on 'deduplicate' for storage '${storage}', or choose another`
         : msg`[storage.missing] storage '${storage}' does not exist`,
     });
   }
@@ -50,7 +50,7 @@ export function authorizeSharedStorage(
   if (requirePartner(store, site).storages.includes(storage)) return;
   throw new RyokanError(
     'forbidden',
-    msg`[site.storageNotShared] Storage '${storage}' is not shared with site '${site}'`,
+    msg`[site.storageNotShared] storage '${storage}' is not shared with site '${site}'`,
   );
 }
 
@@ -151,5 +151,5 @@ export class SharedBackupReader {
 const missing = (volid: string): RyokanError =>
   new RyokanError(
     'not-found',
-    msg`[site.fileMissing] The backup '${volid}' or one of its files does not exist. It may have been pruned`,
+    msg`[site.fileMissing] the backup '${volid}' or one of its files does not exist. It may have been pruned`,
   );

@@ -101,6 +101,6 @@ export async function releaseAtSite(
   if (uids.every((uid) => released.has(uid))) return released;
   throw new RyokanError(
     'failed',
-    msg`[site.releaseFailed] Site '${site}' has not released the guests (${printable(state.error ?? '-', 500).trim()}). See the log of its task`,
+    msg`[site.releaseFailed] site '${site}' has not released the guests (${printable(state.error ?? '-', 500).trim()}). See the log of its task`,
   );
 }

@@ -310,19 +310,19 @@ export function requireFollowed(
 ): FollowedGuest {
   const guest = readFollowed(store, job, key);
   if (!guest)
-    throw new RyokanError('state', msg`[standby.forgotten] The job '${job.id}' no longer has this guest`);
+    throw new RyokanError('state', msg`[standby.forgotten] the job '${job.id}' no longer has this guest`);
   if (guest.state === 'conflict') throw conflictError(guest);
   const node =
     guest.state === 'pending' || guest.state === 'active' ? undefined : guestOwner(store, guest.vmid)?.node;
   if (node === undefined || node === settings.node) return guest;
   throw new RyokanError(
     'state',
-    msg`[standby.guestMoved] Guest ${guest.vmid} is on node '${node}', but its standby job runs on node '${job.node}'. Migrate the guest to that node, or use one job per node and select its guests with --vmid`,
+    msg`[standby.guestMoved] guest ${guest.vmid} is on node '${node}', but its standby job runs on node '${job.node}'. Migrate the guest to that node, or use one job per node and select its guests with --vmid`,
   );
 }
 
 export const conflictError = ({ vmid }: Pick<FollowedGuest, 'vmid'>): RyokanError =>
   new RyokanError(
     'state',
-    msg`[standby.conflict] Guest ${vmid} at this site is the same guest, but is not locked or belongs to another standby job, so it is not overwritten. Release or remove it, or exclude the guest from this job`,
+    msg`[standby.conflict] guest ${vmid} at this site is the same guest, but is not locked or belongs to another standby job, so it is not overwritten. Release or remove it, or exclude the guest from this job`,
   );

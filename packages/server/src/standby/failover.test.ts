@@ -42,7 +42,7 @@ describe('a failover', { timeout }, () => {
     const time = await site.backUp('a');
     await site.backUp('b', { vmid: 101 });
     await site.update();
-    await expect(site.failOver({ time })).rejects.toThrow('Guest 101 has no recovery point');
+    await expect(site.failOver({ time })).rejects.toThrow('guest 101 has no recovery point');
     expect(site.states()).toEqual(['100 standby', '101 standby']);
   });
 

@@ -55,8 +55,8 @@ export function assertHasPoint({ vmid, state }: FollowedGuest, points: readonly 
   throw new RyokanError(
     'state',
     state === 'original'
-      ? msg`[standby.originalIsNewer] Guest ${vmid} has no recovery point that is newer than its disks. To start it as it is, run 'ryokan standby unlock ${vmid}'`
-      : msg`[standby.noPoint] Guest ${vmid} has no recovery point for that time. Choose a later time, or leave the guest out with --guests`,
+      ? msg`[standby.originalIsNewer] guest ${vmid} has no recovery point that is newer than its disks. To start it as it is, run 'ryokan standby unlock ${vmid}'`
+      : msg`[standby.noPoint] guest ${vmid} has no recovery point for that time. Choose a later time, or leave the guest out with --guests`,
   );
 }
 
@@ -68,7 +68,7 @@ export function assertNotActiveSince(
   if (state !== 'active' || points.some((point) => point.volid === activePoint && point.time <= time)) return;
   throw new RyokanError(
     'state',
-    msg`[standby.activeWithLaterData] Guest ${vmid} has already failed over with later data. To go back, back it up if you need that data, remove it and repeat the command. Or leave it out with --guests`,
+    msg`[standby.activeWithLaterData] guest ${vmid} has already failed over with later data. To go back, back it up if you need that data, remove it and repeat the command. Or leave it out with --guests`,
   );
 }
 
@@ -113,7 +113,7 @@ export async function failOver(
   if (failed.length === 0) return;
   throw new RyokanError(
     'failed',
-    msg`[standby.failoverFailed] These guests do not run here: ${listOf(failed)}. The log says why. Remove the cause and repeat the command`,
+    msg`[standby.failoverFailed] these guests do not run here: ${listOf(failed)}. The log says why. Remove the cause and repeat the command`,
   );
 }
 

@@ -117,7 +117,7 @@ test('only root lets a job follow privileged containers, and the source cannot k
   site = await StandbyBed.make();
   const user = { user: 'admin@pve', isRoot: false };
   await expect(changeStandbyJob(site.services, { id: 'dr', 'allow-privileged': true }, user)).rejects.toThrow(
-    'Only root',
+    'only root',
   );
   await site.set({ 'allow-privileged': true });
   await changeStandbyJob(site.services, { id: 'dr', 'allow-privileged': true, comment: 'unchanged' }, user);

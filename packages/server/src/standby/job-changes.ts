@@ -52,7 +52,7 @@ export async function createStandbyJob(
   if (members && !everyNodeHas(members, 'standby'))
     throw new RyokanError(
       'state',
-      msg`[standby.olderNodes] A node with an older version could start a standby. Update all nodes first`,
+      msg`[standby.olderNodes] a node with an older version could start a standby. Update all nodes first`,
     );
   const section = withSettings({ type: standbySection, id, lines: [] }, { ...settings, node });
   await assertValid(services, section, { ...settings, node }, author);
@@ -117,7 +117,7 @@ async function assertValid(
   if (job.allowsPrivileged && !isRoot && (changed['allow-privileged'] || changed.source))
     throw new RyokanError(
       'forbidden',
-      msg`[standby.privilegedNeedsRoot] Only root@pam can let a standby job follow privileged containers`,
+      msg`[standby.privilegedNeedsRoot] only root@pam can let a standby job follow privileged containers`,
     );
   if (job.source === job.points)
     throw new ParameterError({
@@ -141,7 +141,7 @@ export async function removeStandbyJob(
   if (holder)
     throw new RyokanError(
       'locked',
-      msg`[standby.jobBusy] The standby job '${id}' is running (${holder}). Stop that task, or wait for it to end`,
+      msg`[standby.jobBusy] the standby job '${id}' is running (${holder}). Stop that task, or wait for it to end`,
     );
   // A later job adopts the recovery points, and a main site that returns must still learn of the failovers.
   const kept = guestsOfJob(store, job, () => {})

@@ -95,7 +95,7 @@ export function requireLocalJob(
   if (job.node === settings.node) return job;
   throw new RyokanError(
     'state',
-    msg`[standby.otherNode] The standby job '${id}' runs on node '${job.node}'. Add --node ${job.node}. If that node is lost, recover its guests on this node, and run 'ryokan standby set ${id} --node ${settings.node}'`,
+    msg`[standby.otherNode] the standby job '${id}' runs on node '${job.node}'. Add --node ${job.node}. If that node is lost, recover its guests on this node, and run 'ryokan standby set ${id} --node ${settings.node}'`,
   );
 }
 

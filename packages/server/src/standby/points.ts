@@ -43,7 +43,7 @@ export async function pointsDatastore(services: GuestServices, job: StandbyJobCo
 export const notDeduplicating = (storage: string): RyokanError =>
   new RyokanError(
     'parameter',
-    msg`[standby.pointsNeedDatastore] Recovery points need a storage for deduplicated backups. Set 'deduplicate' on '${storage}', or choose another storage`,
+    msg`[standby.pointsNeedDatastore] recovery points need a storage for deduplicated backups. Set 'deduplicate' on '${storage}', or choose another storage`,
   );
 
 /** Copies an open backup of the source, whose chunks are verified as they are read, and records it as the newest point. */

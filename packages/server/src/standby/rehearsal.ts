@@ -49,7 +49,7 @@ export function guestsToRehearse(
   if (guests.length > 0) return guests;
   throw new RyokanError(
     'state',
-    msg`[rehearsal.noGuests] There is no standby to rehearse. Run 'ryokan standby update ${job.id}' first. Guests that have failed over are left out`,
+    msg`[rehearsal.noGuests] there is no standby to rehearse. Run 'ryokan standby update ${job.id}' first. Guests that have failed over are left out`,
   );
 }
 
@@ -120,7 +120,7 @@ async function rehearseWithLock(
   if (failed.length === 0) return;
   throw new RyokanError(
     'failed',
-    msg`[rehearsal.failed] These guests have failed the rehearsal: ${listOf(failed)}. The log says why`,
+    msg`[rehearsal.failed] these guests have failed the rehearsal: ${listOf(failed)}. The log says why`,
   );
 }
 

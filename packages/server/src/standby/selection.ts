@@ -20,7 +20,7 @@ export function selectGuests(
     if (guest) return guest;
     throw new RyokanError(
       'not-found',
-      msg`[standby.noSuchGuest] The standby job '${job.id}' has no guest ${vmid}. List its guests with 'ryokan standby guests ${job.id}'`,
+      msg`[standby.noSuchGuest] the standby job '${job.id}' has no guest ${vmid}. List its guests with 'ryokan standby guests ${job.id}'`,
     );
   });
 }
@@ -32,6 +32,6 @@ export function requireGuests(...args: Parameters<typeof selectGuests>): Followe
   const [, { id }] = args;
   throw new RyokanError(
     'state',
-    msg`[standby.noGuests] The standby job '${id}' has no guests yet. Run 'ryokan standby update ${id}' first`,
+    msg`[standby.noGuests] the standby job '${id}' has no guests yet. Run 'ryokan standby update ${id}' first`,
   );
 }

@@ -107,7 +107,7 @@ async function checkMainSite(
   if (!isForced)
     throw new RyokanError(
       'state',
-      msg`[standby.stillRunning] Site '${site}' still runs these guests: ${vmids}. Move them without loss with 'ryokan standby switch ${job.id}', or add --force 1 to run them at both sites`,
+      msg`[standby.stillRunning] site '${site}' still runs these guests: ${vmids}. Move them without loss with 'ryokan standby switch ${job.id}', or add --force 1 to run them at both sites`,
     );
   task.warn(msg`[standby.runsTwice] site '${site}' still runs these guests: ${vmids}. Stop them there`);
   return true;
@@ -132,7 +132,7 @@ export function requirePairedSite(services: BackupServices, job: StandbyJobConfi
   if (site !== undefined) return site;
   throw new RyokanError(
     'unsupported',
-    msg`[standby.switchNeedsSite] The source '${job.source}' is not a paired site. Shut the guests down there and back them up, then run 'ryokan standby failover ${job.id} --update 1'`,
+    msg`[standby.switchNeedsSite] the source '${job.source}' is not a paired site. Shut the guests down there and back them up, then run 'ryokan standby failover ${job.id} --update 1'`,
   );
 }
 
@@ -158,7 +158,7 @@ export async function runSwitch(
     if (gone.length > 0)
       throw new RyokanError(
         'state',
-        msg`[standby.notAtSite] Site '${site}' does not have these guests: ${listOf(gone.map(({ vmid }) => vmid))}. Leave them out with --guests`,
+        msg`[standby.notAtSite] site '${site}' does not have these guests: ${listOf(gone.map(({ vmid }) => vmid))}. Leave them out with --guests`,
       );
     const staying = [...remote]
       .filter(([uid, { isRunning }]) => isRunning && !selected.some(({ identity }) => identity.uid === uid))
@@ -199,7 +199,7 @@ async function receiveFinalBackups(
       if (!offer)
         throw new RyokanError(
           'failed',
-          msg`[standby.noFinalBackup] The main site names no final backup of guest ${vmid}`,
+          msg`[standby.noFinalBackup] the main site names no final backup of guest ${vmid}`,
         );
       await update.fetch(offer, { finalOf: key });
       update.assertFetched(key);

@@ -38,7 +38,7 @@ async function documentIn(backup: StoredBackup, name: string): Promise<string | 
   if (!data || (data.length <= maxDocumentBytes && !data.includes(0))) return data?.toString('utf8');
   throw new RyokanError(
     'unsupported',
-    msg`[standby.invalidDocument] The file '${name}' in the backup is too large or is not a text file`,
+    msg`[standby.invalidDocument] the file '${name}' in the backup is too large or is not a text file`,
   );
 }
 
@@ -123,6 +123,6 @@ export function assertPrivilegesAllowed(
   if (type === 'qemu' || allowsPrivileged || allowedOptions(type, properties).unprivileged === '1') return;
   throw new RyokanError(
     'forbidden',
-    msg`[standby.privileged] The container is privileged, so the main site could take over this node through it. If you trust that site, run 'ryokan standby set ${id} --allow-privileged 1'`,
+    msg`[standby.privileged] the container is privileged, so the main site could take over this node through it. If you trust that site, run 'ryokan standby set ${id} --allow-privileged 1'`,
   );
 }

@@ -81,7 +81,7 @@ export function assertBridgesExist(job: StandbyJobConfig, vmid: number, properti
     if (bridge === undefined || interfaceExists(bridge)) continue;
     throw new RyokanError(
       'state',
-      msg`[standby.noBridge] Guest ${vmid} could not start, because this node has no bridge '${bridge}'. Create it, or set 'bridge' or 'network-map' of the job '${job.id}'`,
+      msg`[standby.noBridge] guest ${vmid} could not start, because this node has no bridge '${bridge}'. Create it, or set 'bridge' or 'network-map' of the job '${job.id}'`,
     );
   }
 }
@@ -133,7 +133,7 @@ export class Update {
     if (contact === undefined && problem !== undefined && hasFailedOver) return task.warn(problem);
     const failure = contact === undefined ? problem : first;
     if (failure !== undefined)
-      throw new RyokanError('failed', msg`[standby.updateFailed] The update is incomplete: ${failure}`);
+      throw new RyokanError('failed', msg`[standby.updateFailed] the update is incomplete: ${failure}`);
   }
 
   private guests(): FollowedGuest[] {
@@ -165,9 +165,9 @@ export class Update {
       this.skipped = missed && skipReason(missed);
       const problem =
         newest.length === 0
-          ? msg`[standby.sourceEmpty] Storage '${job.source}' has no deduplicated backup of the selected guests`
+          ? msg`[standby.sourceEmpty] storage '${job.source}' has no deduplicated backup of the selected guests`
           : missing.length > 0
-            ? msg`[standby.sourceLacks] Storage '${job.source}' has no deduplicated backup of: ${listOf(missing)}`
+            ? msg`[standby.sourceLacks] storage '${job.source}' has no deduplicated backup of: ${listOf(missing)}`
             : this.skipped;
       if (problem) task.warn(problem);
       return {
@@ -178,7 +178,7 @@ export class Update {
       };
     } catch (error) {
       task.signal.throwIfAborted();
-      const problem = msg`[standby.sourceUnreadable] Storage '${job.source}' cannot be listed: ${textOf(error)}`;
+      const problem = msg`[standby.sourceUnreadable] storage '${job.source}' cannot be listed: ${textOf(error)}`;
       return { offers: [], isSilent: true, problem };
     }
   }
@@ -263,7 +263,7 @@ export class Update {
     if (keysOfJob(store, job.id).length >= maxGuests)
       throw new RyokanError(
         'state',
-        msg`[standby.tooManyGuests] A standby job follows at most ${maxGuests} guests. Select fewer guests`,
+        msg`[standby.tooManyGuests] a standby job follows at most ${maxGuests} guests. Select fewer guests`,
       );
     const key = keyOf(offer, identity);
     const vmid = await chooseVmid(services, job, { key, sourceVmid: offer.vmid }, reserved);
@@ -317,7 +317,7 @@ export class Update {
   /** Throws if the source has a newer backup that `run` could not use. */
   assertNoneSkipped(): void {
     if (this.skipped === undefined) return;
-    throw new RyokanError('failed', msg`[standby.updateFailed] The update is incomplete: ${this.skipped}`);
+    throw new RyokanError('failed', msg`[standby.updateFailed] the update is incomplete: ${this.skipped}`);
   }
 
   private recordProblem(key: string): Promise<void> {

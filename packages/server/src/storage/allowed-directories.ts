@@ -177,8 +177,8 @@ async function assertAllowedOrApproved(
   throw new RyokanError(
     'forbidden',
     use === 'storageFolders'
-      ? msg`[approval.storageFolderClosed] ${formatFolder(refused)} cannot be used for storages. Choose a folder below ${storageRoots.join(', ')}, or define the storage as root@pam.`
-      : msg`[approval.guestFolderClosed] Guests cannot use ${formatFolder(refused)}. Choose a folder below ${guestRoots.join(', ')} that no storage uses, or define it as root@pam.`,
+      ? msg`[approval.storageFolderClosed] ${formatFolder(refused)} cannot be used for storages. Choose a folder below ${storageRoots.join(', ')}, or define the storage as root@pam`
+      : msg`[approval.guestFolderClosed] guests cannot use ${formatFolder(refused)}. Choose a folder below ${guestRoots.join(', ')} that no storage uses, or define it as root@pam`,
     { context: { path: refused.path } },
   );
 }
@@ -245,7 +245,7 @@ async function assertOutsideStateDir({ paths }: FolderContext, folders: readonly
   if (!inside) return;
   throw new RyokanError(
     'forbidden',
-    msg`[approval.folderHoldsState] ${formatFolder(inside)} contains data of this node, such as its keys. Choose another folder.`,
+    msg`[approval.folderHoldsState] ${formatFolder(inside)} contains data of this node, such as its keys. Choose another folder`,
     { context: { path: inside.path } },
   );
 }

@@ -106,7 +106,7 @@ function extractSecrets(values: PropertyValues): ReturnType<typeof withoutSecret
 function assertNoReservations(config: StorageConfig): void {
   if (!usesReservations(config)) return;
   throw new ParameterError({
-    [reservationOption]: msg`[san.arrayUntested] The array must pass a test first. 'pvesm san test-reservations ${config.storage}' runs it and sets this option.`,
+    [reservationOption]: msg`[san.arrayUntested] the array must pass a test first. 'pvesm san test-reservations ${config.storage}' runs it and sets this option`,
   });
 }
 
@@ -319,7 +319,7 @@ function assertSubsystemUnused(configs: readonly StorageConfig[], { properties }
   );
   if (other)
     throw new ParameterError({
-      subsysnqn: msg`[san.subsystemTaken] Storage '${other.storage}' already connects to this subsystem.`,
+      subsysnqn: msg`[san.subsystemTaken] storage '${other.storage}' already connects to this subsystem`,
     });
 }
 
@@ -371,7 +371,7 @@ function toProperties(values: PropertyValues): Record<string, string> {
     // biome-ignore lint/suspicious/noControlCharactersInRegex: a line break would start another property
     if (/[\x00-\x1f]/.test(properties[key]))
       throw new ParameterError({
-        [key]: msg`[storage.controlCharacters] The value must not contain control characters.`,
+        [key]: msg`[storage.controlCharacters] the value must not contain control characters`,
       });
   }
   return properties;
@@ -440,14 +440,14 @@ function assertSafePath(config: StorageConfig): void {
   const clean = resolve(path);
   if (mountsItself(config) && !/^\/(mnt|media|srv)\/./.test(clean))
     throw new ParameterError({
-      path: msg`[storage.mountFolder] Network storages are mounted below /mnt, /media or /srv.`,
+      path: msg`[storage.mountFolder] network storages are mounted below /mnt, /media or /srv`,
     });
   if (clean === '/' || systemFolders.some((folder) => isWithin(clean, folder)))
     throw new ParameterError({
-      path: msg`[storage.systemFolder] '${path}' is a system directory. Choose another path.`,
+      path: msg`[storage.systemFolder] '${path}' is a system directory. Choose another path`,
     });
   if (mount?.startsWith('/') && !isWithin(clean, resolve(mount)))
     throw new ParameterError({
-      is_mountpoint: msg`[storage.outsideMount] The path of the storage must be below '${mount}'.`,
+      is_mountpoint: msg`[storage.outsideMount] the path of the storage must be below '${mount}'`,
     });
 }

@@ -125,7 +125,7 @@ export async function prepareBackupKeys(
     if (!properties[name] || properties[name] === '0' || store.get(path)) continue;
     throw new RyokanError(
       'state',
-      msg`[storage.keyFileMissing] Storage '${storage}' has the option '${name}', but its key file '${path}' is missing. Set the key again, or delete the option`,
+      msg`[storage.keyFileMissing] storage '${storage}' has the option '${name}', but its key file '${path}' is missing. Set the key again, or delete the option`,
     );
   }
   const text = store.get(documents['encryption-key'](storage))?.text;

@@ -24,5 +24,5 @@ export function serverUnreachableError(
 export const needsNfsMountError = (storage: string, what: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[storage.nfsInUserSpace] Storage '${storage}' does not support ${what}, as this node's kernel cannot mount NFS.`,
+    msg`[storage.nfsInUserSpace] storage '${storage}' does not support ${what}, as this node's kernel cannot mount NFS`,
   );

@@ -29,6 +29,6 @@ export async function assertBelowProtectedBackupLimit(
   if (full === undefined) return;
   throw new RyokanError(
     'state',
-    msg`[storage.protectedLimit] The number of protected backups per guest is limited to ${limit} on storage '${storage}'. Remove the protection of an older backup of guest ${full} first.`,
+    msg`[storage.protectedLimit] The number of protected backups per guest is limited to ${limit} on storage '${storage}'. Remove the protection of an older backup of guest ${full} first`,
   );
 }

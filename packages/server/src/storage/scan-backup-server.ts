@@ -15,7 +15,7 @@ export async function datastores(target: BackupServer, login: BackupServerLogin)
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[storage.scanFailed] The server ${target.server} cannot be scanned: ${textOf(cause)}`,
+      msg`[storage.scanFailed] the server ${target.server} cannot be scanned: ${textOf(cause)}`,
       { cause },
     );
   }

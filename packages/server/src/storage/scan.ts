@@ -28,7 +28,7 @@ async function queryServer(
     const reason = last || 'no answer';
     throw new RyokanError(
       'failed',
-      msg`[storage.scanFailed] The server ${server} cannot be scanned: ${reason}`,
+      msg`[storage.scanFailed] the server ${server} cannot be scanned: ${reason}`,
       {
         cause,
       },
@@ -73,7 +73,7 @@ export async function cifsShares(
   if (/^IPC\|/m.test(text)) return readCifsShares(text);
   throw new RyokanError(
     'failed',
-    msg`[storage.noShareList] The server ${server} does not list its shares. Enter the name of the share, or check the user's rights.`,
+    msg`[storage.noShareList] the server ${server} does not list its shares. Enter the name of the share, or check the user's rights`,
   );
 }
 

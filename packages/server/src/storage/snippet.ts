@@ -34,13 +34,13 @@ export async function readSnippet(manager: StorageManager, storage: string, name
   if (size > maxSnippetBytes) {
     throw new RyokanError(
       'unsupported',
-      msg`[storage.longSnippet] '${volid}' is ${size} bytes long. Only snippets of up to ${maxSnippetBytes} bytes can be edited.`,
+      msg`[storage.longSnippet] '${volid}' is ${size} bytes long. Only snippets of up to ${maxSnippetBytes} bytes can be edited`,
     );
   }
   const bytes = await readFile(path);
   const snippet = snippetOf(bytes);
   if (!Buffer.from(snippet.content).equals(bytes)) {
-    throw new RyokanError('unsupported', msg`[storage.binarySnippet] '${volid}' is not a UTF-8 text file.`);
+    throw new RyokanError('unsupported', msg`[storage.binarySnippet] '${volid}' is not a UTF-8 text file`);
   }
   return snippet;
 }
@@ -64,18 +64,18 @@ export async function writeSnippet(
   const bytes = Buffer.from(content);
   if (bytes.length > maxSnippetBytes) {
     throw new ParameterError({
-      content: msg`[storage.longText] The text is ${bytes.length} bytes long, but at most ${maxSnippetBytes} bytes are allowed.`,
+      content: msg`[storage.longText] the text is ${bytes.length} bytes long, but at most ${maxSnippetBytes} bytes are allowed`,
     });
   }
   if (content.includes('\0'))
     throw new ParameterError({
-      content: msg`[storage.nulCharacter] The text must not contain NUL characters.`,
+      content: msg`[storage.nulCharacter] the text must not contain NUL characters`,
     });
   const present = await currentDigest(manager, volid);
   if (digest !== undefined && digest !== (present ?? '')) {
     throw new RyokanError(
       'conflict',
-      msg`[storage.snippetChanged] '${volid}' was changed in the meantime. Load it again.`,
+      msg`[storage.snippetChanged] '${volid}' was changed in the meantime. Load it again`,
     );
   }
   const done = { volid, digest: snippetOf(bytes).digest };
@@ -114,7 +114,7 @@ async function adopt(
 function snippetId(manager: StorageManager, storage: string, name: string): string {
   if (!isSafeFileName(name)) {
     throw new ParameterError({
-      name: msg`[storage.snippetName] Only letters, digits and _ . + = - are allowed, and the name must not begin with a dot.`,
+      name: msg`[storage.snippetName] only letters, digits and _ . + = - are allowed, and the name must not begin with a dot`,
     });
   }
   manager.assertContentAllowed(storage, 'snippets');

@@ -38,7 +38,7 @@ export function volumeIdOf(params: { readonly storage?: string; readonly volume:
   }
   if (storage === undefined) {
     throw new ParameterError({
-      storage: msg`[storage.volumeWithoutStorage] Specify the storage of the volume.`,
+      storage: msg`[storage.volumeWithoutStorage] specify the storage of the volume`,
     });
   }
   return { storage, volid: formatVolumeId(storage, volume) };

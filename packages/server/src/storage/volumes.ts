@@ -164,7 +164,7 @@ class CheckedDriver implements StorageDriver {
     if (info.protected) {
       throw new RyokanError(
         'state',
-        msg`[storage.protected] volume '${name}' is protected. Remove the protection first.`,
+        msg`[storage.protected] volume '${name}' is protected. Remove the protection first`,
       );
     }
     if (info.immutableUntil && info.immutableUntil * 1000 > Date.now()) {
@@ -238,7 +238,7 @@ class CheckedDriver implements StorageDriver {
     if (!/^(vm|subvol)-\d+-./.test(image.file)) {
       throw new RyokanError(
         'parameter',
-        msg`[storage.baseName] '${name}' cannot become a base image. Only images named vm-* can.`,
+        msg`[storage.baseName] '${name}' cannot become a base image. Only images named vm-* can`,
       );
     }
     return this.driver.makeBase(name);
@@ -254,7 +254,7 @@ class CheckedDriver implements StorageDriver {
       if (!image.isBase) {
         throw new RyokanError(
           'state',
-          msg`[storage.notBase] '${base}' is not a base image. Convert the guest to a template first.`,
+          msg`[storage.notBase] '${base}' is not a base image. Convert the guest to a template first`,
         );
       }
     }
@@ -279,7 +279,7 @@ class CheckedDriver implements StorageDriver {
     if (!isFile || !this.capabilities.content.includes(content)) {
       throw new RyokanError(
         'unsupported',
-        msg`[storage.noFileContent] Files cannot be stored as content type '${content}'.`,
+        msg`[storage.noFileContent] files cannot be stored as content type '${content}'`,
       );
     }
     return this.driver.adopt(content, fileName, sourcePath, task);
@@ -290,7 +290,7 @@ class CheckedDriver implements StorageDriver {
     if (!this.capabilities.attributes.includes(content)) {
       throw new RyokanError(
         'unsupported',
-        msg`[storage.onlyBackups] Storage '${this.storage}' supports notes and protection only for backups.`,
+        msg`[storage.onlyBackups] storage '${this.storage}' supports notes and protection only for backups`,
       );
     }
     await this.driver.setAttributes(name, attributes);
@@ -342,7 +342,7 @@ class CheckedDriver implements StorageDriver {
     ];
     return new RyokanError(
       'no-space',
-      msg`[storage.fillLimit] storage '${this.storage}' is ${percent} % full and accepts new volumes only below ${limit} %. Free up space, or raise its option fill-limit.`,
+      msg`[storage.fillLimit] storage '${this.storage}' is ${percent} % full and accepts new volumes only below ${limit} %. Free up space, or raise its option fill-limit`,
     );
   }
 
@@ -350,7 +350,7 @@ class CheckedDriver implements StorageDriver {
     const percent = Math.floor(share * 100);
     return new RyokanError(
       'no-space',
-      msg`[storage.metadataLimit] The thin pool of storage '${this.storage}' has used ${percent} % of its metadata space, and accepts no new volumes. Enlarge it: lvextend --poolmetadatasize +1G VG/POOL`,
+      msg`[storage.metadataLimit] the thin pool of storage '${this.storage}' has used ${percent} % of its metadata space, and accepts no new volumes. Enlarge it: lvextend --poolmetadatasize +1G VG/POOL`,
     );
   }
 
@@ -392,7 +392,7 @@ export async function assertNewestSnapshot(
   if (newest === snapshot) return;
   throw new RyokanError(
     'state',
-    msg`[storage.newerSnapshots] can't rollback, '${snapshot}' is not most recent snapshot on '${name}'. Remove the newer ones first, up to '${newest ?? ''}'.`,
+    msg`[storage.newerSnapshots] can't rollback, '${snapshot}' is not most recent snapshot on '${name}'. Remove the newer ones first, up to '${newest ?? ''}'`,
   );
 }
 
@@ -400,6 +400,6 @@ function assertNotBaseImage(image: ImageName): void {
   if (!image.isBase) return;
   throw new RyokanError(
     'state',
-    msg`[storage.baseImage] '${formatImageName(image)}' is a base image and cannot be changed.`,
+    msg`[storage.baseImage] '${formatImageName(image)}' is a base image and cannot be changed`,
   );
 }

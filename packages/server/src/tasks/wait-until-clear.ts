@@ -27,5 +27,5 @@ export async function waitUntilClear(
   await waitUntil(isClear, { intervalMs: 1500, timeoutMs: timeoutSeconds * 1000, signal, clock });
   if (reason === undefined) return;
   const seconds = Math.max(0, timeoutSeconds);
-  throw new RyokanError('failed', msg`[updates.timedOut] Gave up after ${seconds} seconds: ${reason}`);
+  throw new RyokanError('failed', msg`[updates.timedOut] gave up after ${seconds} seconds: ${reason}`);
 }

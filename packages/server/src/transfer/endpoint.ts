@@ -47,6 +47,6 @@ export async function migrationAddress(
   if (found) return found;
   throw new RyokanError(
     'state',
-    msg`[migration.noAddress] Node '${settings.node}' has no address in the migration network ${network}. Change the datacenter option 'migration' or the network of the node`,
+    msg`[migration.noAddress] node '${settings.node}' has no address in the migration network ${network}. Change the datacenter option 'migration' or the network of the node`,
   );
 }

@@ -17,7 +17,7 @@ function transfer(responds: (host: string, probes: number) => boolean): Promise<
 }
 
 test('aborts when the node stops responding', () =>
-  expect(transfer(() => false)).rejects.toThrow("Node 'pve2' stopped responding"));
+  expect(transfer(() => false)).rejects.toThrow("node 'pve2' stopped responding"));
 
 test('aborts when only the migration network fails', () =>
   expect(transfer((host, probes) => host !== 'data' || probes === 0)).rejects.toThrow('at data'));

@@ -77,7 +77,7 @@ export async function withPeerWatch<T>(
 const peerDeadError = (name: string, hosts: readonly string[]): RyokanError =>
   new RyokanError(
     'unavailable',
-    msg`[migration.peerDead] Node '${name}' stopped responding at ${hosts.join(', ')} during the transfer. Check that node and the network, then try again`,
+    msg`[migration.peerDead] node '${name}' stopped responding at ${hosts.join(', ')} during the transfer. Check that node and the network, then try again`,
   );
 
 /** A refused connection counts as a response, because a transfer continues while the peer's daemon restarts. */

@@ -97,5 +97,5 @@ export async function waitForTargetTask(targetTask: TargetTask, upid: string): P
 const targetFailedError = (target: string, reason: AnyText) =>
   new RyokanError(
     'failed',
-    msg`[migration.targetFailed] The task on the target node '${target}' failed: ${reason}`,
+    msg`[migration.targetFailed] the task on the target node '${target}' failed: ${reason}`,
   );

@@ -116,6 +116,6 @@ export async function withTunnels<T>(
 const tunnelError = (host: string, port: number, cause: unknown): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[migration.tunnelFailed] The tunnel at ${host}, port ${port}, has failed: ${textOf(cause)}. Check the network and the firewall between the nodes`,
+    msg`[migration.tunnelFailed] the tunnel at ${host}, port ${port}, has failed: ${textOf(cause)}. Check the network and the firewall between the nodes`,
     { cause },
   );

@@ -123,14 +123,14 @@ async function authorizeArchive(services: Services, archive: string, call: Call)
   if (archive === '-') {
     throw new RyokanError(
       'unsupported',
-      msg`[backup.noStdin] Only qmrestore and pct restore can read a backup from standard input. Specify a file or a volume`,
+      msg`[backup.noStdin] only qmrestore and pct restore can read a backup from standard input. Specify a file or a volume`,
     );
   }
   if (archive.startsWith('/')) {
     if (!call.isRoot)
       throw new RyokanError('forbidden', msg`[backup.rootPath] only root can restore a file by its path`);
     if (!(await stat(archive).catch(() => undefined))?.isFile())
-      throw new RyokanError('not-found', msg`[backup.noFile] The backup '${archive}' does not exist`);
+      throw new RyokanError('not-found', msg`[backup.noFile] the backup '${archive}' does not exist`);
     return;
   }
   await authorizeBackupRead(services, archive, call);

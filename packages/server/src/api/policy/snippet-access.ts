@@ -26,7 +26,7 @@ export async function authorizeSnippetChange(
     if (call.can(`/vms/${vmid}`, ['VM.Config.Cloudinit'])) continue;
     throw new RyokanError(
       'forbidden',
-      msg`[approval.snippetIsCloudInit] '${volid}' is cloud-init data of guest ${vmid}. Changing it requires VM.Config.Cloudinit on /vms/${vmid}.`,
+      msg`[approval.snippetIsCloudInit] '${volid}' is cloud-init data of guest ${vmid}. Changing it requires VM.Config.Cloudinit on /vms/${vmid}`,
       { context: { volid, vmid } },
     );
   }

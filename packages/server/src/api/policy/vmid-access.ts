@@ -27,7 +27,7 @@ export async function authorizeVmidUse(
     return;
   throw new RyokanError(
     'exists',
-    msg`[approval.vmidHasDisks] VMID ${vmid} is not free: an earlier guest has left disks under it, and you have no permission to use them. Choose another VMID, or ask an administrator of the storage to remove the disks.`,
+    msg`[approval.vmidHasDisks] VMID ${vmid} is not free: an earlier guest has left disks under it, and you have no permission to use them. Choose another VMID, or ask an administrator of the storage to remove the disks`,
     { context: { vmid } },
   );
 }

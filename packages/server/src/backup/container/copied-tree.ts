@@ -222,7 +222,7 @@ async function runOnTrees(
     const reason = error.stderr.split('\n').find(Boolean) ?? error.message;
     throw new RyokanError(
       'failed',
-      msg`[backup.filesNotCopied] The files could not be copied for the backup: ${reason.slice(0, 300)}`,
+      msg`[backup.filesNotCopied] the files could not be copied for the backup: ${reason.slice(0, 300)}`,
       { cause: error },
     );
   });

@@ -56,7 +56,7 @@ export async function writeTrees(
       const reason = stderrLines.find((line) => line.trim() !== '') ?? error.message;
       throw new RyokanError(
         'failed',
-        msg`[backup.filesUnreadable] The files of CT ${vmid} could not be read: ${reason.slice(0, 300)}`,
+        msg`[backup.filesUnreadable] the files of CT ${vmid} could not be read: ${reason.slice(0, 300)}`,
         { cause: error },
       );
     });

@@ -202,7 +202,7 @@ export class CompressedFile {
     const isFull = isNoSpace(cause) || /No space left on device|Disk quota exceeded/.test(reason);
     if (isFull && this.space) return storageFull(this.space.name, cause);
     const line = reason.trim().split('\n').at(-1) ?? '';
-    return new RyokanError('failed', msg`[backup.notWritten] The backup could not be written: ${line}`, {
+    return new RyokanError('failed', msg`[backup.notWritten] the backup could not be written: ${line}`, {
       cause,
     });
   }
@@ -211,7 +211,7 @@ export class CompressedFile {
 const noReader = (cause?: unknown): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.noReader] The backup cannot be sent, because nothing reads the pipe`,
+    msg`[backup.noReader] the backup cannot be sent, because nothing reads the pipe`,
     {
       cause,
     },

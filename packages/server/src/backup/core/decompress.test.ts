@@ -20,5 +20,5 @@ test.each(['gzip', 'zstd'])('rejects a %s file whose checksum does not match', a
   // Random data is stored uncompressed, so only the checksum reveals the change.
   compressed.write('rotten', 100_000);
   await writeFile(path, compressed);
-  await expect(readAll()).rejects.toThrow(/The backup is damaged/);
+  await expect(readAll()).rejects.toThrow(/the backup is damaged/);
 });

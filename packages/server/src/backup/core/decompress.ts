@@ -76,11 +76,11 @@ export async function withDecompressed<T>(
 const unreadable = (stderr: string) =>
   new RyokanError(
     'failed',
-    msg`[backup.unpackFailed] The backup is damaged and cannot be decompressed: ${stderr.trim().split('\n').at(-1) ?? ''}. Restore another backup`,
+    msg`[backup.unpackFailed] the backup is damaged and cannot be decompressed: ${stderr.trim().split('\n').at(-1) ?? ''}. Restore another backup`,
   );
 
 const notFinished = (program: string, reason: string) =>
   new RyokanError(
     'failed',
-    msg`[backup.decompressorFailed] The backup could not be decompressed because ${program} did not run to its end: ${reason}. Check that the program is installed and that the node has free memory`,
+    msg`[backup.decompressorFailed] the backup could not be decompressed because ${program} did not run to its end: ${reason}. Check that the program is installed and that the node has free memory`,
   );

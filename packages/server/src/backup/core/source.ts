@@ -20,7 +20,7 @@ export const guestTypeOf = (source: BackupSource): GuestType =>
 export const noConfig = (): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[backup.noConfig] The file contains no guest configuration, so it is not a backup`,
+    msg`[backup.noConfig] the file contains no guest configuration, so it is not a backup`,
   );
 
 export const notBackupError = (volume: string): RyokanError =>
@@ -59,7 +59,7 @@ export async function withStoredBackup<T>(
   const { storage, name } = parseVolumeId(volid);
   const { datastore } = await storages.driver(storage);
   if (!datastore)
-    throw new RyokanError('unsupported', msg`[backup.noFiles] Storage '${storage}' cannot hold backup files`);
+    throw new RyokanError('unsupported', msg`[backup.noFiles] storage '${storage}' cannot hold backup files`);
   const backup = await datastore.open(name.slice('backup/'.length));
   try {
     return await work(backup);

@@ -82,6 +82,6 @@ export async function assertNoInheritedDamage(
   if ((await findDamagedParts(services, volid, task)).length > 0)
     throw new RyokanError(
       'failed',
-      msg`[backup.inheritedDamage] The new backup '${volid}' is damaged too. Verify it on the server, which sets corrupt chunks aside, then back the guest up again`,
+      msg`[backup.inheritedDamage] the new backup '${volid}' is damaged too. Verify it on the server, which sets corrupt chunks aside, then back the guest up again`,
     );
 }

@@ -58,7 +58,7 @@ export async function saveBackupPath(
     if (entry.type === 'file' && size !== entry.size)
       throw new RyokanError(
         'failed',
-        msg`[backup.fileIncomplete] '${displayName(place)}' has ${entry.size} bytes, but ${size} were read from the backup. Download its folder or restore the whole disk instead.`,
+        msg`[backup.fileIncomplete] '${displayName(place)}' has ${entry.size} bytes, but ${size} were read from the backup. Download its folder or restore the whole disk instead`,
       );
     return { file, fileName: displayName(entry.name), warning };
   } catch (error) {

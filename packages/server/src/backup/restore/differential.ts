@@ -53,7 +53,7 @@ export function assertDifferentialSource(archive: string): void {
   if (archive.startsWith('/') || !isDeduplicated(archive))
     throw new RyokanError(
       'unsupported',
-      msg`[backup.differentialNeedsDatastore] A differential restore needs a deduplicated backup, but '${archive}' is an archive. Replace the guest with 'qmrestore' or 'pct restore' and --force 1 instead`,
+      msg`[backup.differentialNeedsDatastore] a differential restore needs a deduplicated backup, but '${archive}' is an archive. Replace the guest with 'qmrestore' or 'pct restore' and --force 1 instead`,
     );
 }
 
@@ -202,7 +202,7 @@ function assertCoversEarlierRun(partlyWritten: readonly string[], overwritten: r
   if (missed === undefined) return;
   throw new RyokanError(
     'state',
-    msg`[backup.differentialLeavesDisk] An unfinished restore has partly written '${missed}', which this backup would not overwrite. Finish that restore first, or roll back to a snapshot`,
+    msg`[backup.differentialLeavesDisk] an unfinished restore has partly written '${missed}', which this backup would not overwrite. Finish that restore first, or roll back to a snapshot`,
   );
 }
 

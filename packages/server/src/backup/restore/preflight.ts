@@ -12,8 +12,8 @@ import { backupStrategies } from '../strategies.ts';
 
 /** Error messages, by backup type, for restoring a VM backup as a container or vice versa. */
 const wrongTypeTexts: Readonly<Record<GuestType, Text>> = {
-  qemu: msg`[backup.ofVm] This is the backup of a VM. Restore it with qmrestore`,
-  lxc: msg`[backup.ofContainer] This is the backup of a container. Restore it with pct restore`,
+  qemu: msg`[backup.ofVm] this is the backup of a VM. Restore it with qmrestore`,
+  lxc: msg`[backup.ofContainer] this is the backup of a container. Restore it with pct restore`,
 };
 
 /** Returns the config in a backup. Throws if there is none, or if the backup is of another type of guest. */

@@ -39,7 +39,7 @@ export async function findShortage(
     if (needed > usable)
       return new RyokanError(
         'no-space',
-        msg`[backup.restoreNoSpace] The restore needs ${readableSize(Math.ceil(needed))} on storage '${id}', but can use only ${readableSize(Math.floor(usable))}. The guest is unchanged. Free up space or choose another storage`,
+        msg`[backup.restoreNoSpace] the restore needs ${readableSize(Math.ceil(needed))} on storage '${id}', but can use only ${readableSize(Math.floor(usable))}. The guest is unchanged. Free up space or choose another storage`,
       );
   }
   return undefined;

@@ -38,7 +38,7 @@ export function selectedGuests(
   if (isEmptySelection(options)) {
     throw new RyokanError(
       'parameter',
-      msg`[backup.noGuests] No guests are selected. Specify their IDs, a pool, tags, or all`,
+      msg`[backup.noGuests] no guests are selected. Specify their IDs, a pool, tags, or all`,
     );
   }
   const isSelected = selectionOf({ vmid, pool, tags, all, exclude });

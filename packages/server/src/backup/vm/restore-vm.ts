@@ -197,7 +197,7 @@ async function planDisk(
   if (size === undefined) {
     throw new RyokanError(
       'failed',
-      msg`[backup.diskMissing] The backup is damaged: the disk '${disk.key}' is missing. Restore another backup`,
+      msg`[backup.diskMissing] the backup is damaged: the disk '${disk.key}' is missing. Restore another backup`,
     );
   }
   const storage = wanted ?? (disk.storage || 'local');
@@ -206,12 +206,12 @@ async function planDisk(
   if (capabilities.imageFormats.length === 0)
     throw new RyokanError(
       'unsupported',
-      msg`[backup.noNewVolumes] Storage '${storage}' cannot create volumes. Choose another storage`,
+      msg`[backup.noNewVolumes] storage '${storage}' cannot create volumes. Choose another storage`,
     );
   if (layOver && !capabilities.imageFormats.includes('qcow2'))
     throw new RyokanError(
       'unsupported',
-      msg`[backup.noOverlay] Storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
+      msg`[backup.noOverlay] storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
     );
   const format: VolumeFormat =
     disk.key === 'tpmstate0'

@@ -16,7 +16,7 @@ export async function assertTesseractInstalled(): Promise<void> {
   await access(tesseractPath).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
-      msg`[backup.noScreenReader] Texts on the screen are read by the package tesseract-ocr, which is not installed. Run 'apt install tesseract-ocr' on the node`,
+      msg`[backup.noScreenReader] texts on the screen are read by the package tesseract-ocr, which is not installed. Run 'apt install tesseract-ocr' on the node`,
       { cause },
     );
   });

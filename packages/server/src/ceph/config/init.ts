@@ -66,7 +66,7 @@ export function assertNodesSupportCeph(store: Pick<ConfigStore, 'get'>): void {
   if (older.length === 0) return;
   throw new RyokanError(
     'state',
-    msg`[ceph.olderNodes] These nodes run a version of Ryokan that cannot manage Ceph: ${older.join(', ')}. Upgrade them first`,
+    msg`[ceph.olderNodes] these nodes run a version of Ryokan that cannot manage Ceph: ${older.join(', ')}. Upgrade them first`,
   );
 }
 
@@ -138,7 +138,7 @@ async function assertCopiedClusterResponds(): Promise<void> {
   }
   throw new RyokanError(
     'state',
-    msg`[ceph.copiedClusterUnreachable] The Ceph cluster in /etc/ceph on this node does not respond. To recover its configuration, run 'pveceph init' on a node with Ceph daemons. To create a new cluster instead, first move ceph.conf and ceph.client.admin.keyring out of /etc/ceph`,
+    msg`[ceph.copiedClusterUnreachable] the Ceph cluster in /etc/ceph on this node does not respond. To recover its configuration, run 'pveceph init' on a node with Ceph daemons. To create a new cluster instead, first move ceph.conf and ceph.client.admin.keyring out of /etc/ceph`,
   );
 }
 
@@ -209,7 +209,7 @@ export function setNetworks(conf: CephConf, { network, clusterNetwork }: InitOpt
   if (outside.length > 0)
     throw new RyokanError(
       'state',
-      msg`[ceph.monitorsOutsideNetwork] The monitors at ${outside.join(', ')} are not in ${network}. To move Ceph, list both networks as public_network in /etc/pve/ceph.conf and replace the monitors one at a time`,
+      msg`[ceph.monitorsOutsideNetwork] the monitors at ${outside.join(', ')} are not in ${network}. To move Ceph, list both networks as public_network in /etc/pve/ceph.conf and replace the monitors one at a time`,
     );
   conf.set('global', 'public_network', canonicalNetwork(network));
   if (!keepsClusterNetwork)

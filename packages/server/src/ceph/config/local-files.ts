@@ -44,7 +44,7 @@ export function assertOwnsCephFolders(services: Pick<CephServices, 'paths'>): vo
   if (ownsCephFolders(services)) return;
   throw new RyokanError(
     'state',
-    msg`[ceph.sharedMachine] This node shares its machine with others (its data is not in the usual folder), so it does not manage Ceph there. Use an installed node or 'ryokan lab up --ceph'`,
+    msg`[ceph.sharedMachine] this node shares its machine with others (its data is not in the usual folder), so it does not manage Ceph there. Use an installed node or 'ryokan lab up --ceph'`,
   );
 }
 
@@ -84,7 +84,7 @@ export function assertNoForeignFiles(services: ConfigServices, fsid: string | un
   if (copy && isPurged(services.store, fsidOf(copy)))
     throw new RyokanError(
       'state',
-      msg`[ceph.purgedLeftovers] This node still has daemons of a Ceph cluster that was purged. Run 'pveceph purge' on it`,
+      msg`[ceph.purgedLeftovers] this node still has daemons of a Ceph cluster that was purged. Run 'pveceph purge' on it`,
     );
   throw copy && fsid === undefined ? configurationLostError() : foreignFilesError();
 }
@@ -92,7 +92,7 @@ export function assertNoForeignFiles(services: ConfigServices, fsid: string | un
 export const configurationLostError = (): RyokanError =>
   new RyokanError(
     'state',
-    msg`[ceph.configurationLost] This node has daemons of a Ceph cluster that is missing from /etc/pve, as after the restore of an older configuration. Run 'pveceph init' on it to recover that cluster`,
+    msg`[ceph.configurationLost] this node has daemons of a Ceph cluster that is missing from /etc/pve, as after the restore of an older configuration. Run 'pveceph init' on it to recover that cluster`,
   );
 
 export const foreignFilesError = (): RyokanError =>

@@ -81,7 +81,7 @@ export function chooseMonitorAddresses({ networks, local, requested }: AddressCh
   if (chosen.length === 0)
     throw new RyokanError(
       'state',
-      msg`[ceph.noPublicAddress] This node has no active address in Ceph's public network ${where}. Configure one and try again`,
+      msg`[ceph.noPublicAddress] this node has no active address in Ceph's public network ${where}. Configure one and try again`,
     );
   for (const address of chosen) {
     if (!own.includes(address))
@@ -98,6 +98,6 @@ export function chooseMonitorAddresses({ networks, local, requested }: AddressCh
   if (new Set(chosen.map(isIpv6)).size === chosen.length) return chosen;
   throw new RyokanError(
     'state',
-    msg`[ceph.severalAddresses] The monitor could use any of ${list}. Choose one with 'mon-address'`,
+    msg`[ceph.severalAddresses] the monitor could use any of ${list}. Choose one with 'mon-address'`,
   );
 }

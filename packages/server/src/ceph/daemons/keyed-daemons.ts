@@ -44,7 +44,7 @@ export async function assertCanCreateKeyedDaemon(
   if (daemon.type === 'mds' && /^\d/.test(daemon.id))
     throw new RyokanError(
       'parameter',
-      msg`[ceph.mdsNameStartsWithDigit] The ID of a metadata server cannot start with a digit. Choose another 'name'`,
+      msg`[ceph.mdsNameStartsWithDigit] the ID of a metadata server cannot start with a digit. Choose another 'name'`,
     );
   if (!hasMonitors(conf))
     throw new RyokanError(

@@ -84,7 +84,7 @@ export async function planMonitor(
   if (!hasMonitors(conf) && others.length > 0)
     throw new RyokanError(
       'state',
-      msg`[ceph.firstMonitorIncomplete] The creation of the first monitor, mon.${others.join(', ')}, was interrupted. Create it again on its node, or destroy it`,
+      msg`[ceph.firstMonitorIncomplete] the creation of the first monitor, mon.${others.join(', ')}, was interrupted. Create it again on its node, or destroy it`,
     );
   await syncLocalFiles(services);
   // If configured monitors do not respond, this throws. A new first monitor would start a second cluster.

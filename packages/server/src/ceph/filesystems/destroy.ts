@@ -67,7 +67,7 @@ export function destroyFilesystem(
       (await dataObjection(metadataPools, inTask(task), isImageObject));
     if (reason !== undefined)
       refuseOrWarn(
-        msg`[ceph.unsafeToDestroy] It is not safe to destroy ${name}: ${reason}`,
+        msg`[ceph.unsafeToDestroy] it is not safe to destroy ${name}: ${reason}`,
         override,
         task.warn,
       );

@@ -125,7 +125,7 @@ async function findTarget(
   if (leftover)
     throw new RyokanError(
       'state',
-      msg`[ceph.osdLeftover] This node has the disks of a former osd.${id}. Ceph no longer knows that OSD and cannot confirm that its data exists elsewhere. If all pools are healthy, root@pam can erase the disks with 'override'`,
+      msg`[ceph.osdLeftover] this node has the disks of a former osd.${id}. Ceph no longer knows that OSD and cannot confirm that its data exists elsewhere. If all pools are healthy, root@pam can erase the disks with 'override'`,
     );
   const osd = requireOsd(map, id);
   // Clients match on the start of these messages.

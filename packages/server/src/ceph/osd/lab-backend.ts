@@ -30,13 +30,13 @@ export const labBackend: OsdBackend = {
     if (fastDevices.length > 0 || encrypted || count > 1)
       throw new RyokanError(
         'unsupported',
-        msg`[ceph.osdLabLayout] A lab node has no device-mapper, so each of its OSDs uses one whole disk without encryption`,
+        msg`[ceph.osdLabLayout] a lab node has no device-mapper, so each of its OSDs uses one whole disk without encryption`,
       );
     const { used, model = '' } = requireIdle(readLabDisks(), device);
     if (used !== undefined)
       throw new RyokanError(
         'state',
-        msg`[disk.notEmpty] ${device} (${model}) is not empty: ${used}. Wipe it first.`,
+        msg`[disk.notEmpty] ${device} (${model}) is not empty: ${used}. Wipe it first`,
       );
   },
 

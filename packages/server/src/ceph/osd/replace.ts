@@ -101,7 +101,7 @@ async function assertNewOsdInUse(oldId: number, newUuid: string, signal: AbortSi
   if (osd?.up && osd.in) return;
   throw new RyokanError(
     'state',
-    msg`[ceph.osdSuccessorUnused] The new OSD is down or out, so osd.${oldId} was not destroyed. Start the new OSD and mark it in, or destroy it. Then repeat the replacement`,
+    msg`[ceph.osdSuccessorUnused] the new OSD is down or out, so osd.${oldId} was not destroyed. Start the new OSD and mark it in, or destroy it. Then repeat the replacement`,
   );
 }
 
@@ -117,7 +117,7 @@ async function removeOldOsd(
     if (!isCancelled()) return;
     throw new RyokanError(
       'state',
-      msg`[ceph.osdReplacementCancelled] The replacement was cancelled, because osd.${id} was marked in. A new OSD that it has created stays`,
+      msg`[ceph.osdReplacementCancelled] the replacement was cancelled, because osd.${id} was marked in. A new OSD that it has created stays`,
     );
   };
   if (await isPresent()) {

@@ -117,7 +117,7 @@ async function assertSameOsd(
   if (!(Object.keys(wanted) as (keyof OsdParams)[]).some(differs)) return;
   throw new RyokanError(
     'state',
-    msg`[ceph.osdReplacementDiffers] This replacement has already created osd.${id} on ${disk}. To finish it, repeat it with that disk and no other options. To use another disk or other options, destroy that OSD first`,
+    msg`[ceph.osdReplacementDiffers] this replacement has already created osd.${id} on ${disk}. To finish it, repeat it with that disk and no other options. To use another disk or other options, destroy that OSD first`,
   );
 }
 

@@ -20,7 +20,7 @@ export const replacementsPrefix = catalog.cephReplacement.prefix;
 const pathOf = catalog.cephReplacement.path;
 const recordDocument = catalog.cephReplacement.as<Replacement>(
   (id) =>
-    msg`[ceph.osdReplacementDamaged] The record of the replacement of osd.${id} is damaged. Delete /etc/pve/${pathOf(id)}, and check the CRUSH weight of the OSD`,
+    msg`[ceph.osdReplacementDamaged] the record of the replacement of osd.${id} is damaged. Delete /etc/pve/${pathOf(id)}, and check the CRUSH weight of the OSD`,
 );
 
 /** Returns undefined for a damaged record too, so it is only for display. */

@@ -96,7 +96,7 @@ export function assertInCephNetworks(conf: CephConf, addresses = assignedAddress
       continue;
     throw new RyokanError(
       'state',
-      msg`[ceph.osdNoAddress] This node has no address in Ceph's network ${networks.join(', ')}. Configure one before you create an OSD`,
+      msg`[ceph.osdNoAddress] this node has no address in Ceph's network ${networks.join(', ')}. Configure one before you create an OSD`,
     );
   }
 }

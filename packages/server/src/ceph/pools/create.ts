@@ -103,7 +103,7 @@ export function planPools(request: PoolRequest) {
 export function assertPoolsAbsent(existing: readonly Pool[], wanted: readonly NewPool[]): void {
   const taken = wanted.find(({ name }) => existing.some(({ pool_name }) => pool_name === name));
   if (taken)
-    throw new RyokanError('exists', msg`[ceph.poolExists] The Ceph pool '${taken.name}' already exists`);
+    throw new RyokanError('exists', msg`[ceph.poolExists] the Ceph pool '${taken.name}' already exists`);
 }
 
 /** Throws if the request is not allowed. Returns the pools that exist. */

@@ -44,7 +44,7 @@ export async function checkPoolRemoval(
   if (owner)
     throw new RyokanError(
       'state',
-      msg`[ceph.poolOfFilesystem] The pool '${name}' belongs to the file system '${owner.name}'. Destroy the file system instead`,
+      msg`[ceph.poolOfFilesystem] the pool '${name}' belongs to the file system '${owner.name}'. Destroy the file system instead`,
     );
   const reason =
     objections.find(
@@ -53,7 +53,7 @@ export async function checkPoolRemoval(
     (pool.pool_snaps.length > 0 ? msg`[ceph.poolHasSnapshots] the pool '${name}' has snapshots` : undefined);
   if (reason !== undefined)
     refuseOrWarn(
-      msg`[ceph.unsafeToDestroy] It is not safe to destroy ${name}: ${reason}`,
+      msg`[ceph.unsafeToDestroy] it is not safe to destroy ${name}: ${reason}`,
       removal.override,
       task?.warn,
     );

@@ -93,5 +93,5 @@ export function placementObjection(
   if (!placement) return undefined;
   const available = countDomains(tree, placement);
   if (available >= placement.size) return undefined;
-  return msg`[ceph.poolNotPlaceable] The pool '${name}' needs ${placement.size} failure domains of the type '${placement.domain}' with suitable OSDs, but there are only ${available}. It would never become healthy, and the replacement of a failed disk could not finish. Add OSDs or choose fewer copies or chunks`;
+  return msg`[ceph.poolNotPlaceable] the pool '${name}' needs ${placement.size} failure domains of the type '${placement.domain}' with suitable OSDs, but there are only ${available}. It would never become healthy, and the replacement of a failed disk could not finish. Add OSDs or choose fewer copies or chunks`;
 }

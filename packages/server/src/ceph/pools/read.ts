@@ -67,7 +67,7 @@ export const readRules = (options?: CephOptions): Promise<Rule[]> => cephQuery(r
 export function requirePool(pools: readonly Pool[], name: string): Pool {
   const pool = pools.find(({ pool_name }) => pool_name === name);
   if (pool) return pool;
-  throw new RyokanError('not-found', msg`[ceph.poolMissing] The Ceph pool '${name}' does not exist`);
+  throw new RyokanError('not-found', msg`[ceph.poolMissing] the Ceph pool '${name}' does not exist`);
 }
 
 const cachedPools = () => cachedCephQuery<Pool[]>(poolsQuery, 2000);

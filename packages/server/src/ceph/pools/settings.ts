@@ -43,7 +43,7 @@ export function redundancyObjection(
       min_size: msg`[ceph.minSizeAboveSize] min_size (${min_size}) cannot be greater than size (${size})`,
     });
   if (min_size > neededCopies) return undefined;
-  return msg`[ceph.noRedundancy] With min_size ${min_size}, the pool '${name}' accepts writes without any redundancy, and the failure of one disk can then lose data`;
+  return msg`[ceph.noRedundancy] with min_size ${min_size}, the pool '${name}' accepts writes without any redundancy, and the failure of one disk can then lose data`;
 }
 
 /** Returns an objection if the new `min_size` would stop placement groups that serve I/O now. */
@@ -62,7 +62,7 @@ async function outageObjection(
     options?.signal?.throwIfAborted();
     return msg`[ceph.safetyUnknown] the state of Ceph is unknown: ${textOf(error)}`;
   }
-  return msg`[ceph.minSizeStopsIo] With min_size ${minSize}, the pool '${pool.pool_name}' would block I/O now, because some of its data has fewer copies. Start all OSDs or raise only size, and wait until Ceph has recovered`;
+  return msg`[ceph.minSizeStopsIo] with min_size ${minSize}, the pool '${pool.pool_name}' would block I/O now, because some of its data has fewer copies. Start all OSDs or raise only size, and wait until Ceph has recovered`;
 }
 
 export function warnIfBlocking(task: CephTask, name: string, size: number, minSize: number): void {
@@ -99,7 +99,7 @@ export function pendingChanges(pool: Pool, wanted: PoolSettings, ruleId?: number
 export function requireRule(rules: readonly Rule[], name: string): Rule {
   const rule = rules.find(({ rule_name }) => rule_name === name);
   if (rule) return rule;
-  throw new ParameterError({ crush_rule: msg`[ceph.ruleMissing] The CRUSH rule '${name}' does not exist` });
+  throw new ParameterError({ crush_rule: msg`[ceph.ruleMissing] the CRUSH rule '${name}' does not exist` });
 }
 
 /** The caller must hold the Ceph lock and must have checked the redundancy. */
@@ -122,7 +122,7 @@ export async function applySettings(task: CephTask, pool: Pool, wanted: PoolSett
   if (pendingChanges(result, { size: wanted.size, min_size: wanted.min_size }).length === 0) return;
   throw new RyokanError(
     'failed',
-    msg`[ceph.poolSizeDiffers] The pool '${name}' has size ${result.size} and min_size ${result.min_size} instead of the requested values. Set them again`,
+    msg`[ceph.poolSizeDiffers] the pool '${name}' has size ${result.size} and min_size ${result.min_size} instead of the requested values. Set them again`,
   );
 }
 

@@ -85,8 +85,8 @@ export async function findObjection(
   if (reasons.length === 0) return undefined;
   const [names, reason] = [daemons.map(daemonName).join(', '), joinTexts(reasons, '; ')];
   return action === 'stop'
-    ? msg`[ceph.unsafeToStop] It is not safe to stop ${names}: ${reason}`
-    : msg`[ceph.unsafeToDestroy] It is not safe to destroy ${names}: ${reason}`;
+    ? msg`[ceph.unsafeToStop] it is not safe to stop ${names}: ${reason}`
+    : msg`[ceph.unsafeToDestroy] it is not safe to destroy ${names}: ${reason}`;
 }
 
 export interface QuorumStatus {

@@ -91,7 +91,7 @@ async function forEachDaemon(
   if (failed.length > 0)
     throw new RyokanError(
       'failed',
-      msg`[ceph.controlFailed] The action failed for ${failed.join(', ')}. See the task log`,
+      msg`[ceph.controlFailed] the action failed for ${failed.join(', ')}. See the task log`,
     );
 }
 

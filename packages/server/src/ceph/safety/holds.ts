@@ -30,7 +30,7 @@ export const holdsPath = catalog.cephHolds.path();
 
 const holdsDocument = catalog.cephHolds.as<HoldRecord & { readonly fsid?: string }>(
   () =>
-    msg`[ceph.holdsDamaged] The record of stopped Ceph daemons is damaged. Remove /etc/pve/${holdsPath}, and check 'ceph health detail' for leftover noout flags`,
+    msg`[ceph.holdsDamaged] the record of stopped Ceph daemons is damaged. Remove /etc/pve/${holdsPath}, and check 'ceph health detail' for leftover noout flags`,
 );
 
 type Reader = Pick<ConfigStore, 'get'>;

@@ -27,9 +27,9 @@ export async function removalObjection(
     const found = node === settings.node ? local() : canAskCeph ? await daemonsKnownToCeph(node) : [];
     const names = [...new Set([...found, ...recordedDaemons(conf, node)])];
     if (names.length === 0) return undefined;
-    return msg`[ceph.nodeHasDaemons] Node '${node}' still has these Ceph daemons: ${names.join(', ')}. Destroy them first, which also works through another node if this one is lost`;
+    return msg`[ceph.nodeHasDaemons] node '${node}' still has these Ceph daemons: ${names.join(', ')}. Destroy them first, which also works through another node if this one is lost`;
   } catch (error) {
-    return msg`[ceph.nodeDaemonsUnknown] Cannot check whether node '${node}' has Ceph daemons: ${textOf(error)}`;
+    return msg`[ceph.nodeDaemonsUnknown] cannot check whether node '${node}' has Ceph daemons: ${textOf(error)}`;
   }
 }
 

@@ -53,7 +53,7 @@ function requireCheckpoint({ store }: CephServices, options: RollingOptions): Ch
   if (checkpoint) return checkpoint;
   throw new RyokanError(
     'state',
-    msg`[ceph.nothingToResume] There is no interrupted rolling restart of these daemons. Start one without resume`,
+    msg`[ceph.nothingToResume] there is no interrupted rolling restart of these daemons. Start one without resume`,
   );
 }
 

@@ -8,7 +8,7 @@ import {
   defaultCephPool,
   isIncludedInAllDisks,
 } from '@ryokan/api/methods/ceph/setup.ts';
-import { type AnyText, msg, textIn, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, capitalized, msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import { isOnDevice } from '../../storage/disks/disk.ts';
 import {
   copies,
@@ -172,7 +172,8 @@ function assignRoles(
   }));
 }
 
-export const onNode = (node: string, text: AnyText) => msg`[ceph.setupOnNode] Node '${node}': ${text}`;
+export const errorOnNode = (node: string, text: AnyText) => msg`[ceph.setupOnNode] node '${node}': ${text}`;
+export const onNode = (node: string, text: AnyText) => capitalized(errorOnNode(node, text));
 
 function nodeProblems({ nodes, failures }: Survey): Problem[] {
   const reasons = [

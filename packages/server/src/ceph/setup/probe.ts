@@ -27,7 +27,7 @@ export async function probePeer(
   if (!member) throw new RyokanError('not-found', msg`[cluster.noSuchNode] no such node '${peer}'`);
   if (!(await isOnLink(address)))
     throw new ParameterError({
-      address: msg`[ceph.probeNotOnLink] This node is not attached to the network of this address`,
+      address: msg`[ceph.probeNotOnLink] this node is not attached to the network of this address`,
     });
   const { port, fingerprint } = member;
   if (!(await acceptsConnections(address, port))) return 'unreachable';

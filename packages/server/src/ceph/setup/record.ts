@@ -32,7 +32,7 @@ export interface SetupRecord {
 
 const recordDocument = catalog.cephSetup.as<SetupRecord>(
   () =>
-    msg`[ceph.setupRecordDamaged] The record of Ceph's setup is damaged. Delete /etc/pve/${setupRecordPath}`,
+    msg`[ceph.setupRecordDamaged] the record of Ceph's setup is damaged. Delete /etc/pve/${setupRecordPath}`,
 );
 
 export const readSetupRecord = recordDocument.read;
@@ -56,6 +56,6 @@ export async function assertSetupNotRunning(store: ConfigStore, client: NodeClie
   if (record && (await isRunning(client, record)))
     throw new RyokanError(
       'locked',
-      msg`[ceph.setupRunning] The setup of Ceph is running. Wait for its task to end, or stop it`,
+      msg`[ceph.setupRunning] the setup of Ceph is running. Wait for its task to end, or stop it`,
     );
 }

@@ -141,12 +141,12 @@ function requestedChoices(services: CephServices, { resume, ...choices }: StartP
   if (!resume) {
     if (choices.disks !== undefined) return choices;
     throw new ParameterError({
-      disks: msg`[ceph.setupNeedsDisks] Name the disks, as in 'pve1:/dev/sdb,pve2:/dev/sdb', or use 'all'`,
+      disks: msg`[ceph.setupNeedsDisks] name the disks, as in 'pve1:/dev/sdb,pve2:/dev/sdb', or use 'all'`,
     });
   }
   const record = readSetupRecord(services.store);
   if (!record)
-    throw new RyokanError('state', msg`[ceph.setupNothingToResume] There is no unfinished setup of Ceph`);
+    throw new RyokanError('state', msg`[ceph.setupNothingToResume] there is no unfinished setup of Ceph`);
   assertOnlyResumes(choices, record.choices);
   return record.choices;
 }
@@ -158,7 +158,7 @@ export function assertOnlyResumes(given: CephSetupChoices, recorded: CephSetupCh
   if (!disks && !network && !given['cluster-network'] && !hasOtherName && (!encrypted || recorded.encrypted))
     return;
   throw new ParameterError({
-    resume: msg`[ceph.setupResumeAlone] To continue with other choices, repeat the setup without this option`,
+    resume: msg`[ceph.setupResumeAlone] to continue with other choices, repeat the setup without this option`,
   });
 }
 

@@ -15,7 +15,7 @@ import { isClusterComplete } from '../daemons/monitors.ts';
 import { createPool } from '../pools/create.ts';
 import { copies, failureDomainOf, placementGroupsFor } from './capacity.ts';
 import { allCompleted, type NodeClient } from './node-client.ts';
-import { diskSizesOf, onNode, type PlannedNode } from './plan.ts';
+import { diskSizesOf, errorOnNode, onNode, type PlannedNode } from './plan.ts';
 import type { SetupStep } from './record.ts';
 
 export interface SetupClients {
@@ -160,7 +160,7 @@ async function runOn<M extends Method>(
     await client.waitForTask(upid, (text) => task.warn(onNode(node, text)));
   } catch (cause) {
     task.signal.throwIfAborted();
-    throw new RyokanError('failed', onNode(node, textOf(cause)), { cause });
+    throw new RyokanError('failed', errorOnNode(node, textOf(cause)), { cause });
   }
 }
 

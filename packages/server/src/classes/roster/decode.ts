@@ -18,14 +18,14 @@ export function decodeRoster(bytes: Uint8Array): { text: string; encoding: Roste
   }
   throw new RyokanError(
     'parameter',
-    msg`[roster.encoding] The file is not text in UTF-8, Shift JIS, UTF-16 or Windows-1252. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
+    msg`[roster.encoding] the file is not text in UTF-8, Shift JIS, UTF-16 or Windows-1252. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
   );
 }
 
 const workbookError = (): RyokanError =>
   new RyokanError(
     'parameter',
-    msg`[roster.workbook] The file is a workbook, not a CSV file. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
+    msg`[roster.workbook] the file is a workbook, not a CSV file. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
   );
 
 function candidateEncodings(bytes: Uint8Array): RosterEncoding[] {

@@ -21,7 +21,7 @@ export function readTable(text: string): Row[] {
   if (records.length > maxRows)
     throw new RyokanError(
       'parameter',
-      msg`[roster.tooManyRows] The file has more than ${maxRows} rows. Keep only the rows of this class`,
+      msg`[roster.tooManyRows] the file has more than ${maxRows} rows. Keep only the rows of this class`,
     );
   // An opening quote that is closed by a quote in a later row swallows the rows between them.
   const swallowing = records.findIndex((cells) => cells.some((cell) => /^"[^"\r\n]*[\r\n]/.test(cell)));
@@ -29,7 +29,7 @@ export function readTable(text: string): Row[] {
   const row = (swallowing < 0 ? records.length : swallowing) + 1;
   throw new RyokanError(
     'parameter',
-    msg`[roster.quote] Row ${row}: a quotation mark has no matching one. Remove it, or add the other`,
+    msg`[roster.quote] row ${row}: a quotation mark has no matching one. Remove it, or add the other`,
     { context: { row } },
   );
 }

@@ -198,7 +198,7 @@ export async function etcdVersion(): Promise<string> {
   const found = await run('etcd', ['--version']).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
-      msg`[cluster.etcdMissing] A cluster needs etcd, which is not installed: apt-get install etcd-server`,
+      msg`[cluster.etcdMissing] a cluster needs etcd, which is not installed: apt-get install etcd-server`,
       { cause },
     );
   });

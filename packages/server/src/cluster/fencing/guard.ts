@@ -80,7 +80,7 @@ export function startGuard(paths: DataPaths, controlGroup: string, watchdog: str
   if (!existsSync(program) || parents.length === 0)
     throw new RyokanError(
       'unsupported',
-      msg`[ha.noGuard] This node cannot protect HA guests: ${parents.length === 0 ? 'it has no control groups' : `${program} is missing`}`,
+      msg`[ha.noGuard] this node cannot protect HA guests: ${parents.length === 0 ? 'it has no control groups' : `${program} is missing`}`,
     );
   const heartbeat = [process.execPath, '--max-semi-space-size=2', installedPath('heartbeat.js'), paths.root];
   writeFileSync(revisionFile(paths), guardRevision);

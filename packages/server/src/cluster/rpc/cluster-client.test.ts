@@ -20,7 +20,7 @@ const refusing = (error: RyokanError) => async () =>
 
 test("keeps the code and the translation of another node's error", async () => {
   const error = await refusing(new RyokanError('no-space', full))().catch((thrown) => thrown);
-  expect(error).toMatchObject({ code: 'no-space', message: "Node 'pve2' responded: disk full" });
+  expect(error).toMatchObject({ code: 'no-space', message: "node 'pve2' responded: disk full" });
   expect(inJapanese(error)).toBe('pve2: 満杯');
 });
 

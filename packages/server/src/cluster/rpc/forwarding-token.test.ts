@@ -73,7 +73,7 @@ test('rejects an expired token but lets an upload complete hours later', () => {
   expect(receiver.accept(presented(upload, { upload: 'begin' }))).toEqual(holder);
   vi.advanceTimersByTime(3 * 3600_000);
   expect(() => receiver.accept(presented(old))).toThrow(
-    "The clocks of nodes 'one' and 'two' differ by 10800 s",
+    "the clocks of nodes 'one' and 'two' differ by 10800 s",
   );
   expect(() => receiver.accept(presented(old, { certificate: 'CC:DD' }))).toThrow('not authorized');
   expect(receiver.accept(presented(upload, { upload: 'commit' }))).toEqual(holder);

@@ -113,7 +113,7 @@ export class ForwardingTokens {
     if (!isValid || !this.consumeNonce(claim, presented.upload))
       throw new RyokanError(
         'unauthenticated',
-        msg`[cluster.badPass] The request from the other node is not authorized`,
+        msg`[cluster.badPass] the request from the other node is not authorized`,
       );
     return { user: claim.user, session: claim.session, remote: claim.remote };
   }
@@ -124,7 +124,7 @@ export class ForwardingTokens {
     if (differenceMs < tokenLifetimeMs) return;
     throw new RyokanError(
       'unavailable',
-      msg`[cluster.clocksDiffer] The clocks of nodes '${node}' and '${this.node}' differ by ${Math.round(differenceMs / 1000)} s. Synchronize the time of both nodes`,
+      msg`[cluster.clocksDiffer] the clocks of nodes '${node}' and '${this.node}' differ by ${Math.round(differenceMs / 1000)} s. Synchronize the time of both nodes`,
     );
   }
 

@@ -16,8 +16,8 @@ export function dataOf({ status, reason, body }: Omit<NodeResponse, 'headers'>, 
     // The node rejected this node's token. Passing that code on would log the user out of a valid session.
     cause.code === 'unauthenticated' ? 'failed' : cause.code,
     node === undefined
-      ? msg`[node.refused] The node responded: ${text}`
-      : msg`[cluster.nodeRefused] Node '${node}' responded: ${text}`,
+      ? msg`[node.refused] the node responded: ${text}`
+      : msg`[cluster.nodeRefused] node '${node}' responded: ${text}`,
     { cause },
   );
 }

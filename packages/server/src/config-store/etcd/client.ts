@@ -57,7 +57,7 @@ export class EtcdClient {
     if (this.#endpoints.some((url) => (url.protocol === 'https:') !== secure) || this.#endpoints.length === 0)
       throw new RyokanError(
         'parameter',
-        msg`[cluster.mixedEndpoints] Specify at least one etcd endpoint. Either all endpoints use http, or all use https.`,
+        msg`[cluster.mixedEndpoints] specify at least one etcd endpoint. Either all endpoints use http, or all use https`,
       );
     this.#agent = secure ? new https.Agent({ keepAlive: true, ...tls }) : new http.Agent({ keepAlive: true });
   }
@@ -271,7 +271,7 @@ function isTransient(error: EtcdError): boolean {
 function unavailable(endpoints: readonly URL[], reason: string): RyokanError {
   return new NoQuorumError(
     'unavailable',
-    msg`[cluster.noQuorum] The configuration store of the cluster does not respond or has no quorum (${reason}). Check that a majority of the cluster nodes is online.`,
+    msg`[cluster.noQuorum] the configuration store of the cluster does not respond or has no quorum (${reason}). Check that a majority of the cluster nodes is online`,
     { context: { endpoints: endpoints.map((url) => url.origin).join(' ') } },
   );
 }

@@ -281,7 +281,7 @@ export class EtcdFollower {
       if (page === 'too large')
         throw new RyokanError(
           'failed',
-          msg`[cluster.documentTooLarge] A document in etcd is too large to be read`,
+          msg`[cluster.documentTooLarge] a document in etcd is too large to be read`,
         );
       if (page.header?.cluster_id !== first.header?.cluster_id) throw otherClusterError();
       for (const kv of page.kvs ?? []) documents.push(documentOf(kv, this.#prefix));
@@ -312,7 +312,7 @@ function generationOf(kvs: readonly KeyValue[] | undefined): string {
   if (kvs?.[0]) return decode(kvs[0].value);
   throw new RyokanError(
     'failed',
-    msg`[cluster.noGeneration] This etcd does not contain the configuration of a Ryokan cluster`,
+    msg`[cluster.noGeneration] this etcd does not contain the configuration of a Ryokan cluster`,
   );
 }
 

@@ -83,7 +83,7 @@ function parseEntry(text: string): StoredEntry {
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[cluster.historyDamaged] A history entry in etcd is damaged: ${text.slice(0, 80)}`,
+      msg`[cluster.historyDamaged] a history entry in etcd is damaged: ${text.slice(0, 80)}`,
       {
         cause,
       },

@@ -114,7 +114,7 @@ export class EtcdStore {
     }
     throw new NoQuorumError(
       'unavailable',
-      msg`[task.notCaughtUp] This node could not read the current cluster configuration. Check the quorum.`,
+      msg`[task.notCaughtUp] this node could not read the current cluster configuration. Check the quorum`,
       { cause },
     );
   }
@@ -263,7 +263,7 @@ export class EtcdStore {
     if (await this.#until(() => this.#state().applied >= revision, deadline)) return revision;
     throw new NoQuorumError(
       'unavailable',
-      msg`[cluster.notYetVisible] The change was saved (revision ${revision}), but did not reach this node within ${this.#timeout} ms. The node shows the previous state until its connection to etcd is restored.`,
+      msg`[cluster.notYetVisible] the change was saved (revision ${revision}), but did not reach this node within ${this.#timeout} ms. The node shows the previous state until its connection to etcd is restored`,
       { context: { revision } },
     );
   }

@@ -124,7 +124,7 @@ export class TransactionFormat {
     if (operations > this.#limits.operations)
       throw new RyokanError(
         'parameter',
-        msg`[cluster.tooManyOperations] The change affects ${documents} documents and needs ${operations} etcd operations, but etcd accepts at most ${this.#limits.operations}. Split the change.`,
+        msg`[cluster.tooManyOperations] the change affects ${documents} documents and needs ${operations} etcd operations, but etcd accepts at most ${this.#limits.operations}. Split the change`,
       );
     const bytes = [...compare, ...success, ...failure].reduce((sum, operation) => sum + sizeOf(operation), 0);
     if (bytes > this.#limits.bytes) throw tooLarge(bytes, this.#limits.bytes);
@@ -142,8 +142,8 @@ export function tooLarge(bytes: number | undefined, maxBytes: number): RyokanErr
   return new RyokanError(
     'parameter',
     bytes === undefined
-      ? msg`[cluster.changeTooLarge] The change exceeds the ${mebibytes(maxBytes)} that etcd accepts. Shorten the text.`
-      : msg`[cluster.changeSize] The change needs ${mebibytes(bytes)} with its history entry, but etcd accepts at most ${mebibytes(maxBytes)}. Shorten the text.`,
+      ? msg`[cluster.changeTooLarge] the change exceeds the ${mebibytes(maxBytes)} that etcd accepts. Shorten the text`
+      : msg`[cluster.changeSize] the change needs ${mebibytes(bytes)} with its history entry, but etcd accepts at most ${mebibytes(maxBytes)}. Shorten the text`,
   );
 }
 

@@ -45,7 +45,7 @@ export function prepareSchema(database: SqliteDatabase): void {
   if (version > schemaVersion)
     throw new RyokanError(
       'unsupported',
-      msg`[config.newerFormat] '${database.file}' was written by a newer version of Ryokan (format ${version}, this version knows up to ${schemaVersion}). Install that version again.`,
+      msg`[config.newerFormat] '${database.file}' was written by a newer version of Ryokan (format ${version}, this version knows up to ${schemaVersion}). Install that version again`,
       { context: { file: database.file, version } },
     );
 }
@@ -53,7 +53,7 @@ export function prepareSchema(database: SqliteDatabase): void {
 function foreignDatabase(file: string): RyokanError {
   return new RyokanError(
     'failed',
-    msg`[config.foreignDatabase] '${file}' is a SQLite database, but not a configuration store. Restore the original file, or move this one away.`,
+    msg`[config.foreignDatabase] '${file}' is a SQLite database, but not a configuration store. Restore the original file, or move this one away`,
     { context: { file } },
   );
 }

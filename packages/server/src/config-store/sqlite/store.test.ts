@@ -52,7 +52,7 @@ describe('SQLite database file', () => {
   test('reports a file that is not a database or cannot be created', () => {
     writeFileSync(file, 'no database\n'.repeat(500));
     expect(() => openSqliteStore(file)).toThrow(`'${file}' is not a SQLite database`);
-    expect(() => openSqliteStore(join(folder, 'none', 'config.db'))).toThrow('Cannot open');
+    expect(() => openSqliteStore(join(folder, 'none', 'config.db'))).toThrow('cannot open');
   });
 
   test('times out commits while another process holds the lock, but still serves reads', async () => {

@@ -289,7 +289,7 @@ export class SqliteStore implements ConfigStore {
     if (error instanceof Frozen)
       return new RyokanError(
         'unavailable',
-        msg`[config.movingToCluster] The configuration of this node is being moved into a cluster. Try again in a moment`,
+        msg`[config.movingToCluster] the configuration of this node is being moved into a cluster. Try again in a moment`,
       );
     return error instanceof ConflictError || error instanceof RyokanError || sqliteCode(error) === undefined
       ? error
@@ -341,24 +341,24 @@ function storeError(file: string, error: unknown): RyokanError {
   if (isBusy(error))
     return new RyokanError(
       'unavailable',
-      msg`[config.storeLocked] The configuration store '${file}' is locked by another process`,
+      msg`[config.storeLocked] the configuration store '${file}' is locked by another process`,
       options,
     );
   if (code === 'SQLITE_FULL')
     return new RyokanError(
       'no-space',
-      msg`[config.noSpace] The disk is full: the configuration store '${file}' cannot be written. Delete files that are no longer needed`,
+      msg`[config.noSpace] the disk is full: the configuration store '${file}' cannot be written. Delete files that are no longer needed`,
       options,
     );
   if (code?.startsWith('SQLITE_CORRUPT') || code === 'SQLITE_NOTADB')
     return new RyokanError(
       'failed',
-      msg`[config.storeDamaged] The configuration store '${file}' is damaged. Stop the node and restore a backup with 'ryokan restore-config'`,
+      msg`[config.storeDamaged] the configuration store '${file}' is damaged. Stop the node and restore a backup with 'ryokan restore-config'`,
       options,
     );
   return new RyokanError(
     'failed',
-    msg`[config.storeFailed] The configuration store '${file}' failed: ${textOf(error)}`,
+    msg`[config.storeFailed] the configuration store '${file}' failed: ${textOf(error)}`,
     options,
   );
 }

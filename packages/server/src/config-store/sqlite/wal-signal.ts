@@ -48,7 +48,7 @@ export class WalSignal {
     } catch (cause) {
       throw new RyokanError(
         'failed',
-        msg`[config.watchFailed] '${this.#file}' cannot be watched for changes: ${textOf(cause)}. If the limit of inotify is reached, raise fs.inotify.max_user_watches or fs.inotify.max_user_instances.`,
+        msg`[config.watchFailed] '${this.#file}' cannot be watched for changes: ${textOf(cause)}. If the limit of inotify is reached, raise fs.inotify.max_user_watches or fs.inotify.max_user_instances`,
         { context: { file: this.#file }, cause },
       );
     }

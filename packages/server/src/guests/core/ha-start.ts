@@ -106,7 +106,7 @@ export async function beginEpoch(
     if (!(error instanceof ConflictError)) throw error;
     throw new RyokanError(
       'state',
-      msg`[ha.takenOver] Guest ${vmid} was changed or taken over by another node just now. Try again`,
+      msg`[ha.takenOver] guest ${vmid} was changed or taken over by another node just now. Try again`,
       { context: { vmid }, cause: error },
     );
   }

@@ -155,7 +155,7 @@ async function runHook(
   if (problem !== undefined) {
     throw new RyokanError(
       'failed',
-      msg`[guest.hookscriptFailed] The hook script '${volid}' of guest ${vmid} failed in phase ${phase}: ${problem}`,
+      msg`[guest.hookscriptFailed] the hook script '${volid}' of guest ${vmid} failed in phase ${phase}: ${problem}`,
       {
         context: { vmid, volid },
       },
@@ -179,8 +179,8 @@ async function assertApproved(
   throw new RyokanError(
     'forbidden',
     approval
-      ? msg`[approval.hookscriptChanged] The hook script '${volid}' was not run: it has changed since root@pam approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`
-      : msg`[approval.hookscriptUnknown] The hook script '${volid}' was not run: root@pam has not approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`,
+      ? msg`[approval.hookscriptChanged] the hook script '${volid}' was not run: it has changed since root@pam approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`
+      : msg`[approval.hookscriptUnknown] the hook script '${volid}' was not run: root@pam has not approved it. Review it, then approve it as root on the node: ${tool} set ${vmid} --hookscript ${volid}`,
     { context: { vmid, volid } },
   );
 }
@@ -205,7 +205,7 @@ export async function approvedCopy(services: GuestServices, volid: string): Prom
   if (readApprovals(services.store)?.hookscripts[volid]?.sha256 !== script.sha256) {
     throw new RyokanError(
       'forbidden',
-      msg`[approval.backupScript] The hook script '${volid}' was not run: root@pam has not approved its present text. Review it, then save the backup job with this script as root@pam, or run vzdump once with --script`,
+      msg`[approval.backupScript] the hook script '${volid}' was not run: root@pam has not approved its present text. Review it, then save the backup job with this script as root@pam, or run vzdump once with --script`,
       { context: { volid } },
     );
   }
@@ -232,7 +232,7 @@ export async function runOrThrow(
   if (problem === undefined) return;
   throw new RyokanError(
     'failed',
-    msg`[guest.scriptFailed] The hook script '${volid}' failed (${args.join(' ')}): ${problem}`,
+    msg`[guest.scriptFailed] the hook script '${volid}' failed (${args.join(' ')}): ${problem}`,
     { context: { volid } },
   );
 }
@@ -277,7 +277,7 @@ async function requireNeighbors(
   if (changed.length === 0) return files;
   throw new RyokanError(
     'forbidden',
-    msg`[approval.neighborChanged] The hook script '${volid}' was not run: files that it uses are missing or have changed since root@pam approved it (${changed.join(', ')}). Review them, then set the script again as root@pam`,
+    msg`[approval.neighborChanged] the hook script '${volid}' was not run: files that it uses are missing or have changed since root@pam approved it (${changed.join(', ')}). Review them, then set the script again as root@pam`,
     { context: { volid } },
   );
 }

@@ -50,7 +50,7 @@ export async function handOver(
     if (!(error instanceof ConflictError)) throw error;
     throw new RyokanError(
       'conflict',
-      msg`[guest.movedMeanwhile] Guest ${vmid} was changed at the same time. Try again`,
+      msg`[guest.movedMeanwhile] guest ${vmid} was changed at the same time. Try again`,
       { context: { vmid } },
     );
   }

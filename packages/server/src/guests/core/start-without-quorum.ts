@@ -42,7 +42,7 @@ export async function assertNotRunningElsewhere(
   if (haGuests(services.store).has(vmid))
     throw new RyokanError(
       'state',
-      msg`[ha.needsQuorum] The cluster has no quorum, so ${guestLabel(rules.type)} ${vmid} cannot start, not even with the option without-quorum: it is under high availability, and the other nodes may take it over at any time. Restore the quorum. If the other nodes are powered off for good, run 'pvecm leave --force' on this node and start it again`,
+      msg`[ha.needsQuorum] the cluster has no quorum, so ${guestLabel(rules.type)} ${vmid} cannot start, not even with the option without-quorum: it is under high availability, and the other nodes may take it over at any time. Restore the quorum. If the other nodes are powered off for good, run 'pvecm leave --force' on this node and start it again`,
       { context: { vmid } },
     );
   if (hasOpenUndo(services.paths, awaitQuorumUndo, vmid))
@@ -88,7 +88,7 @@ export async function claimForStart(
 function mayRunElsewhere(rules: ConfigRules, vmid: number, risk: Text): RyokanError {
   return new RyokanError(
     'state',
-    msg`[guest.mayRunElsewhere] The cluster has no quorum, and ${guestLabel(rules.type)} ${vmid} may be running on another node: ${risk}. Two running copies would destroy its data. Restore the quorum, or start it with the option without-quorum if you are sure that it runs nowhere else`,
+    msg`[guest.mayRunElsewhere] the cluster has no quorum, and ${guestLabel(rules.type)} ${vmid} may be running on another node: ${risk}. Two running copies would destroy its data. Restore the quorum, or start it with the option without-quorum if you are sure that it runs nowhere else`,
     { context: { vmid } },
   );
 }

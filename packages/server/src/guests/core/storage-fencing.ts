@@ -132,13 +132,13 @@ export function lockoutPolicy({ store }: Pick<GuestServices, 'store'>): LockoutP
 const lunNotFencedError = (volid: string, cause: unknown): RyokanError =>
   new RyokanError(
     'state',
-    msg`[ha.lunNotFenced] Another node may still write to the disk '${volid}'. The cause: ${textOf(cause)}`,
+    msg`[ha.lunNotFenced] another node may still write to the disk '${volid}'. The cause: ${textOf(cause)}`,
     { cause },
   );
 
 const notFencedError = (volid: string, cause: unknown): RyokanError =>
   new RyokanError(
     'state',
-    msg`[ha.diskNotFenced] Other nodes could not be locked out of the disk '${volid}', and may still write to it. Check that Ceph responds, and that the storage's user has the monitor capability 'profile rbd'. The cause: ${textOf(cause)}`,
+    msg`[ha.diskNotFenced] other nodes could not be locked out of the disk '${volid}', and may still write to it. Check that Ceph responds, and that the storage's user has the monitor capability 'profile rbd'. The cause: ${textOf(cause)}`,
     { cause },
   );

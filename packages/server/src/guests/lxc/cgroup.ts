@@ -125,7 +125,7 @@ async function freeze(freezer: Freezer | undefined, signal: AbortSignal): Promis
   if (!freezer)
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.noFreezer] This node has no control group freezer, so containers cannot be suspended.`,
+      msg`[lxc.noFreezer] this node has no control group freezer, so containers cannot be suspended`,
     );
   writeFileSync(freezer.path, freezer.freeze);
   const polling = {
@@ -137,7 +137,7 @@ async function freeze(freezer: Freezer | undefined, signal: AbortSignal): Promis
   if (await waitUntil(() => freezer.held(), polling)) return;
   throw new RyokanError(
     'failed',
-    msg`[lxc.freezeTimeout] Some processes could not be frozen within ${freezeTimeoutMs / 1000} s.`,
+    msg`[lxc.freezeTimeout] some processes could not be frozen within ${freezeTimeoutMs / 1000} s`,
   );
 }
 

@@ -49,7 +49,7 @@ function disksOf(properties: ConfigProperties): GuestDisk[] {
     if (volumeKind(value) !== 'volume') {
       throw new RyokanError(
         'unsupported',
-        msg`[lxc.notStorageVolume] '${key}' is '${value.volume}' of the node, not a volume of a storage. Remove it from the container first.`,
+        msg`[lxc.notStorageVolume] '${key}' is '${value.volume}' of the node, not a volume of a storage. Remove it from the container first`,
         { context: { key } },
       );
     }

@@ -54,7 +54,7 @@ export function assertIdmapValid({ lxc = '' }: Pick<LxcConfig, 'lxc'>, vmid: num
   if (!problem) return;
   throw new RyokanError(
     'parameter',
-    msg`[lxc.invalidIdmap] The ID mapping of CT ${vmid} is invalid: ${problem}. Correct it with 'pct edit ${vmid}'`,
+    msg`[lxc.invalidIdmap] the ID mapping of CT ${vmid} is invalid: ${problem}. Correct it with 'pct edit ${vmid}'`,
     { context: { vmid } },
   );
 }

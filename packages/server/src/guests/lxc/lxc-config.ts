@@ -201,7 +201,7 @@ function addresses(index: number, { ip, gw, ip6, gw6 }: LxcNet): Line[] {
 /** Throws if a value contains a line break, which would inject a config line. */
 function requireSingleLine(key: string, value: string): string {
   if (!/[\n\r\0]/.test(value)) return value;
-  throw new RyokanError('parameter', msg`[lxc.lineBreak] ${key}: the value must not contain a line break.`, {
+  throw new RyokanError('parameter', msg`[lxc.lineBreak] ${key}: the value must not contain a line break`, {
     context: { key },
   });
 }

@@ -92,11 +92,11 @@ export async function checkTarget(
   assertStopped(
     services,
     vmid,
-    msg`[lxc.checkRunning] CT ${vmid} is running. Stop it before you check its file systems.`,
+    msg`[lxc.checkRunning] CT ${vmid} is running. Stop it before you check its file systems`,
   );
   const volume = containerVolumes(properties).find((candidate) => candidate.key === key);
   if (!volume) {
-    throw new RyokanError('parameter', msg`[lxc.noVolume] CT ${vmid} has no volume '${key}'.`, {
+    throw new RyokanError('parameter', msg`[lxc.noVolume] CT ${vmid} has no volume '${key}'`, {
       context: { key: 'device' },
     });
   }
@@ -105,7 +105,7 @@ export async function checkTarget(
   if (format === 'raw') return volume;
   throw new RyokanError(
     'unsupported',
-    msg`[lxc.checkSubvolume] ${key} is a subvolume and cannot be checked by itself. Check the file system of its storage with 'btrfs scrub'.`,
+    msg`[lxc.checkSubvolume] ${key} is a subvolume and cannot be checked by itself. Check the file system of its storage with 'btrfs scrub'`,
   );
 }
 
@@ -150,7 +150,7 @@ export function assertContainerMountable(services: GuestServices, vmid: number):
   assertStopped(
     services,
     vmid,
-    msg`[lxc.mountRunning] CT ${vmid} is running. Stop it before you mount its volumes.`,
+    msg`[lxc.mountRunning] CT ${vmid} is running. Stop it before you mount its volumes`,
   );
 }
 

@@ -54,7 +54,7 @@ function assertNetLinesApply(lines: readonly Line[], { vmid, netDevices }: LxcHo
     if (key !== undefined && !isRedefined)
       throw new RyokanError(
         'parameter',
-        msg`[lxc.rawNetLine] The line '${`lxc.${key}`}' cannot change the network device net${index}. Remove it with 'pct edit ${vmid}', and set the bridge and VLAN in net${index}.`,
+        msg`[lxc.rawNetLine] the line '${`lxc.${key}`}' cannot change the network device net${index}. Remove it with 'pct edit ${vmid}', and set the bridge and VLAN in net${index}`,
         { context: { vmid } },
       );
   }

@@ -84,14 +84,14 @@ function assertChangeAllowed(current: Readonly<Record<string, string>>, change: 
   if (change.delete.includes('rootfs')) {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.deleteRootfs] The root file system ('rootfs') of a container cannot be removed.`,
+      msg`[lxc.deleteRootfs] the root file system ('rootfs') of a container cannot be removed`,
     );
   }
   const unprivileged = change.set.unprivileged ?? (change.delete.includes('unprivileged') ? '0' : undefined);
   if (unprivileged !== undefined && unprivileged !== (isUnprivileged(current) ? '1' : '0')) {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.unprivilegedFixed] unprivileged cannot be changed: the files of the container would belong to other users.`,
+      msg`[lxc.unprivilegedFixed] unprivileged cannot be changed: the files of the container would belong to other users`,
       { context: { key: 'unprivileged' } },
     );
   }
@@ -99,7 +99,7 @@ function assertChangeAllowed(current: Readonly<Record<string, string>>, change: 
   if (current.protection === '1' && disk) {
     throw new RyokanError(
       'state',
-      msg`[lxc.diskProtected] can't remove disk '${disk}' - protection mode enabled. Turn off the option 'protection' first.`,
+      msg`[lxc.diskProtected] can't remove disk '${disk}' - protection mode enabled. Turn off the option 'protection' first`,
     );
   }
 }
@@ -118,7 +118,7 @@ function assertDistinctVolumes(properties: Readonly<Record<string, string>>): vo
     if (other)
       throw new RyokanError(
         'parameter',
-        msg`[lxc.volumeTwice] ${key} and ${other} refer to the same volume '${volid}'.`,
+        msg`[lxc.volumeTwice] ${key} and ${other} refer to the same volume '${volid}'`,
       );
     seen.set(volid, key);
   }
@@ -143,7 +143,7 @@ async function prepareValues(
       if (key === 'rootfs' && newVolumeRequest(parseVolume(key, text))) {
         throw new RyokanError(
           'parameter',
-          msg`[lxc.newRootfs] rootfs: a new volume would be empty. Create another container instead.`,
+          msg`[lxc.newRootfs] rootfs: a new volume would be empty. Create another container instead`,
         );
       }
       values[key] = await prepareVolume({ services, vmid, ids }, key, text, context);

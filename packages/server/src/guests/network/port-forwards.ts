@@ -154,7 +154,7 @@ export function addPortForward(
     if (!netDevicesOf(config.properties).some(({ bridge }) => canForwardTo(host, bridge, node)))
       throw new RyokanError(
         'state',
-        msg`[network.forwardNotPrivate] Guest ${vmid} is neither in a private network nor on the NAT bridge of node ${settings.node}. Connect one of its network devices to such a network first.`,
+        msg`[network.forwardNotPrivate] guest ${vmid} is neither in a private network nor on the NAT bridge of node ${settings.node}. Connect one of its network devices to such a network first`,
       );
     const { uid } = identityOf(config.properties);
     const { port, existing } = choosePort(store, { ...request, proto, node, uid }, isPortOfNode);

@@ -43,7 +43,7 @@ it('readQemuConfig maps the legacy cdrom key to ide2', () => {
 
 it('requireQemuConfig reports the VMID and every invalid value', () => {
   expect(() => requireQemuConfig({ cores: '0', bios: 'x' }, 105)).toThrowError(
-    /^The configuration of VM 105 has invalid values: cores: .*minimum value of 1; bios: value 'x' does not/,
+    /^the configuration of VM 105 has invalid values: cores: .*minimum value of 1; bios: value 'x' does not/,
   );
 });
 

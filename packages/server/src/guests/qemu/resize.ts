@@ -86,7 +86,7 @@ export async function resizeTarget(
   if (text !== undefined && hostDiskKind(request.disk, text))
     throw new RyokanError(
       'unsupported',
-      msg`[qemu.resizeHostDisk] '${request.disk}' is a device or file of the node. Resize it on the node while the VM is stopped.`,
+      msg`[qemu.resizeHostDisk] '${request.disk}' is a device or file of the node. Resize it on the node while the VM is stopped`,
     );
   if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg`[qemu.noSuchDisk] disk '${request.disk}' does not exist`);

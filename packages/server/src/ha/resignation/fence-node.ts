@@ -11,7 +11,7 @@ import { armFirst } from '../request-checks.ts';
 const confirmationTimeoutMs = 15_000;
 
 const refusal = (node: string, reason: AnyText): RyokanError =>
-  new RyokanError('state', msg`[ha.notFenced] Node '${node}' was not fenced: ${reason}`);
+  new RyokanError('state', msg`[ha.notFenced] node '${node}' was not fenced: ${reason}`);
 
 /** Returns why stopping the node's guests would be impossible, or would not let any of them start elsewhere. */
 function obstacle(services: HaServices, node: string): AnyText | undefined {
@@ -19,18 +19,18 @@ function obstacle(services: HaServices, node: string): AnyText | undefined {
   const { members } = services.membership;
   const { nodes, isQuorum } = currentHaState(services);
   const others = nodes.filter(({ name, online }) => online && name !== node);
-  if (!env.hasQuorum()) return msg`[ha.noQuorum] This node has no quorum`;
+  if (!env.hasQuorum()) return msg`[ha.noQuorum] this node has no quorum`;
   if (!members || others.every(({ hasResigned, isAgentDown }) => hasResigned || isAgentDown))
-    return msg`[ha.fenceNoOthers] No other node could take over its guests`;
+    return msg`[ha.fenceNoOthers] no other node could take over its guests`;
   if (!everyNodeHas(members, 'ha-resign'))
-    return msg`[ha.fenceNeedsUpgrade] Some nodes run an earlier release. Power the node off instead`;
+    return msg`[ha.fenceNeedsUpgrade] some nodes run an earlier release. Power the node off instead`;
   if (env.managerStatus()?.value.disarm) return armFirst;
   if (!env.beatOf(node) || !nodes.some(({ name, online }) => name === node && online))
-    return msg`[ha.fenceNoHeartbeats] It sends no heartbeats, so it has no protected guests, or HA fences it by itself. 'ha-manager status' shows what its guests wait for`;
+    return msg`[ha.fenceNoHeartbeats] it sends no heartbeats, so it has no protected guests, or HA fences it by itself. 'ha-manager status' shows what its guests wait for`;
   const { unfreezable = {}, hasGuestsOnNfs } = env.agentStatus(node)?.readiness ?? {};
   const mayReset = hasGuestsOnNfs || Object.values(unfreezable).includes('reset');
   if (mayReset && !isQuorum(others.map(({ name }) => name)))
-    return msg`[ha.noQuorumLeft] The other nodes have no quorum without this node`;
+    return msg`[ha.noQuorumLeft] the other nodes have no quorum without this node`;
   return undefined;
 }
 
@@ -53,6 +53,6 @@ export async function fenceNode(services: HaServices, node: string): Promise<voi
   if (!isConfirmed)
     throw refusal(
       node,
-      msg`[ha.fenceUnconfirmed] It has not confirmed the order. Power the node off instead`,
+      msg`[ha.fenceUnconfirmed] it has not confirmed the order. Power the node off instead`,
     );
 }

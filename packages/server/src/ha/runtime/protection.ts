@@ -181,7 +181,7 @@ export class Protection {
       if (host.wasFenced())
         throw new RyokanError(
           'state',
-          msg`[ha.staysFenced] An administrator has fenced node '${host.node}'. Reboot it to use it for HA guests again`,
+          msg`[ha.staysFenced] an administrator has fenced node '${host.node}'. Reboot it to use it for HA guests again`,
         );
       await host.updateEndpoints();
       await host.startGuard();
@@ -230,7 +230,7 @@ export class Protection {
 
   private async end(mode: 'fenced' | 'open'): Promise<void> {
     if (!(await this.parts.host.endGuard(mode)))
-      throw new RyokanError('state', msg`[ha.guardStays] The guard of this node's HA guests cannot end now`);
+      throw new RyokanError('state', msg`[ha.guardStays] the guard of this node's HA guests cannot end now`);
     this.status = undefined;
   }
 }

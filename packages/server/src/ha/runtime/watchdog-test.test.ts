@@ -18,7 +18,7 @@ function testbed() {
 test('fails if the watchdog cannot be armed, and leaves no marker for a later power failure', async () => {
   const { paths, watchdog, marker } = testbed();
   await expect(testWatchdog(paths, watchdog, { armMs: 600_000 })).rejects.toThrow(
-    /Failed to arm the watchdog 'iTCO_wdt': \S/,
+    /failed to arm the watchdog 'iTCO_wdt': \S/,
   );
   expect(existsSync(marker)).toBe(false);
 });

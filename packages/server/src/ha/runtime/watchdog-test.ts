@@ -49,7 +49,7 @@ export function assertWatchdogTested(
   if (readSettings(paths).testedWatchdog === identity) return;
   throw new RyokanError(
     'state',
-    msg`[ha.watchdogUntested] The watchdog '${identity}' of node '${settings.node}' has never been tested, so the node cannot run HA guests. 'pvenode test-watchdog' resets the node once to prove that it works`,
+    msg`[ha.watchdogUntested] the watchdog '${identity}' of node '${settings.node}' has never been tested, so the node cannot run HA guests. 'pvenode test-watchdog' resets the node once to prove that it works`,
   );
 }
 
@@ -106,7 +106,7 @@ export async function testWatchdog(
     await cancelWatchdogTest(paths);
     throw new RyokanError(
       'failed',
-      msg`[ha.watchdogNotArmed] Failed to arm the watchdog '${identity}': ${failure}. Stop any program that uses it, or select another one with 'ryokan up --watchdog NAME'`,
+      msg`[ha.watchdogNotArmed] failed to arm the watchdog '${identity}': ${failure}. Stop any program that uses it, or select another one with 'ryokan up --watchdog NAME'`,
     );
   }
   Promise.race([guardEnd, sleep(resetMs, undefined, { ref: false })])

@@ -46,7 +46,7 @@ export async function requireWatchdog(wanted: string | undefined): Promise<Watch
   if (watchdog) return watchdog;
   throw new RyokanError(
     'unsupported',
-    msg`[ha.noWatchdog] This node has no watchdog, so it cannot run HA guests. Load the driver of its hardware or the module softdog`,
+    msg`[ha.noWatchdog] this node has no watchdog, so it cannot run HA guests. Load the driver of its hardware or the module softdog`,
   );
 }
 

@@ -92,5 +92,5 @@ function filteredLookup(reach: EgressPolicy): LookupFunction {
 const blockedAddressError = (host: string): RyokanError =>
   new RyokanError(
     'forbidden',
-    msg`[approval.addressOutOfReach] You have no permission to make this node connect to '${host}'. It requires Sys.Modify on the node, or another value of the datacenter option url-reach.`,
+    msg`[approval.addressOutOfReach] you have no permission to make this node connect to '${host}'. It requires Sys.Modify on the node, or another value of the datacenter option url-reach`,
   );

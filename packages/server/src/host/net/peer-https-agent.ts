@@ -164,4 +164,4 @@ export class PeerHttpsAgent extends Agent {
 export const unreachableText = (
   { address, port }: Pick<NodeAddress, 'address' | 'port'>,
   cause: unknown,
-): Text => msg`[cluster.nodeUnreachable] The node at ${address}:${port} cannot be reached: ${textOf(cause)}`;
+): Text => msg`[cluster.nodeUnreachable] the node at ${address}:${port} cannot be reached: ${textOf(cause)}`;

@@ -34,9 +34,9 @@ export const managesMachine = (paths: DataPaths): boolean => ownsMachine(paths) 
 /** Returns the reason why this node cannot control the machine's services, or undefined if it can. */
 export function serviceControlBlocker(paths: DataPaths): AnyText | undefined {
   if (!hasSystemd())
-    return msg`[system.noSystemd] This machine does not run systemd, so its services cannot be shown or changed here. Use the tools of its init system`;
+    return msg`[system.noSystemd] this machine does not run systemd, so its services cannot be shown or changed here. Use the tools of its init system`;
   if (!managesMachine(paths))
-    return msg`[system.sharedMachine] This node shares its machine with others (its data is not in the usual folder), so it does not change the services of the machine. Use systemctl`;
+    return msg`[system.sharedMachine] this node shares its machine with others (its data is not in the usual folder), so it does not change the services of the machine. Use systemctl`;
   return undefined;
 }
 

@@ -50,7 +50,7 @@ export async function runTool(
 function notInstalledText(tool: Tool): Text {
   const [name = tool] =
     Object.entries(packages).find(([, tools]) => tools.some((candidate) => candidate === tool)) ?? [];
-  return msg`[storage.toolMissing] The command '${tool}' is not installed on this node. Install the package '${name}'.`;
+  return msg`[storage.toolMissing] the command '${tool}' is not installed on this node. Install the package '${name}'`;
 }
 
 /** Returns undefined if the tool is installed. */

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { joinTexts, msg, textIn } from '@ryokan/api/text.ts';
+import { joinSentences, joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigProperties, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -41,19 +41,19 @@ export async function assertAdoptionReady(
     if (reasons.length > 0)
       throw new RyokanError(
         'state',
-        msg`[adopt.blocked] Cannot adopt guest ${old.vmid}: ${joinTexts(reasons, ' ')} To adopt only other guests, use --vmids.`,
+        msg`[adopt.blocked] cannot adopt guest ${old.vmid}: ${joinSentences(reasons)} To adopt only other guests, use --vmids`,
       );
   }
   if (hosts.some((host) => !splitList(confirmed['hosts-are-off'] ?? '').includes(host)))
     throw new RyokanError(
       'state',
-      msg`[adopt.unconfirmed] Two hosts that use the same disk destroy its data. Make sure that the old hosts are off or reinstalled and cannot start these guests again. Then confirm with --hosts-are-off ${hosts.join(',')}`,
+      msg`[adopt.unconfirmed] two hosts that use the same disk destroy its data. Make sure that the old hosts are off or reinstalled and cannot start these guests again. Then confirm with --hosts-are-off ${hosts.join(',')}`,
     );
   await assertHostsSilent(db, hosts);
   if (risks.length > 0 && !confirmed['accept-risk'])
     throw new RyokanError(
       'state',
-      msg`[adopt.uncertain] ${joinTexts(risks, ' ')} If another host still uses a disk, starting its guest here destroys its data. Cut the other hosts off from the storage, then confirm with --accept-risk.`,
+      msg`[adopt.uncertain] ${joinSentences(risks)} If another host still uses a disk, starting its guest here destroys its data. Cut the other hosts off from the storage, then confirm with --accept-risk`,
     );
 }
 

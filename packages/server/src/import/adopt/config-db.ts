@@ -36,7 +36,7 @@ export async function readConfigDb(path: string, tempFolder: string): Promise<Co
   } catch (cause) {
     throw new RyokanError(
       'parameter',
-      msg`[adopt.unreadableDatabase] Cannot read '${path}' as the config.db of Proxmox VE: ${textOf(cause)}`,
+      msg`[adopt.unreadableDatabase] cannot read '${path}' as the config.db of Proxmox VE: ${textOf(cause)}`,
       { cause, context: { key: 'path' } },
     );
   } finally {

@@ -22,7 +22,7 @@ export function imagePath(driver: StorageDriver, { name, content, format }: Volu
 export const inUseError = (path: string): RyokanError =>
   new RyokanError(
     'state',
-    msg`[adopt.diskInUse] '${path}' is in use. Stop its guest on the old host, and turn that host off.`,
+    msg`[adopt.diskInUse] '${path}' is in use. Stop its guest on the old host, and turn that host off`,
   );
 
 /** Throws if a program has the image open for writing, or if the image refers to other files. */
@@ -31,7 +31,7 @@ export async function assertAdoptable(path: string, format: string, signal: Abor
   if (writer)
     throw new RyokanError(
       'state',
-      msg`[adopt.diskHasWriter] '${path}' is in use by ${writer}. Stop its guest on the old host first.`,
+      msg`[adopt.diskHasWriter] '${path}' is in use by ${writer}. Stop its guest on the old host first`,
     );
   let layer = format === 'qcow2' ? path : undefined;
   for (let depth = 0; layer !== undefined; depth++) layer = await nextQcow2Layer(layer, depth, signal);
@@ -44,7 +44,7 @@ async function nextQcow2Layer(path: string, depth: number, signal: AbortSignal):
   if (dataFile !== undefined || !isOwn || depth > maxChainLength)
     throw new RyokanError(
       'state',
-      msg`[adopt.foreignFile] '${path}' refers to '${dataFile ?? file ?? ''}', which is not an image of its storage. Check it with qemu-img info.`,
+      msg`[adopt.foreignFile] '${path}' refers to '${dataFile ?? file ?? ''}', which is not an image of its storage. Check it with qemu-img info`,
     );
   return file?.endsWith('.qcow2') ? join(dirname(path), file) : undefined;
 }

@@ -57,7 +57,7 @@ export async function assertHostsSilent(
     if (address !== undefined)
       throw new RyokanError(
         'state',
-        msg`[adopt.hostRunning] The old host '${name}' is still running at ${address} and could start these guests. Turn it off, or import the guests from it instead.`,
+        msg`[adopt.hostRunning] the old host '${name}' is still running at ${address} and could start these guests. Turn it off, or import the guests from it instead`,
       );
   };
   const members = clusterMembers(db);

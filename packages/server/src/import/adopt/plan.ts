@@ -81,7 +81,7 @@ export async function planGuestAdoption(
   const wanted = splitList(selection.vmids ?? '').map(Number);
   const unknown = wanted.find((vmid) => !all.some((guest) => guest.vmid === vmid));
   if (unknown !== undefined)
-    throw new RyokanError('not-found', msg`[adopt.unknownGuest] The database has no guest ${unknown}.`);
+    throw new RyokanError('not-found', msg`[adopt.unknownGuest] the database has no guest ${unknown}`);
   const selected = all.filter(({ vmid }) => wanted.length === 0 || wanted.includes(vmid));
   assertOverridesMatch(
     selection,
@@ -205,12 +205,12 @@ async function assertVolumeFree(context: Context, old: OldGuest, volume: Planned
   if (user)
     throw new RyokanError(
       'state',
-      msg`[adopt.volumeTaken] '${volid}' belongs to guest ${user.vmid} of this cluster. Check the location of the old storage.`,
+      msg`[adopt.volumeTaken] '${volid}' belongs to guest ${user.vmid} of this cluster. Check the location of the old storage`,
     );
   if (renameTo !== undefined && (renameTo.startsWith('base') || sharers.length > 0))
     throw new RyokanError(
       'state',
-      msg`[adopt.notRenamable] '${volid}' cannot be renamed, because other guests may depend on it. This guest must keep its VMID.`,
+      msg`[adopt.notRenamable] '${volid}' cannot be renamed, because other guests may depend on it. This guest must keep its VMID`,
     );
   if (storage.volumes.some(({ name }) => name.split('/').at(-1) === renameTo))
     throw new RyokanError('exists', vmidTaken(context, old));

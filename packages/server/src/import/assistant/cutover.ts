@@ -145,13 +145,13 @@ async function recordOriginal(job: Job, { config }: Translation): Promise<void> 
 export const needsManualShutdown = (name: string): RyokanError =>
   new RyokanError(
     'state',
-    msg`[assistant.manualShutdown] This source cannot shut down '${name}'. Shut it down yourself, disable its autostart, and confirm that with --source-is-off.`,
+    msg`[assistant.manualShutdown] this source cannot shut down '${name}'. Shut it down yourself, disable its autostart, and confirm that with --source-is-off`,
   );
 
 export const powerUnknown = ({ entry }: Job): RyokanError =>
   new RyokanError(
     'unavailable',
-    msg`[assistant.powerUnknown] The source cannot tell whether '${entry.name}' is running. Check its host.`,
+    msg`[assistant.powerUnknown] the source cannot tell whether '${entry.name}' is running. Check its host`,
   );
 
 async function shutDownSource(job: Job): Promise<void> {
@@ -176,7 +176,7 @@ async function shutDownSource(job: Job): Promise<void> {
     if (!(await waitUntil(isOff, { intervalMs: 1000, timeoutMs: timeout * 1000, signal: task.signal })))
       throw new RyokanError(
         'failed',
-        msg`[assistant.stillOn] '${entry.name}' was not off after ${timeout} seconds. Shut it down at the source and resume the import, or revert it.`,
+        msg`[assistant.stillOn] '${entry.name}' was not off after ${timeout} seconds. Shut it down at the source and resume the import, or revert it`,
       );
   }
   await job.save({ isSourceOff: true, shutdownRequestedMs: undefined });
@@ -195,14 +195,14 @@ async function assertSourceOff(job: Job): Promise<void> {
   if (!isCreated)
     throw new RyokanError(
       'state',
-      msg`[assistant.restarted] '${name}' was started again at the source, so the copy is outdated. Resume the import to shut it down and copy it again, or revert it.`,
+      msg`[assistant.restarted] '${name}' was started again at the source, so the copy is outdated. Resume the import to shut it down and copy it again, or revert it`,
     );
   // An interrupted run may already have enabled the autostart.
   const vmid = importedVmid(job.services, job.entry);
   if (vmid !== undefined) await job.environment.guests.setAutostart(vmid, false);
   throw new RyokanError(
     'state',
-    msg`[assistant.restartedLate] '${name}' was started again at the source, so the guest here is outdated and must not run. Revert the import.`,
+    msg`[assistant.restartedLate] '${name}' was started again at the source, so the guest here is outdated and must not run. Revert the import`,
   );
 }
 

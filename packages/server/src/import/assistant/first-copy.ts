@@ -141,7 +141,7 @@ export async function confirmCopy(job: Job, vmid: number): Promise<void> {
     if (digests.fingerprint() !== saved.fingerprint)
       throw new RyokanError(
         'failed',
-        msg`[assistant.unconfirmed] ${key}: the disk at the source differs from the copy that guest ${vmid} has received. Unless you have changed the original since the cutover, revert the import and repeat it with --checksum.`,
+        msg`[assistant.unconfirmed] ${key}: the disk at the source differs from the copy that guest ${vmid} has received. Unless you have changed the original since the cutover, revert the import and repeat it with --checksum`,
       );
     await job.save({ disks: { ...job.entry.disks, [key]: { ...saved, needsConfirmation: false } } });
   }

@@ -63,7 +63,7 @@ export function guestControl({ store, settings }: GuestServices, client: Cluster
       if (!(await isStopped(vmid)))
         throw new RyokanError(
           'state',
-          msg`[assistant.copyRuns] Guest ${vmid} is still running here, so the source was not started. Stop it, and resume the revert.`,
+          msg`[assistant.copyRuns] guest ${vmid} is still running here, so the source was not started. Stop it, and resume the revert`,
         );
     },
   };

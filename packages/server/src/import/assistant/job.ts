@@ -77,7 +77,7 @@ export class Job implements PlanContext {
     return this.update(({ state }) => {
       this.task.signal.throwIfAborted();
       if (state !== 'running')
-        throw new RyokanError('state', msg`[assistant.interrupted] The import was interrupted.`);
+        throw new RyokanError('state', msg`[assistant.interrupted] the import was interrupted`);
       return { ...facts, step };
     });
   }
@@ -118,7 +118,7 @@ export class Job implements PlanContext {
     if (guest.type !== this.entry.type || guest.name !== this.entry.name)
       throw new RyokanError(
         'state',
-        msg`[assistant.otherGuest] The guest '${this.entry.guest}' at the source is no longer '${this.entry.name}', so it is left alone. If you have renamed it, restore its name.`,
+        msg`[assistant.otherGuest] the guest '${this.entry.guest}' at the source is no longer '${this.entry.name}', so it is left alone. If you have renamed it, restore its name`,
       );
     return guest;
   }

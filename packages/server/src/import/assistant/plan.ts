@@ -2,7 +2,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImportGuestPlan, ImportTargets } from '@ryokan/api/methods/migration/import-assistant.ts';
-import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { type AnyText, joinSentences, msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { assertPoolExists, setPool } from '../../access/pools.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
@@ -68,7 +68,7 @@ export function assertNoBlocker({ name, notes }: Pick<Translation, 'name' | 'not
   if (blockers.length > 0)
     throw new RyokanError(
       'state',
-      msg`[assistant.blocked] '${name}' cannot be imported: ${joinTexts(blockers, ' ')}`,
+      msg`[assistant.blocked] '${name}' cannot be imported: ${joinSentences(blockers)}`,
     );
 }
 
@@ -80,7 +80,7 @@ export function assertRisksAccepted(
   if (risks.length > 0 && !options['accept-risk'])
     throw new RyokanError(
       'state',
-      msg`[assistant.risky] The import of '${name}' has a risk: ${joinTexts(risks, ' ')} Remove the cause, or queue the import with --accept-risk.`,
+      msg`[assistant.risky] the import of '${name}' has a risk: ${joinSentences(risks)} Remove the cause, or queue the import with --accept-risk`,
     );
 }
 
@@ -93,7 +93,7 @@ export function assertDataComplete(
   if (missing.length > 0 && start && !options['accept-risk'])
     throw new RyokanError(
       'state',
-      msg`[assistant.lacksData] '${name}' would start without some of its data: ${joinTexts(missing, ' ')} Copy the data with --copy, attach something of this node with --set, or confirm with --omit or --accept-risk.`,
+      msg`[assistant.lacksData] '${name}' would start without some of its data: ${joinSentences(missing)} Copy the data with --copy, attach something of this node with --set, or confirm with --omit or --accept-risk`,
     );
 }
 
@@ -109,7 +109,7 @@ export const queuedVmids = ({ paths }: GuestServices): number[] =>
   );
 
 export const vmidTaken = (vmid: number): AnyText =>
-  msg`[assistant.vmidTaken] The VMID ${vmid} is not free. Choose another one.`;
+  msg`[assistant.vmidTaken] the VMID ${vmid} is not free. Choose another one`;
 
 export async function planImport(context: PlanContext, selection: Selection): Promise<GuestPlan[]> {
   const { services, source, targets } = context;

@@ -95,7 +95,7 @@ function assertNotImported(entries: readonly Entry[], { source, guest }: Enqueue
   if (earlier)
     throw new RyokanError(
       'exists',
-      msg`[assistant.alreadyQueued] '${earlier.name}' already has the import '${earlier.id}'. Resume or revert it, or remove it from the queue.`,
+      msg`[assistant.alreadyQueued] '${earlier.name}' already has the import '${earlier.id}'. Resume or revert it, or remove it from the queue`,
     );
 }
 
@@ -132,16 +132,13 @@ export async function revertEntry(
 ): Promise<void> {
   const reverted = await updateEntry(services, id, (entry) => {
     if (!isRevertible(entry))
-      throw new RyokanError(
-        'state',
-        msg`[assistant.notRevertible] The import '${id}' has nothing to revert.`,
-      );
+      throw new RyokanError('state', msg`[assistant.notRevertible] the import '${id}' has nothing to revert`);
     const vmid = importedVmid(services, entry);
     if (vmid !== undefined) caller.authorize(`/vms/${vmid}`, ['VM.PowerMgmt', 'VM.Config.Options']);
     if (entry.identity && !isConfirmed)
       throw new RyokanError(
         'state',
-        msg`[assistant.confirmRevert] Data that guest ${entry.vmid} has written since the cutover stays here and does not reach the source. To go back anyway, set 'confirm'.`,
+        msg`[assistant.confirmRevert] data that guest ${entry.vmid} has written since the cutover stays here and does not reach the source. To go back anyway, set 'confirm'`,
       );
     return { ...queuedBy(caller), action: 'revert', step: 'check' };
   });
@@ -158,12 +155,12 @@ export async function forgetEntry(
   const forgettable = () => {
     const entry = requireEntry(services.paths, id);
     if (entry.state === 'running' || (isPending(entry) && hasActiveTask(services, entry)))
-      throw new RyokanError('state', msg`[assistant.running] The import '${id}' is running. Pause it first.`);
+      throw new RyokanError('state', msg`[assistant.running] the import '${id}' is running. Pause it first`);
     const hasPartialCopy = !makesFirstCopy(entry) && readClaim(services, entry);
     if (entry.state !== 'done' && !force && (entry.original || entry.hasView || hasPartialCopy))
       throw new RyokanError(
         'state',
-        msg`[assistant.unfinished] The import of '${entry.name}' has left changes at the source or a partial copy here. Resume or revert it, or set 'force' to clean up yourself.`,
+        msg`[assistant.unfinished] the import of '${entry.name}' has left changes at the source or a partial copy here. Resume or revert it, or set 'force' to clean up yourself`,
       );
     return entry;
   };

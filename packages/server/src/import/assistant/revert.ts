@@ -35,7 +35,7 @@ async function assertNoRunningReplacement(job: Job, vmid: number | undefined): P
     if (twin !== vmid && !(await guests.isStopped(twin)))
       throw new RyokanError(
         'state',
-        msg`[assistant.twinRuns] Guest ${twin} is running here with a MAC address of '${job.entry.name}', so the source was not started. Shut that guest down, disable its automatic start, and resume the revert.`,
+        msg`[assistant.twinRuns] guest ${twin} is running here with a MAC address of '${job.entry.name}', so the source was not started. Shut that guest down, disable its automatic start, and resume the revert`,
       );
 }
 
@@ -51,7 +51,7 @@ async function disableCopy(job: Job, vmid: number): Promise<void> {
     if (obstacle)
       throw new RyokanError(
         'state',
-        msg`[assistant.cannotStartSource] Guest ${vmid} keeps running, because the source cannot be started from here. Correct the cause, or shut down the guest and start '${entry.name}' at the source yourself. Then resume the revert. Cause: ${obstacle}`,
+        msg`[assistant.cannotStartSource] guest ${vmid} keeps running, because the source cannot be started from here. Correct the cause, or shut down the guest and start '${entry.name}' at the source yourself. Then resume the revert. Cause: ${obstacle}`,
       );
   }
   await job.enter('stop-copy');

@@ -16,7 +16,7 @@ export function assertPending(entry: Entry): void {
   if (!isPending(entry))
     throw new RyokanError(
       'state',
-      msg`[assistant.notPending] The import of '${entry.name}' is neither queued nor running.`,
+      msg`[assistant.notPending] the import of '${entry.name}' is neither queued nor running`,
     );
 }
 

@@ -18,7 +18,7 @@ export function requireSourceType(type: ImportSourceSettings['type']): SourceTyp
   if (found) return found;
   throw new RyokanError(
     'unsupported',
-    msg`[assistant.unknownType] This node does not support sources of the type '${type}'. Update the node.`,
+    msg`[assistant.unknownType] this node does not support sources of the type '${type}'. Update the node`,
   );
 }
 
@@ -75,7 +75,7 @@ function assertNoEsxiStorage(services: GuestServices, id: string): void {
   if (!esxiStorages(services).some(({ storage }) => storage === id)) return;
   throw new RyokanError(
     'exists',
-    msg`[assistant.isStorage] The source '${id}' is a storage. Change or remove it in the storage settings.`,
+    msg`[assistant.isStorage] the source '${id}' is a storage. Change or remove it in the storage settings`,
   );
 }
 
@@ -102,7 +102,7 @@ export async function removeSource(services: GuestServices, id: string, author: 
   if (open)
     throw new RyokanError(
       'state',
-      msg`[assistant.sourceInUse] The import of '${open.name}' still needs this source. Finish it, or remove it from the queue.`,
+      msg`[assistant.sourceInUse] the import of '${open.name}' still needs this source. Finish it, or remove it from the queue`,
     );
   await store.commit([], [{ path: document.path(id), text: null }], { author });
 }

@@ -182,7 +182,7 @@ class Translator {
     if (storage === '')
       throw new RyokanError(
         'parameter',
-        msg`[assistant.chooseStorage] Choose a storage for the volumes on '${printable(from)}'.`,
+        msg`[assistant.chooseStorage] choose a storage for the volumes on '${printable(from)}'`,
       );
     this.services.storage.assertContentAllowed(storage, this.driver.volumes.content);
   }
@@ -201,7 +201,7 @@ class Translator {
     if (limit !== size && limit < (volume.used ?? 0))
       throw new RyokanError(
         'parameter',
-        msg`[assistant.tooSmall] The files need ${formatSize(used)}. Choose a larger size.`,
+        msg`[assistant.tooSmall] the files need ${formatSize(used)}. Choose a larger size`,
       );
     const minSize = request?.gib ? undefined : volume.minSize;
     this.volumes.push({ ...volume, size: limit, minSize, from, storage });
@@ -210,7 +210,7 @@ class Translator {
     if (capabilities.imageFormats.length === 0)
       throw new RyokanError(
         'unsupported',
-        msg`[backup.noNewVolumes] Storage '${storage}' cannot create volumes. Choose another storage`,
+        msg`[backup.noNewVolumes] storage '${storage}' cannot create volumes. Choose another storage`,
       );
     const text = from.startsWith('/') ? this.withoutExclusions(key) : (this.wanted[key] ?? '');
     if (this.guest.type === 'qemu') {
@@ -291,7 +291,7 @@ class Translator {
     if (bridge === undefined)
       throw new RyokanError(
         'parameter',
-        msg`[assistant.chooseBridge] Choose a bridge for the network '${printable(from)}'.`,
+        msg`[assistant.chooseBridge] choose a bridge for the network '${printable(from)}'`,
       );
     if (groupVlan && vlan === undefined && !tag)
       this.note(
@@ -337,7 +337,7 @@ class Translator {
       if (snippet) return `${part}=${snippet.volid}`;
       throw new RyokanError(
         'unsupported',
-        msg`[assistant.snippetMissing] The snippet '${printable(volid)}' cannot be copied. It must be a text file, and a storage here must allow snippets.`,
+        msg`[assistant.snippetMissing] the snippet '${printable(volid)}' cannot be copied. It must be a text file, and a storage here must allow snippets`,
       );
     });
     this.set('cicustom', parts.join(','));
@@ -414,8 +414,8 @@ const notCopyableText = msg`[assistant.notCopyable] Only a bind mount or passed-
 const otherVolumeError = () =>
   new RyokanError(
     'parameter',
-    msg`[assistant.otherVolume] Enter a path or ISO image of this node, or for a volume that is copied, STORAGE:0. Add other volumes after the import.`,
+    msg`[assistant.otherVolume] enter a path or ISO image of this node, or for a volume that is copied, STORAGE:0. Add other volumes after the import`,
   );
 
 const invalidValue = () =>
-  new RyokanError('parameter', msg`[assistant.invalidValue] The value at the source is not valid here.`);
+  new RyokanError('parameter', msg`[assistant.invalidValue] the value at the source is not valid here`);

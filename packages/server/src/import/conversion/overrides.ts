@@ -44,7 +44,7 @@ export function assertOverridesMatch(params: OverrideParams, guests: readonly st
       if (guest !== undefined && !guests.includes(guest))
         throw new RyokanError(
           'parameter',
-          msg`[conversion.otherGuest] --${name} names the guest '${printable(guest)}', which is not selected. Check its ID.`,
+          msg`[conversion.otherGuest] --${name} names the guest '${printable(guest)}', which is not selected. Check its ID`,
           { context: { key: name } },
         );
 }
@@ -131,9 +131,9 @@ export function applyOverrides(
     const text = set.get(key);
     try {
       if (fixedKeys.includes(key) || (text !== undefined && reservedKeys.test(key)))
-        throw refusal(msg`[conversion.fixedKey] An import cannot change this option.`);
+        throw refusal(msg`[conversion.fixedKey] an import cannot change this option`);
       if (text !== undefined && omit.includes(key))
-        throw refusal(msg`[conversion.setAndOmitted] The option is both set and omitted. Choose one.`);
+        throw refusal(msg`[conversion.setAndOmitted] the option is both set and omitted. Choose one`);
       if (text === undefined) delete config[key];
       else config[key] = checkedValue(type, key, mergedValue(type, key, source[key] ?? '', text));
       overridden.push(key);
@@ -149,10 +149,10 @@ const refusal = (message: AnyText) => new RyokanError('parameter', message);
 
 function checkedValue(type: GuestType, key: string, text: string): string {
   if (!Object.hasOwn(type === 'qemu' ? qemuStoredFields : lxcStoredFields, key))
-    throw refusal(msg`[conversion.unknownKey] This type of guest has no such option. Check its spelling.`);
+    throw refusal(msg`[conversion.unknownKey] this type of guest has no such option. Check its spelling`);
   if (!isValidValue(type, key, text, true) || /(?:^|,)import-from=/.test(text))
     throw refusal(
-      msg`[conversion.invalidOverride] '${shown(key, text)}' is not a valid value for this option.`,
+      msg`[conversion.invalidOverride] '${shown(key, text)}' is not a valid value for this option`,
     );
   return text;
 }

@@ -31,10 +31,10 @@ const ticketSchema = Type.Object({
 const taskSchema = Type.Object({ status: Type.String(), exitstatus: Type.Optional(Type.String()) });
 
 export const unreachableError = (server: string, reason: AnyText): RyokanError =>
-  new RyokanError('unavailable', msg`[pveSource.unreachable] The connection to ${server} failed: ${reason}`);
+  new RyokanError('unavailable', msg`[pveSource.unreachable] the connection to ${server} failed: ${reason}`);
 
 export const invalidResponseError = (reason: AnyText): RyokanError =>
-  new RyokanError('failed', msg`[pveSource.invalidResponse] The source sent an invalid response: ${reason}`);
+  new RyokanError('failed', msg`[pveSource.invalidResponse] the source sent an invalid response: ${reason}`);
 
 export function parseResponse<Schema extends TSchema>(schema: Schema, text: string): Static<Schema> {
   const { value, damage } = inspectJson<unknown>(schema, text);
@@ -111,7 +111,7 @@ export class PveApi {
     if (!NeedTFA) return { Cookie: `PVEAuthCookie=${encodeURIComponent(ticket)}`, CSRFPreventionToken };
     this.rejection = new RyokanError(
       'failed',
-      msg`[pveSource.twoFactor] ${username} uses two-factor authentication. Enter the ID of an API token as the user name and its secret as the password, and add an SSH key.`,
+      msg`[pveSource.twoFactor] ${username} uses two-factor authentication. Enter the ID of an API token as the user name and its secret as the password, and add an SSH key`,
     );
     throw this.rejection;
   }
@@ -138,7 +138,7 @@ export class PveApi {
     if (response.status === 401) {
       this.rejection = new RyokanError(
         'failed',
-        msg`[pveSource.loginRejected] ${server} rejected the login of ${username}. Check the user name and password, and connect the source again.`,
+        msg`[pveSource.loginRejected] ${server} rejected the login of ${username}. Check the user name and password, and connect the source again`,
       );
       throw this.rejection;
     }
@@ -155,7 +155,7 @@ function connectionError(server: string, error: unknown): RyokanError {
   if (!/CERT|UNABLE_TO_VERIFY/.test(code)) return unreachableError(server, textOf(error));
   return new RyokanError(
     'failed',
-    msg`[pveSource.wrongCertificate] The certificate of ${server} is not the confirmed one. Check its fingerprint, and connect the source again.`,
+    msg`[pveSource.wrongCertificate] the certificate of ${server} is not the confirmed one. Check its fingerprint, and connect the source again`,
   );
 }
 

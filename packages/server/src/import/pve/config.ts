@@ -31,7 +31,7 @@ export async function readConfig(
 }
 
 export const missingError = (name: string): RyokanError =>
-  new RyokanError('not-found', msg`[pveSource.missing] '${name}' does not exist at the source.`);
+  new RyokanError('not-found', msg`[pveSource.missing] '${name}' does not exist at the source`);
 
 /** Splits a property string without a schema, so that an unknown option cannot hide a volume. The default key is ''. */
 export const splitOptions = (text: string): Map<string, string> =>

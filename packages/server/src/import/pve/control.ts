@@ -43,7 +43,7 @@ async function releaseFromHa(api: PveApi, guest: PveGuest): Promise<void> {
   if (await waitUntil(isReleased, { ...haWait, signal: api.signal })) return;
   throw new RyokanError(
     'failed',
-    msg`[pveSource.haBusy] The HA manager of the source still manages ${sid}. Check 'ha-manager status' there.`,
+    msg`[pveSource.haBusy] the HA manager of the source still manages ${sid}. Check 'ha-manager status' there`,
   );
 }
 
@@ -71,7 +71,7 @@ async function start(api: PveApi, id: string): Promise<void> {
   if (await waitUntil(isOn, { ...haWait, signal: api.signal })) return;
   throw new RyokanError(
     'failed',
-    msg`[pveSource.notStarted] Guest ${id} has not started at the source. Check its tasks there.`,
+    msg`[pveSource.notStarted] guest ${id} has not started at the source. Check its tasks there`,
   );
 }
 

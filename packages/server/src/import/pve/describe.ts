@@ -1,7 +1,7 @@
 /** Describes a guest of Proxmox VE for the plan. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type AnyText, asSentence, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { isUnprivileged } from '../../guests/lxc/ids.ts';
@@ -142,7 +142,9 @@ export function configNotes({ properties, pending, snapshots }: GuestConfigFile,
     add(
       'blocker',
       'lock',
-      msg`[pveSource.locked] The guest is locked at the source (${lock}). Wait for the task to finish, or unlock the guest there.`,
+      asSentence(
+        msg`[pveSource.locked] the guest is locked at the source (${lock}). Wait for the task to finish, or unlock the guest there`,
+      ),
     );
   const names = Object.keys(snapshots)
     .filter((name) => !/^ryokan[0-9a-f]{8}$/.test(name))

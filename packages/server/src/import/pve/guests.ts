@@ -70,7 +70,7 @@ export async function findGuest(api: PveApi, id: string): Promise<PveGuest> {
   if (guest) return guest;
   throw new RyokanError(
     'not-found',
-    msg`[pveSource.noGuest] Guest '${id}' does not exist at the source, or the user lacks VM.Audit on it.`,
+    msg`[pveSource.noGuest] guest '${id}' does not exist at the source, or the user lacks VM.Audit on it`,
   );
 }
 

@@ -184,7 +184,7 @@ export class ClusterReader {
       for await (const chunk of command.output.rest()) yield Buffer.from(chunk);
       const reason = (await command.finish().catch(explainDenial)).split('\n').find(isUnreadAttribute);
       if (reason && !volume.mounted)
-        throw new RyokanError('failed', msg`[pveSource.readFailed] Cannot read from the source: ${reason}`);
+        throw new RyokanError('failed', msg`[pveSource.readFailed] cannot read from the source: ${reason}`);
     } finally {
       await command.close();
     }
@@ -213,7 +213,7 @@ export class ClusterReader {
 }
 
 export const unreadableFileText = (path: string): Text =>
-  msg`[pveSource.unreadableFile] The container cannot read its file '${path}', so it cannot be copied. The file belongs to a user of the source host. Remove it there, or change its owner to a user of the container.`;
+  msg`[pveSource.unreadableFile] the container cannot read its file '${path}', so it cannot be copied. The file belongs to a user of the source host. Remove it there, or change its owner to a user of the container`;
 
 /** tar and rsync run as the container's root user. */
 function explainDenial(cause: unknown): never {

@@ -139,7 +139,7 @@ export function retirementControl(api: PveApi, reader: Pick<ClusterReader, 'setL
         if (lock !== undefined)
           throw new RyokanError(
             'failed',
-            msg`[pveSource.locked] The guest is locked at the source (${printable(String(lock))}). Wait for the task to finish, or unlock the guest there.`,
+            msg`[pveSource.locked] the guest is locked at the source (${printable(String(lock))}). Wait for the task to finish, or unlock the guest there`,
           );
         await save({ isLocked: true });
         await setLock(guest, retirementLock);

@@ -253,17 +253,17 @@ export class SshClient {
         .slice(-600) || `ssh (${code})`;
     // ssh reports its own errors with 255.
     if (code !== null && code !== 255)
-      return new RyokanError('failed', msg`[pveSource.readFailed] Cannot read from the source: ${reason}`);
+      return new RyokanError('failed', msg`[pveSource.readFailed] cannot read from the source: ${reason}`);
     if (stderr.includes('Host key verification failed'))
       return new RyokanError(
         'failed',
-        msg`[pveSource.wrongHostKey] The SSH host key of ${server}, or of the guest's node, is not the confirmed one. Check its fingerprint, and connect the source again.`,
+        msg`[pveSource.wrongHostKey] the SSH host key of ${server}, or of the guest's node, is not the confirmed one. Check its fingerprint, and connect the source again`,
       );
     if (!/Permission denied \(|Too many authentication failures/.test(stderr))
       return unreachableError(server, reason);
     this.rejection = new RyokanError(
       'failed',
-      msg`[pveSource.sshRejected] The SSH login as root was rejected (${reason}). Check the password or SSH key, and connect the source again.`,
+      msg`[pveSource.sshRejected] the SSH login as root was rejected (${reason}). Check the password or SSH key, and connect the source again`,
     );
     return this.rejection;
   }

@@ -20,7 +20,7 @@ const probeBytes = 32 * 1024 ** 2;
 
 const volidsOf = (config: ConfigProperties): string[] => volumesOf(config).map(({ volid }) => volid);
 
-export const noLiveViewText = msg`[pveSource.noLiveView] A rehearsal is possible only while this guest is off, because the source cannot provide a temporary snapshot of all its volumes.`;
+export const noLiveViewText = msg`[pveSource.noLiveView] a rehearsal is possible only while this guest is off, because the source cannot provide a temporary snapshot of all its volumes`;
 
 /** `facts` is in the order of `volumesOf`. */
 export async function canReadLive(
@@ -56,7 +56,7 @@ export async function openView(
   const inUseError = () =>
     new RyokanError(
       'state',
-      msg`[pveSource.inUse] Guest ${guest.id} was started or changed at the source, so its copy would be inconsistent. Resume the import to copy it again.`,
+      msg`[pveSource.inUse] guest ${guest.id} was started or changed at the source, so its copy would be inconsistent. Resume the import to copy it again`,
     );
   const history = async () => {
     if (snapshot) return snapshotHistory(snapshot, config);
@@ -67,7 +67,7 @@ export async function openView(
     if (power === 'unknown')
       throw new RyokanError(
         'unavailable',
-        msg`[pveSource.busy] Guest ${guest.id} is locked at the source, for example by a backup. The import continues afterward.`,
+        msg`[pveSource.busy] guest ${guest.id} is locked at the source, for example by a backup. The import continues afterward`,
       );
     return change;
   };
@@ -123,7 +123,7 @@ function changingView({ api, reader }: PveCluster, guest: PveGuest, config: Conf
     if (pid === undefined)
       throw new RyokanError(
         'unsupported',
-        msg`[pveSource.notRunning] Container ${guest.id} is no longer running at the source.`,
+        msg`[pveSource.notRunning] container ${guest.id} is no longer running at the source`,
       );
     const folder = posix.resolve('/', requireVolume(config, key).options.get('mp') ?? '').replace(/\/$/, '');
     yield* reader.readFiles({ ...address(key), mounted: { pid, folder } }, [], request);

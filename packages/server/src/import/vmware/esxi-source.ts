@@ -59,7 +59,7 @@ export const esxiSourceType: SourceType = {
     if (vsphere) return openEsxiSource(vsphere, signal);
     throw new RyokanError(
       'unsupported',
-      msg`[vmware.notEsxi] Storage '${storage}' does not have the type 'esxi'`,
+      msg`[vmware.notEsxi] storage '${storage}' does not have the type 'esxi'`,
     );
   },
   identify: async ({ server, port = 443 }, { signal }) => ({

@@ -20,7 +20,7 @@ export async function findEsxiVm(
   if (entry) return entry;
   throw new RyokanError(
     'not-found',
-    msg`[vmware.noSuchVm] The VM '${printable(wanted)}' does not exist on the VMware server`,
+    msg`[vmware.noSuchVm] the VM '${printable(wanted)}' does not exist on the VMware server`,
   );
 }
 

@@ -22,7 +22,7 @@ const entriesOf = (folder: string) =>
   readdir(folder, { withFileTypes: true }).catch((cause: unknown) => {
     throw new RyokanError(
       'state',
-      msg`[vmware.folderUnreadable] Cannot read the folder '${printable(folder)}' (${errorCode(cause)}). Check that it is mounted on this node, and that root may read it`,
+      msg`[vmware.folderUnreadable] cannot read the folder '${printable(folder)}' (${errorCode(cause)}). Check that it is mounted on this node, and that root may read it`,
       { cause },
     );
   });
@@ -79,7 +79,7 @@ export function openFolderSource(root: string, signal: AbortSignal): ImportSourc
       if (id.includes('\ufffd'))
         throw new RyokanError(
           'unsupported',
-          msg`[vmware.nameNotUtf8] The name '${printable(id)}' is not in UTF-8. Rename it, or mount the share with iocharset=utf8`,
+          msg`[vmware.nameNotUtf8] the name '${printable(id)}' is not in UTF-8. Rename it, or mount the share with iocharset=utf8`,
         );
       if (id.endsWith('/') && normalize(`/${id}`) === `/${id}`) await entriesOf(join(root, id));
       const vm = await load(id);

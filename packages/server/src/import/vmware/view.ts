@@ -13,7 +13,7 @@ function requireDisk({ disks }: VmwareVm, key: string): VmDisk {
   if (disk) return disk;
   throw new RyokanError(
     'not-found',
-    msg`[vmware.noSuchDisk] The VM no longer has a readable disk ${key}. Check the plan again`,
+    msg`[vmware.noSuchDisk] the VM no longer has a readable disk ${key}. Check the plan again`,
   );
 }
 
@@ -27,7 +27,7 @@ export function viewOf(
   if (isRunning && !live)
     throw new RyokanError(
       'state',
-      msg`[vmware.notOff] The VM is not shut down at the source. Shut it down and try again`,
+      msg`[vmware.notOff] the VM is not shut down at the source. Shut it down and try again`,
     );
   const pathOf = ({ layers }: VmDisk): string => {
     // A folder may not reveal that its VM runs, and a copy of a layer that changes afterward cannot be updated.
@@ -35,7 +35,7 @@ export function viewOf(
     if (layer) return layer.path;
     throw new RyokanError(
       'unsupported',
-      msg`[vmware.needsSnapshot] A running VM can only be read from a snapshot of all its disks. Take a snapshot in VMware, or shut the VM down`,
+      msg`[vmware.needsSnapshot] a running VM can only be read from a snapshot of all its disks. Take a snapshot in VMware, or shut the VM down`,
     );
   };
   for (const disk of vm.disks) pathOf(disk);

@@ -65,13 +65,13 @@ async function loadDisk(
   if (key === undefined)
     throw new RyokanError(
       'unsupported',
-      msg`[vmware.noSlot] No slot is left for the disk ${device}. Reduce the number of disks in VMware`,
+      msg`[vmware.noSlot] no slot is left for the disk ${device}. Reduce the number of disks in VMware`,
     );
   const path = resolveReference(files, vmxPath, fileName);
   if (isShared)
     throw new RyokanError(
       'unsupported',
-      msg`[vmware.sharedDisk] Other VMs can write to '${path}'. Turn off its sharing in VMware, or remove it from the VM`,
+      msg`[vmware.sharedDisk] other VMs can write to '${path}'. Turn off its sharing in VMware, or remove it from the VM`,
     );
   return { key, path, ...(await resolveChain(files, path)) };
 }

@@ -124,7 +124,7 @@ export function aptFailure(cause: ExecError): RyokanError {
   const reason = /^E: (.*)/m.exec(cause.stderr)?.[1] ?? cause.message;
   return new RyokanError(
     'failed',
-    msg`[imageBuild.aptFailed] The Debian packages for the image could not be fetched. Check that 'apt-get update' works on the node, and repeat the action. apt reports: ${reason}`,
+    msg`[imageBuild.aptFailed] the Debian packages for the image could not be fetched. Check that 'apt-get update' works on the node, and repeat the action. apt reports: ${reason}`,
     { cause },
   );
 }

@@ -73,7 +73,7 @@ export async function buildDebianCloudImage(work: string, context: BuildContext)
   if (!mirror)
     throw new RyokanError(
       'state',
-      msg`[imageBuild.noMirror] The apt sources of this node have no HTTP or HTTPS mirror of Debian. Add one, and repeat the action.`,
+      msg`[imageBuild.noMirror] the apt sources of this node have no HTTP or HTTPS mirror of Debian. Add one, and repeat the action`,
     );
   const proxy = (await aptProxy(mirror.main)) ?? context.proxy;
   const env = { ...buildEnv({ proxy }), ...(proxy === 'DIRECT' ? { http_proxy: '', https_proxy: '' } : {}) };

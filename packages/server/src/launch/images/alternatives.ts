@@ -19,7 +19,7 @@ export const withAlternatives =
         : msg`[launch.setMirror] ${proxy} or a mirror with 'ryokan image set ${id} --mirror URL'`;
     throw new RyokanError(
       cause.code,
-      msg`[launch.otherWays] Cannot download the image (${textOf(cause)}). Set ${setting}, upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', make one from the node's apt mirror with 'ryokan image build debian-13', or launch the built-in image 'tiny'.`,
+      msg`[launch.otherWays] cannot download the image (${textOf(cause)}). Set ${setting}, upload an image and run 'ryokan launch VOLUME-OR-FILE NAME', make one from the node's apt mirror with 'ryokan image build debian-13', or launch the built-in image 'tiny'`,
       { cause },
     );
   };

@@ -27,14 +27,14 @@ export async function planImageBuild(services: GuestServices, caller: Caller, re
   const image = cloudImage(services.store, request.image);
   if (!image || image.disable)
     throw new ParameterError({
-      image: msg`[imageBuild.disabled] '${request.image}' is disabled in the catalog. Enable it with 'ryokan image set ${request.image} --disable 0'.`,
+      image: msg`[imageBuild.disabled] '${request.image}' is disabled in the catalog. Enable it with 'ryokan image set ${request.image} --disable 0'`,
     });
   const folder = services.paths.run;
   const { bavail, bsize } = await statfs(folder);
   if (bavail * bsize < scratchBytes)
     throw new RyokanError(
       'state',
-      msg`[imageBuild.noSpace] The build needs ${readableSize(scratchBytes)} in ${folder}, but only ${readableSize(bavail * bsize)} are free. Free some space, and repeat the action.`,
+      msg`[imageBuild.noSpace] the build needs ${readableSize(scratchBytes)} in ${folder}, but only ${readableSize(bavail * bsize)} are free. Free some space, and repeat the action`,
     );
   return { image, storage };
 }

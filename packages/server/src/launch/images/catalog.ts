@@ -74,7 +74,7 @@ export async function setCloudImage(
   const key = change['signing-key'];
   if (key !== undefined && (!key.includes('BEGIN PGP PUBLIC KEY BLOCK') || key.includes('PRIVATE KEY')))
     throw new ParameterError({
-      'signing-key': msg`[launch.badKey] Specify the text of a public OpenPGP key, as 'gpg --export --armor' prints it.`,
+      'signing-key': msg`[launch.badKey] specify the text of a public OpenPGP key, as 'gpg --export --armor' prints it`,
     });
   const edit = (stored: ImageSettings = {}): ImageSettings => {
     const kept = Object.entries(stored).filter(([name]) => !deleted.includes(name));
@@ -92,7 +92,7 @@ function assertComplete(entry: ImageSettings, own: ImageSettings): void {
   if (own['signing-key'] !== undefined) required.push('signature');
   if ((own.signature ?? 'none') !== 'none') required.push('signing-key');
   const missing = required.filter((name) => entry[name] === undefined);
-  const text = msg`[launch.settingMissing] The catalog entry needs this setting.`;
+  const text = msg`[launch.settingMissing] the catalog entry needs this setting`;
   if (missing.length > 0) throw new ParameterError(Object.fromEntries(missing.map((name) => [name, text])));
 }
 
@@ -101,7 +101,7 @@ export async function removeCloudImage(store: ConfigStore, id: string, author: s
   if (!store.get(path))
     throw new RyokanError(
       'not-found',
-      msg`[launch.noOwnEntry] The catalog has no custom settings for '${id}'. To hide a built-in image, set 'disable'.`,
+      msg`[launch.noOwnEntry] the catalog has no custom settings for '${id}'. To hide a built-in image, set 'disable'`,
     );
   await store.commit([], [{ path, text: null }], { author });
 }

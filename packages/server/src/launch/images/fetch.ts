@@ -72,7 +72,7 @@ export class ImageFetcher {
       if (checksum) return { url: withoutPassword(url), checksum };
       throw new RyokanError(
         'not-found',
-        msg`[launch.notListed] ${url} does not list '${image.file}'. Correct the entry with 'ryokan image set'.`,
+        msg`[launch.notListed] ${url} does not list '${image.file}'. Correct the entry with 'ryokan image set'`,
       );
     });
   }
@@ -192,7 +192,7 @@ export class ImageFetcher {
       if (problem !== undefined)
         throw new RyokanError(
           'failed',
-          msg`[launch.badSignature] The signature of ${this.image.id} from ${source} is not valid (${problem}). If the publisher has a new key, set 'signing-key' with 'ryokan image set'.`,
+          msg`[launch.badSignature] the signature of ${this.image.id} from ${source} is not valid (${problem}). If the publisher has a new key, set 'signing-key' with 'ryokan image set'`,
         );
       this.task.log(msg`[launch.signatureValid] the signature is valid`);
       return text;
@@ -210,7 +210,7 @@ export class ImageFetcher {
         return;
       throw new RyokanError(
         'state',
-        msg`[launch.insecureChecksums] ${address} is not signed and could be altered in transit. Use HTTPS, or set 'checksum' or a signature with 'ryokan image set'.`,
+        msg`[launch.insecureChecksums] ${address} is not signed and could be altered in transit. Use HTTPS, or set 'checksum' or a signature with 'ryokan image set'`,
       );
     };
     return this.withScratchFile(async (target) => {

@@ -68,16 +68,16 @@ export async function pathOffer(caller: Caller, path: string, container: boolean
   if (!caller.isRoot)
     throw new RyokanError(
       'forbidden',
-      msg`[launch.pathNeedsRoot] Only root@pam can launch a file by its path. Upload the file, and launch the volume.`,
+      msg`[launch.pathNeedsRoot] only root@pam can launch a file by its path. Upload the file, and launch the volume`,
     );
   if (!(await stat(path).catch(() => undefined))?.isFile())
-    throw new ParameterError({ image: msg`[launch.noSuchFile] '${path}' is not a file on the node.` });
+    throw new ParameterError({ image: msg`[launch.noSuchFile] '${path}' is not a file on the node` });
   // The launch of a disk reports a file that cannot be read.
   if (!container && (await isImageArchive(path).catch(() => false))) return offerOf(path, true);
   // The path becomes a value in the property string of the disk.
   if (!container && path.includes(','))
     throw new ParameterError({
-      image: msg`[launch.commaInPath] The path '${path}' contains a comma. Rename it.`,
+      image: msg`[launch.commaInPath] the path '${path}' contains a comma. Rename it`,
     });
   return offerOf(path, container);
 }
@@ -91,13 +91,13 @@ export async function urlOffer(
   const { image: url, container = false } = request;
   if (!caller.can('/', ['Sys.Audit', 'Sys.Modify']))
     caller.authorize(`/nodes/${request.node}`, ['Sys.AccessNetwork']);
-  if (!URL.canParse(url)) throw new ParameterError({ image: msg`[launch.badUrl] This is not a valid URL.` });
+  if (!URL.canParse(url)) throw new ParameterError({ image: msg`[launch.badUrl] this is not a valid URL` });
   const content = container ? 'vztmpl' : 'import';
   const storages = await usableStorages(services, caller, content, 'Datastore.AllocateTemplate');
   if (storages.length === 0)
     throw new RyokanError(
       'state',
-      msg`[launch.noDownloadStorage] No active storage with the content '${content}' is available to you for the download. Ask an administrator for Datastore.AllocateTemplate on one.`,
+      msg`[launch.noDownloadStorage] no active storage with the content '${content}' is available to you for the download. Ask an administrator for Datastore.AllocateTemplate on one`,
     );
   const hash = createHash('sha256')
     .update(`${url} ${request.checksum?.toLowerCase()}`)

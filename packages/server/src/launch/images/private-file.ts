@@ -31,7 +31,7 @@ export async function withReadableSource(
   if (bytes > (await usableBytes(paths.root)))
     throw new RyokanError(
       'no-space',
-      msg`[launch.noSpaceForCopy] Only its owner can read '${location}', and ${paths.root} has no space for a copy. Change the owner of the file to root.`,
+      msg`[launch.noSpaceForCopy] only its owner can read '${location}', and ${paths.root} has no space for a copy. Change the owner of the file to root`,
     );
   const folder = ownStagingPath(downloads);
   await mkdir(folder, { recursive: true, mode: 0o700 });

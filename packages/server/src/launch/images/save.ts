@@ -55,7 +55,7 @@ export async function assertImageNameFree(
   );
   if (isTaken || /^\d+$/.test(name))
     throw new ParameterError({
-      name: msg`[launch.imageNameTaken] '${name}' is already the name of an image or a template, or is a number. Choose another name, or remove the earlier image.`,
+      name: msg`[launch.imageNameTaken] '${name}' is already the name of an image or a template, or is a number. Choose another name, or remove the earlier image`,
     });
 }
 

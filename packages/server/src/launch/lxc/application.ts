@@ -83,10 +83,10 @@ export function parseVolumes(texts: readonly string[] = []): PlannedVolume[] {
       number === undefined ? undefined : Number(number) / (unitsPerGiB[unit.toUpperCase()] ?? 1);
     if (!canMountAt(path) || sizeGiB === 0)
       throw new ParameterError({
-        volume: msg`[launch.badVolume] '${text}' is not a folder in the container with an optional size, such as /data:8G. To mount a folder of the node, add a mount point after the launch.`,
+        volume: msg`[launch.badVolume] '${text}' is not a folder in the container with an optional size, such as /data:8G. To mount a folder of the node, add a mount point after the launch`,
       });
     if (paths.has(path))
-      throw new ParameterError({ volume: msg`[launch.volumeTwice] The folder '${path}' is listed twice.` });
+      throw new ParameterError({ volume: msg`[launch.volumeTwice] the folder '${path}' is listed twice` });
     paths.add(path);
     return { path, sizeGiB };
   });
@@ -122,7 +122,7 @@ export async function inspectArchive(
     const byPath = new Map<string, PlannedVolume>();
     for (const volume of [...requested, ...declared.map((path) => ({ path, sizeGiB: undefined }))]) {
       const path = tree.realFolder(volume.path);
-      const problem = msg`[launch.volumeImpossible] No volume can be mounted at '${volume.path}' in this image.`;
+      const problem = msg`[launch.volumeImpossible] no volume can be mounted at '${volume.path}' in this image`;
       if (path !== undefined && canMountAt(path)) byPath.set(path, byPath.get(path) ?? { ...volume, path });
       else if (requested.includes(volume)) throw new ParameterError({ volume: problem });
       else task.log(problem);

@@ -22,7 +22,7 @@ export async function checkImage(
   if (source.reference === undefined)
     throw new RyokanError(
       'state',
-      msg`[launch.notFromRegistry] CT ${vmid} has no image from a registry, so there is nothing to check.`,
+      msg`[launch.notFromRegistry] CT ${vmid} has no image from a registry, so there is nothing to check`,
     );
   const reference = requireReference(source.reference);
   authorizeRegistryQuery(client.caller, node, reference);

@@ -33,7 +33,7 @@ export function assertSwitchesUsable(
   for (const name of usedSwitches(request)) {
     if (type !== 'lxc')
       throw new ParameterError({
-        [name]: msg`[launch.switchNeedsContainer] This option applies only to containers. Omit it, or launch a container with the option 'container'.`,
+        [name]: msg`[launch.switchNeedsContainer] this option applies only to containers. Omit it, or launch a container with the option 'container'`,
       });
     const isPrivileged =
       source.kind === 'template' && loadGuest(services, source.vmid).config.properties.unprivileged !== '1';
@@ -46,7 +46,7 @@ export function assertSwitchesUsable(
   if (missing !== undefined)
     throw new ParameterError({
       [missing === vpnDevice ? 'vpn' : 'device']:
-        msg`[launch.noSuchDevice] '${missing}' is not a device of this node. 'pct devices' lists its GPUs and USB devices.`,
+        msg`[launch.noSuchDevice] '${missing}' is not a device of this node. 'pct devices' lists its GPUs and USB devices`,
     });
 }
 

@@ -21,7 +21,7 @@ export async function assertNodeCanStart(
     if (!(cause instanceof RyokanError)) return;
     throw new RyokanError(
       'unsupported',
-      msg`[launch.nodeUnfit] This node cannot run such a VM from '${image}': ${textOf(cause)}. Choose another size, image or node.`,
+      msg`[launch.nodeUnfit] this node cannot run such a VM from '${image}': ${textOf(cause)}. Choose another size, image or node`,
       { cause },
     );
   }

@@ -111,7 +111,7 @@ async function testConnection({ section, credential }: StoredServer): Promise<vo
     if (cause instanceof RyokanError && cause.code === 'forbidden') throw cause;
     throw new RyokanError(
       'failed',
-      msg`[metrics.testFailed] The connection test of metric server '${section.id}' failed: ${textOf(cause)}. Check its address and protocol, or save it as disabled.`,
+      msg`[metrics.testFailed] the connection test of metric server '${section.id}' failed: ${textOf(cause)}. Check its address and protocol, or save it as disabled`,
       { cause },
     );
   }

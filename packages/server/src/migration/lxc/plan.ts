@@ -109,7 +109,7 @@ export const needsReplicationSeed = async (
 function assertMovable(file: GuestConfigFile, { volid }: GuestDisk, isReplica: boolean): void {
   if (!isReplica && lxcDriver.config.inSnapshot(file, volid))
     throw stateError(
-      msg`[migration.localSnapshots] Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0, or the replication job to the target node`,
+      msg`[migration.localSnapshots] disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0, or the replication job to the target node`,
     );
   const name = parseVolumeName(parseVolumeId(volid).name);
   if (name.kind === 'image' && name.isBase)

@@ -104,7 +104,7 @@ async function allocateTrees(
     if (!placedFormat)
       throw new RyokanError(
         'unsupported',
-        msg`[migration.noContainerFormat] Storage '${storage}' on node '${services.settings.node}' has no format that containers can use. Choose another target storage`,
+        msg`[migration.noContainerFormat] storage '${storage}' on node '${services.settings.node}' has no format that containers can use. Choose another target storage`,
       );
     const source = { volid, name: '', content: 'images', format, size, used: size } as const;
     const plan = {

@@ -56,7 +56,7 @@ export class Listener {
 
   /** The connections also end when the migration is complete, so QEMU gets time to report that. */
   private onMemoryLost(): void {
-    const reason = msg`[migration.memoryConnectionLost] The connection for the VM's memory was lost. Check the network between the nodes, and migrate again`;
+    const reason = msg`[migration.memoryConnectionLost] the connection for the VM's memory was lost. Check the network between the nodes, and migrate again`;
     setTimeout(() => this.lost.abort(new RyokanError('failed', reason)), completionGrace.ms()).unref();
   }
 

@@ -68,11 +68,11 @@ export async function planVmMigration(migration: ProposedMigration): Promise<VmM
 function assertMovable({ key, volid, kind, inSnapshot }: LocalVolume, running: boolean): void {
   if (kind === 'cdrom')
     throw stateError(
-      msg`[migration.localDisc] The disc '${volid}' in drive '${key}' exists only on this node. Eject it first`,
+      msg`[migration.localDisc] the disc '${volid}' in drive '${key}' exists only on this node. Eject it first`,
     );
   if (running && inSnapshot && kind !== 'memory')
     throw stateError(
-      msg`[migration.snapshotsRunning] Disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0 or the replication job to the target node, or shut the VM down`,
+      msg`[migration.snapshotsRunning] disk '${volid}' has snapshots and is excluded from replication. Remove its option replicate=0 or the replication job to the target node, or shut the VM down`,
     );
 }
 
@@ -124,7 +124,7 @@ async function streamOf(
   const [format] = await sendFormats(services, volume, withSnapshots ? { withSnapshots } : {});
   if (format) return format;
   throw stateError(
-    msg`[migration.snapshotsStay] Storage '${parseVolumeId(volid).storage}' cannot send '${volid}' with its snapshots. Delete the snapshots, or move the disk to a shared storage first`,
+    msg`[migration.snapshotsStay] storage '${parseVolumeId(volid).storage}' cannot send '${volid}' with its snapshots. Delete the snapshots, or move the disk to a shared storage first`,
   );
 }
 

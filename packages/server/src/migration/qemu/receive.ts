@@ -157,7 +157,7 @@ function assertEnoughMemory({ properties }: GuestConfigFile, vmid: number, node:
   if (wanted <= free) return;
   throw new RyokanError(
     'state',
-    msg`[migration.memory] Node '${node}' has only ${free} MiB of free memory, and VM ${vmid} needs ${wanted} MiB`,
+    msg`[migration.memory] node '${node}' has only ${free} MiB of free memory, and VM ${vmid} needs ${wanted} MiB`,
   );
 }
 

@@ -56,11 +56,11 @@ export class TunnelCommands {
     if (done)
       throw new RyokanError(
         'unavailable',
-        msg`[remote.tunnelClosed] The other cluster has closed the tunnel`,
+        msg`[remote.tunnelClosed] the other cluster has closed the tunnel`,
       );
     const { success, msg: reason, ...response } = JSON.parse(value) as TunnelValues;
     if (success) return response as T;
-    throw new RyokanError('failed', msg`[remote.commandFailed] The other cluster reports: ${String(reason)}`);
+    throw new RyokanError('failed', msg`[remote.commandFailed] the other cluster reports: ${String(reason)}`);
   }
 
   close(): void {

@@ -99,7 +99,7 @@ export class RemoteCluster {
     if (status === 200) return (JSON.parse(body.toString('utf8')) as { data: T }).data;
     throw new RyokanError(
       'failed',
-      msg`[remote.refused] The other cluster has refused: ${reasonOf(body) ?? reason}`,
+      msg`[remote.refused] the other cluster has refused: ${reasonOf(body) ?? reason}`,
     );
   }
 
@@ -120,7 +120,7 @@ export class RemoteCluster {
       socket.once('open', resolve);
       socket.once('error', (cause) =>
         reject(
-          new RyokanError('failed', msg`[remote.noTunnel] The tunnel could not be opened: ${cause.message}`),
+          new RyokanError('failed', msg`[remote.noTunnel] the tunnel could not be opened: ${cause.message}`),
         ),
       );
     });
@@ -151,7 +151,7 @@ async function addressOf(host: string, reach: EgressPolicy): Promise<string> {
   if (found) return found.address;
   throw new RyokanError(
     'forbidden',
-    msg`[remote.outOfReach] You are not allowed to connect this node to '${host}'`,
+    msg`[remote.outOfReach] you are not allowed to connect this node to '${host}'`,
   );
 }
 

@@ -48,8 +48,8 @@ export class RemoteHandover {
     const { services, driver, options } = this.context;
     const { vmid } = options;
     const problem = driver.lifecycle.isRunning(services.paths, vmid)
-      ? msg`[remote.unconfirmed] The target cluster did not confirm that the VM runs there: ${textOf(cause)}. VM ${vmid} remains paused and locked. If it runs in the target cluster, stop it here. Otherwise, unlock and resume it`
-      : msg`[remote.unconfirmedStopped] The target cluster did not confirm that it has the guest: ${textOf(cause)}. ${driver.label} ${vmid} remains stopped and locked. When the task in the target cluster has ended, use the guest there if it exists. Otherwise, unlock it here`;
+      ? msg`[remote.unconfirmed] the target cluster did not confirm that the VM runs there: ${textOf(cause)}. VM ${vmid} remains paused and locked. If it runs in the target cluster, stop it here. Otherwise, unlock and resume it`
+      : msg`[remote.unconfirmedStopped] the target cluster did not confirm that it has the guest: ${textOf(cause)}. ${driver.label} ${vmid} remains stopped and locked. When the task in the target cluster has ended, use the guest there if it exists. Otherwise, unlock it here`;
     return new RyokanError('failed', problem, { cause });
   }
 }

@@ -35,6 +35,6 @@ export function acceptUid(store: ConfigStore, { uid, 'allow-new-uid': allowsNew 
   if (vmid === undefined || allowsNew) return uid;
   throw new RyokanError(
     'state',
-    msg`[remote.uidTaken] Guest ${vmid} in the target cluster already has the uid '${uid}'. To migrate the guest with a new uid, pass --allow-new-uid 1`,
+    msg`[remote.uidTaken] guest ${vmid} in the target cluster already has the uid '${uid}'. To migrate the guest with a new uid, pass --allow-new-uid 1`,
   );
 }

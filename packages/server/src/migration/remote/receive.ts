@@ -38,7 +38,7 @@ export async function receiveFromCluster(
     }
     task.signal.throwIfAborted();
     if (!tunnel.hasArrived)
-      throw new RyokanError('failed', msg`[remote.incomplete] The guest was not received completely`);
+      throw new RyokanError('failed', msg`[remote.incomplete] the guest was not received completely`);
     task.keep();
   } finally {
     server.close();

@@ -202,7 +202,7 @@ test('adopts a free uid on the target, and replaces a taken one only with allow-
     await tunnel.handle('config', { conf: 'memory: 64\n' });
     return currentIdentity(store, vmid)?.uid;
   };
-  await expect(receive(200, { uid, 'allow-new-uid': 0 })).rejects.toThrow('Guest 100 in the target cluster');
+  await expect(receive(200, { uid, 'allow-new-uid': 0 })).rejects.toThrow('guest 100 in the target cluster');
   expect(await receive(201, { uid, 'allow-new-uid': 1 })).toMatch(new RegExp(`^(?!${uid})\\w+$`));
   expect(await receive(202, { uid: 'b'.repeat(20) })).toBe('b'.repeat(20));
   await expect(receive(203, { uid: 'a,ctime=1' })).rejects.toThrow("'uid' is invalid");

@@ -53,13 +53,13 @@ export function assertRemotelyMigratable(
   const snapshots = Object.keys(guest.config.snapshots);
   if (remove && snapshots.length > 0)
     throw refuse(
-      msg`[remote.snapshotsLost] Snapshots are not transferred to another cluster, and --delete would destroy them: ${snapshots.join(', ')}. Delete the snapshots first, or migrate without --delete`,
+      msg`[remote.snapshotsLost] snapshots are not transferred to another cluster, and --delete would destroy them: ${snapshots.join(', ')}. Delete the snapshots first, or migrate without --delete`,
     );
   const strategy = migrationStrategies[driver.type].remote;
   const hostPaths = strategy.hostPaths(guest.config);
   if (hostPaths.length > 0)
     throw refuse(
-      msg`[remote.hostPaths] Devices, files and directories of the node are not transferred, and their paths may name other data in the target cluster: ${hostPaths.join(', ')}. Detach them, or set shared=1 if the target has the same content there`,
+      msg`[remote.hostPaths] devices, files and directories of the node are not transferred, and their paths may name other data in the target cluster: ${hostPaths.join(', ')}. Detach them, or set shared=1 if the target has the same content there`,
     );
   if (!guest.isRunning() || restartWithin !== undefined) return;
   // A guest type without live migration would be shut down, which `online` does not allow.

@@ -26,7 +26,7 @@ export function splitAddresses(text: string): AddressPart[] {
   if (parts.length > 1 && parts.some((part) => part.kind === 'ipset')) {
     throw new RyokanError(
       'parameter',
-      msg`[firewall.setNotAlone] '${text}': an IP set cannot be combined with other addresses. Add them to the IP set.`,
+      msg`[firewall.setNotAlone] '${text}': an IP set cannot be combined with other addresses. Add them to the IP set`,
     );
   }
   return parts;
@@ -40,7 +40,7 @@ function parsePart(text: string): AddressPart {
   if (name === undefined) {
     throw new RyokanError(
       'parameter',
-      msg`[firewall.badAddress] '${text}' is not an address, network, address range, alias or IP set (+NAME).`,
+      msg`[firewall.badAddress] '${text}' is not an address, network, address range, alias or IP set (+NAME)`,
     );
   }
   return { kind: isSet ? 'ipset' : 'alias', scope: scope as Scope | undefined, name };
@@ -52,7 +52,7 @@ export function parseSetAddress(text: string): AddressPart {
   if (part.kind === 'ipset' || (text.includes('-') && part.kind === 'range')) {
     throw new RyokanError(
       'parameter',
-      msg`[firewall.badMember] '${text}' cannot be added to an IP set. Specify an address, a network or an alias.`,
+      msg`[firewall.badMember] '${text}' cannot be added to an IP set. Specify an address, a network or an alias`,
     );
   }
   return part;

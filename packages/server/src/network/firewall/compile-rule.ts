@@ -178,7 +178,7 @@ function protocolMatch(
   const protocol = protocolNumber(part.proto);
   if (protocol === undefined)
     throw invalid(
-      msg`[firewall.unknownProtocol] unknown protocol '${part.proto}'. Specify a known name or the protocol number.`,
+      msg`[firewall.unknownProtocol] unknown protocol '${part.proto}'. Specify a known name or the protocol number`,
     );
   const family = icmpFamily(part.proto);
   const match = `meta l4proto ${protocol}`;

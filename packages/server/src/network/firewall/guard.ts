@@ -225,7 +225,7 @@ async function load(host: FirewallHost, force: boolean): Promise<FirewallState> 
     await saveState(paths, { problems: [], failure: reason || messageOf(cause), features, loadedAt });
     throw new RyokanError(
       'failed',
-      msg`[firewall.notApplied] The firewall rules could not be applied. The previous rules stay in effect: ${reason ?? ''}`,
+      msg`[firewall.notApplied] the firewall rules could not be applied. The previous rules stay in effect: ${reason ?? ''}`,
       {
         cause,
       },

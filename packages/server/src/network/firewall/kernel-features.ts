@@ -52,7 +52,7 @@ export async function prepareMarks(): Promise<void> {
     if (!existsSync(file)) {
       throw new RyokanError(
         'unsupported',
-        msg`[firewall.noConnectionTracking] The kernel cannot track connections of guests. It needs the module nf_conntrack_bridge or br_netfilter.`,
+        msg`[firewall.noConnectionTracking] the kernel cannot track connections of guests. It needs the module nf_conntrack_bridge or br_netfilter`,
       );
     }
     if (readFileSync(file, 'utf8').trim() !== '1') writeFileSync(file, '1');

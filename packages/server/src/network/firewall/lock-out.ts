@@ -26,13 +26,13 @@ export function assertNoLockout(cluster: FirewallDocument, node: FirewallNode, r
   if (source.family === 6 && isNodeEnabled(cluster, node.document) && !allowsNeighborDiscovery(cluster, node))
     throw new RyokanError(
       'state',
-      msg`[firewall.lockOutNdp] This change would lock you out: without NDP, the node cannot be reached from ${remote} over IPv6. Allow the macro NeighborDiscovery first, or make the change on the command line of the node.`,
+      msg`[firewall.lockOutNdp] this change would lock you out: without NDP, the node cannot be reached from ${remote} over IPv6. Allow the macro NeighborDiscovery first, or make the change on the command line of the node`,
       { context: { remote } },
     );
   if (admits(cluster, node, source)) return;
   throw new RyokanError(
     'state',
-    msg`[firewall.lockOut] This change would lock you out: the node would refuse connections from ${remote} to port ${node.apiPort}. Add your network to the IP set 'management' first, or make the change on the command line of the node.`,
+    msg`[firewall.lockOut] this change would lock you out: the node would refuse connections from ${remote} to port ${node.apiPort}. Add your network to the IP set 'management' first, or make the change on the command line of the node`,
     { context: { remote, port: node.apiPort } },
   );
 }

@@ -114,11 +114,11 @@ export function formatRule(rule: Rule): string {
 export function ruleProblems(rule: Rule): Record<string, AnyText> {
   const problems: Record<string, AnyText> = {};
   if (rule.iface !== undefined && !/^[A-Za-z][\w.:-]{0,19}$/.test(rule.iface)) {
-    problems.iface = msg`[firewall.badInterface] '${rule.iface}' is not a valid name of a network interface.`;
+    problems.iface = msg`[firewall.badInterface] '${rule.iface}' is not a valid name of a network interface`;
   }
   if (rule.type === 'group') {
     if (rule.macro !== undefined)
-      problems.macro = msg`[firewall.groupWithMacro] A rule that inserts a security group cannot have a macro.`;
+      problems.macro = msg`[firewall.groupWithMacro] a rule that inserts a security group cannot have a macro`;
     return problems;
   }
   if (!verdicts.some((verdict) => verdict === rule.action)) {
@@ -140,7 +140,7 @@ export function ruleProblems(rule: Rule): Record<string, AnyText> {
 function portProblems(rule: Rule, problems: Record<string, AnyText>): void {
   const protocol = rule.proto === undefined ? undefined : protocolNumber(rule.proto);
   if (rule.proto !== undefined && protocol === undefined) {
-    problems.proto = msg`[firewall.unknownProtocol] unknown protocol '${rule.proto}'. Specify a known name or the protocol number.`;
+    problems.proto = msg`[firewall.unknownProtocol] unknown protocol '${rule.proto}'. Specify a known name or the protocol number`;
     return;
   }
   for (const field of ['dport', 'sport'] as const) {
@@ -160,7 +160,7 @@ function portProblems(rule: Rule, problems: Record<string, AnyText>): void {
   const icmp = icmpFamily(rule.proto);
   if (!icmp)
     problems['icmp-type'] =
-      msg`[firewall.icmpTypeNeedsProtocol] An ICMP type requires the protocol icmp or icmpv6.`;
+      msg`[firewall.icmpTypeNeedsProtocol] an ICMP type requires the protocol icmp or icmpv6`;
   else if (!icmpType(icmp, type))
     problems['icmp-type'] = msg`[firewall.unknownIcmpType] unknown ICMP type '${type}'`;
 }
@@ -203,7 +203,7 @@ function port(text: string): number {
   if (number === undefined || number > 65_535) {
     throw new RyokanError(
       'parameter',
-      msg`[firewall.badPort] '${text}' is not a valid port. Specify a number from 0 to 65535 or the name of a service in /etc/services.`,
+      msg`[firewall.badPort] '${text}' is not a valid port. Specify a number from 0 to 65535 or the name of a service in /etc/services`,
     );
   }
   return number;

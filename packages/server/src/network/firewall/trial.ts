@@ -170,7 +170,7 @@ function assertNotReverted(host: TrialHost): void {
   if (!existsSync(filesOf(folderOf(host)).reverted)) return;
   throw new RyokanError(
     'conflict',
-    msg`[firewall.changeReverted] The change was reverted, because the node could not be reached over a new connection with the new firewall rules.`,
+    msg`[firewall.changeReverted] the change was reverted, because the node could not be reached over a new connection with the new firewall rules`,
   );
 }
 

@@ -69,7 +69,7 @@ async function withNamespace<T>(work: (pid: number) => Promise<T>): Promise<T> {
     if (pid === undefined || !(await waitUntil(isReady, { intervalMs: 10, timeoutMs: 10_000 })))
       throw new RyokanError(
         'failed',
-        msg`[network.noProbeNamespace] The network namespace for the probe could not be created.`,
+        msg`[network.noProbeNamespace] the network namespace for the probe could not be created`,
       );
     return await work(pid);
   } finally {

@@ -94,7 +94,7 @@ export function changeInterface(
   const type = definitionsIn(file).find((definition) => definition.iface === iface)?.type ?? 'eth';
   if (fields.type !== undefined && fields.type !== type)
     throw new ParameterError({
-      type: msg`[network.otherType] '${iface}' is of type ${type}, which cannot be changed. Remove it and create it again.`,
+      type: msg`[network.otherType] '${iface}' is of type ${type}, which cannot be changed. Remove it and create it again`,
     });
   setFields(file, iface, type, { ...cleared(removed), ...definedFields(fields) });
   if (type === 'OVSBridge') definePorts(file, iface);

@@ -18,13 +18,13 @@ export function readOnlyReason(): Text | undefined {
   const other = otherManager();
   // A draft means that the migration to ifupdown2 has started.
   if (other !== undefined && !existsSync(draftPath()))
-    return msg`[network.otherManager] The network of this node is managed by ${other}, so it is read-only here. Change it there, or migrate to ifupdown2.`;
+    return msg`[network.otherManager] the network of this node is managed by ${other}, so it is read-only here. Change it there, or migrate to ifupdown2`;
   if (!existsSync(interfacesPath()))
-    return msg`[network.noInterfacesFile] This node has no file /etc/network/interfaces, so its network is read-only here.`;
+    return msg`[network.noInterfacesFile] this node has no file /etc/network/interfaces, so its network is read-only here`;
   if (!hasProgram('ifreload'))
-    return msg`[network.noIfupdown2] The package ifupdown2 is not installed, so the network of this node is read-only here. To change it, run 'apt install ifupdown2' on the node.`;
+    return msg`[network.noIfupdown2] the package ifupdown2 is not installed, so the network of this node is read-only here. To change it, run 'apt install ifupdown2' on the node`;
   if (ifupdown2Setting('use_daemon') === 'yes')
-    return msg`[network.ifupdown2Daemon] ifupdown2 runs as a daemon, which cannot apply a configuration on trial, so the network is read-only. Set use_daemon=no in /etc/network/ifupdown2/ifupdown2.conf.`;
+    return msg`[network.ifupdown2Daemon] ifupdown2 runs as a daemon, which cannot apply a configuration on trial, so the network is read-only. Set use_daemon=no in /etc/network/ifupdown2/ifupdown2.conf`;
   return undefined;
 }
 

@@ -108,7 +108,7 @@ export function readWebCertificate(pki: string): WebCertificate | undefined {
   } catch (cause) {
     throw new RyokanError(
       'state',
-      msg`[certificate.damaged] The custom certificate in ${join(pki, webCertificateName)} is damaged. Upload or order it again with the force option, or remove it`,
+      msg`[certificate.damaged] the custom certificate in ${join(pki, webCertificateName)} is damaged. Upload or order it again with the force option, or remove it`,
       { cause },
     );
   }
@@ -155,7 +155,7 @@ export function assertReplaceable(pki: string, force: boolean | undefined): void
   if (force || readUsableWebCertificate(pki) === undefined) return;
   throw new RyokanError(
     'exists',
-    msg`[certificate.exists] The node already has a custom certificate. Use the force option to replace it`,
+    msg`[certificate.exists] the node already has a custom certificate. Use the force option to replace it`,
   );
 }
 

@@ -54,7 +54,7 @@ export const removeMute = (
   changeMutes(store, author, (mutes) => {
     const mute = mutes.get(id);
     if (!mute || !isVisible(mute))
-      throw new RyokanError('not-found', msg`[health.notMuted] The finding '${id}' is not muted`);
+      throw new RyokanError('not-found', msg`[health.notMuted] the finding '${id}' is not muted`);
     mutes.delete(id);
   });
 

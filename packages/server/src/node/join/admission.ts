@@ -84,12 +84,12 @@ export async function admit(
   if (!address || !authority || !publicKey || (!fingerprint && !witness))
     throw new RyokanError(
       'unsupported',
-      msg`[cluster.foreignNode] Only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
+      msg`[cluster.foreignNode] only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
     );
   if (!witness && (params.apiversion ?? 0) < applicantApiVersion && anyGuestHasUid(store))
     throw new RyokanError(
       'unsupported',
-      msg`[cluster.applicantTooOld] Node '${name}' runs an older version that cannot start the guests of this cluster. Upgrade it, then join again`,
+      msg`[cluster.applicantTooOld] node '${name}' runs an older version that cannot start the guests of this cluster. Upgrade it, then join again`,
     );
   // Do not wait for the other members to apply the removal. That way they restart only once, for both the
   // removal and the new node.
@@ -100,7 +100,7 @@ export async function admit(
       if (await nodeResponds(member))
         throw new RyokanError(
           'state',
-          msg`[cluster.replacesLiveNode] Node '${name}' is still running at ${member.address}, so it was not replaced. Give the new node another name, or power the old one off first`,
+          msg`[cluster.replacesLiveNode] node '${name}' is still running at ${member.address}, so it was not replaced. Give the new node another name, or power the old one off first`,
         );
       assertRemovalSparesGuests(store, name, liveness);
       if (guestsOfNode(store, name).length > 0)

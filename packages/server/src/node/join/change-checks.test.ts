@@ -29,7 +29,7 @@ test('reports an etcd port that is in use before anything changes', async () => 
   const port = typeof address === 'object' && address ? address.port : 0;
   const found = await checkLink('127.0.0.1', '0.0.0.0', [port]);
   expect(found.state).toBe('error');
-  expect(() => assertChecksPassed([found])).toThrow(`Nothing was changed. Address: port ${port}`);
+  expect(() => assertChecksPassed([found])).toThrow(`nothing was changed. Address: port ${port}`);
   await new Promise((resolve) => server.close(resolve));
   expect((await checkLink('127.0.0.1', '0.0.0.0', [port])).state).toBe('ok');
 });

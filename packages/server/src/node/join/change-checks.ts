@@ -44,7 +44,7 @@ type Parts = Pick<Services, 'membership' | 'settings' | 'paths' | 'store' | 'sto
 export function assertChecksPassed(checks: readonly Check[]): void {
   const failed = checks.filter(({ state }) => state === 'error').map(({ text }) => text);
   if (failed.length > 0)
-    throw new RyokanError('state', msg`[preflight.blocked] Nothing was changed. ${joinMessages(failed)}`);
+    throw new RyokanError('state', msg`[preflight.blocked] nothing was changed. ${joinMessages(failed)}`);
 }
 
 export async function checkClusterCreation(
@@ -180,7 +180,7 @@ export function assertRemovalSparesGuests(
   if (vmids.length === 0) return;
   throw new RyokanError(
     'state',
-    msg`[cluster.removalStopsGuests] Node '${node}' was not removed, because it is running and would stop these HA guests without a shutdown: ${vmids.join(', ')}. Migrate them first, or run 'pvecm leave' on that node to take it out together with its guests`,
+    msg`[cluster.removalStopsGuests] node '${node}' was not removed, because it is running and would stop these HA guests without a shutdown: ${vmids.join(', ')}. Migrate them first, or run 'pvecm leave' on that node to take it out together with its guests`,
   );
 }
 

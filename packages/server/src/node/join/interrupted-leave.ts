@@ -54,6 +54,6 @@ async function settleLeave(services: Services, args: UndoArgs, context: UndoCont
   if (isMarked())
     throw new TemporaryError(
       'state',
-      msg`[cluster.leaveUndecided] It is not known yet whether the cluster has removed this node`,
+      msg`[cluster.leaveUndecided] it is not known yet whether the cluster has removed this node`,
     );
 }

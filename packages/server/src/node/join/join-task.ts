@@ -131,12 +131,12 @@ function assertResolved(blockers: readonly Text[], plan: JoinPlan, resolve: bool
   if (blockers.length > 0)
     throw new RyokanError(
       'state',
-      msg`[join.blocked] This node cannot join yet, and nothing was changed. ${joinMessages(blockers)}`,
+      msg`[join.blocked] this node cannot join yet, and nothing was changed. ${joinMessages(blockers)}`,
     );
   if (plan.conflicts.length > 0 && !resolve)
     throw new RyokanError(
       'conflict',
-      msg`[join.conflicts] The configurations of this node and the cluster conflict, and nothing was changed. ${joinMessages(plan.conflicts)}. To join with these changes, add '--resolve 1'`,
+      msg`[join.conflicts] the configurations of this node and the cluster conflict, and nothing was changed. ${joinMessages(plan.conflicts)}. To join with these changes, add '--resolve 1'`,
     );
 }
 
@@ -190,7 +190,7 @@ function assertPlanHolds(parts: Omit<PlanParts, 'isRunning'>, planned: Renames):
   if (conflictsOf(renames) === conflictsOf(planned) && ![...planned.vmids.values()].some(isTaken)) return;
   throw new RyokanError(
     'conflict',
-    msg`[join.planOutdated] The guests or storages of this node and the cluster conflict in a way that the checks did not show. Join again. If the cluster runs an older release, upgrade it first`,
+    msg`[join.planOutdated] the guests or storages of this node and the cluster conflict in a way that the checks did not show. Join again. If the cluster runs an older release, upgrade it first`,
   );
 }
 

@@ -106,7 +106,7 @@ async function assertGuardedGuestsStopped({ store, paths }: Services): Promise<v
   await abandonFrozenGuests(paths);
   throw new RyokanError(
     'state',
-    msg`[cluster.leaveWhileGuarded] The other nodes may be about to start these highly available guests, which still run here: ${running.join(', ')}. Without a quorum, this node stops them within seconds. Try again when they have stopped`,
+    msg`[cluster.leaveWhileGuarded] the other nodes may be about to start these highly available guests, which still run here: ${running.join(', ')}. Without a quorum, this node stops them within seconds. Try again when they have stopped`,
   );
 }
 

@@ -17,7 +17,7 @@ export function storageSecretWrites(
     if (own.list(`nodes/${node}/`).some(({ text }) => encryptedDisk.test(text)))
       throw new RyokanError(
         'conflict',
-        msg`[join.diskKeyTaken] The cluster has another disk encryption key for VMID ${vmid}. Clone the guest to a VMID that the cluster has never used, remove the original, and join again`,
+        msg`[join.diskKeyTaken] the cluster has another disk encryption key for VMID ${vmid}. Clone the guest to a VMID that the cluster has never used, remove the original, and join again`,
       );
   }
   const known = new Set(storagesOf(cluster).map(({ storage }) => storage));

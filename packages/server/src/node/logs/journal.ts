@@ -126,8 +126,8 @@ async function runJournalctl(
     if (isDone) return;
     if (!(cause instanceof ExecError)) throw cause;
     const text = stop.signal.aborted
-      ? msg`[logs.tooSlow] Reading the system log took too long. Select a shorter time range or a unit`
-      : msg`[logs.unreadable] Failed to read the system log: ${cause.message}`;
+      ? msg`[logs.tooSlow] reading the system log took too long. Select a shorter time range or a unit`
+      : msg`[logs.unreadable] failed to read the system log: ${cause.message}`;
     throw new RyokanError('failed', text, { cause });
   } finally {
     clearTimeout(timer);

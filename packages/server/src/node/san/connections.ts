@@ -70,7 +70,7 @@ export async function assertCanDisconnect({
   if (!found || !isSamePortal || (subsysnqn ?? found.target) !== found.target)
     throw new RyokanError(
       'not-found',
-      msg`[san.noController] The controller '${controller}' does not exist, or belongs to another connection.`,
+      msg`[san.noController] the controller '${controller}' does not exist, or belongs to another connection`,
     );
   for (const lun of readSanDevices()) {
     const others = lun.paths.filter(({ connection }) => connection !== controller);

@@ -29,7 +29,7 @@ export async function growStorage(services: Services, storage: string, client: S
   if (own.length === 0)
     throw new RyokanError(
       'state',
-      msg`[san.notOnLun] Storage '${storage}' is not a volume group on a whole LUN of this node.`,
+      msg`[san.notOnLun] storage '${storage}' is not a volume group on a whole LUN of this node`,
     );
   for (const { wwid, size, devpath } of own) {
     // A node with the old size could not start a guest whose disk lies in the new space.
@@ -37,7 +37,7 @@ export async function growStorage(services: Services, storage: string, client: S
     if (behind)
       throw new RyokanError(
         'state',
-        msg`[san.otherSize] Node '${behind.node}' does not see LUN ${wwid} with ${readableSize(size)}. Repair its paths first.`,
+        msg`[san.otherSize] node '${behind.node}' does not see LUN ${wwid} with ${readableSize(size)}. Repair its paths first`,
       );
     const host = driverHost({ store, paths, node: settings.node }, storage);
     await host.exclusive(`lvm-${vgname}`, () => lvm('pvresize', [devpath]));

@@ -33,22 +33,22 @@ function obstacleOf(lun: SanLun, consent: LunConsent): AnyText | undefined {
     'used-by-guest': vmid,
     'used-by-process': user,
   } = lun;
-  if (storage !== undefined) return msg`[san.usedByStorage] LUN ${wwid} belongs to storage '${storage}'.`;
+  if (storage !== undefined) return msg`[san.usedByStorage] LUN ${wwid} belongs to storage '${storage}'`;
   if (vmid !== undefined)
-    return msg`[disk.attached] ${wwid} is attached to guest ${vmid}. Detach it from the guest first.`;
+    return msg`[disk.attached] ${wwid} is attached to guest ${vmid}. Detach it from the guest first`;
   if (detail === unreadable)
-    return msg`[san.unreadable] LUN ${wwid} cannot be read. Check its paths and the array.`;
+    return msg`[san.unreadable] LUN ${wwid} cannot be read. Check its paths and the array`;
   if (keepsGroup(lun, consent)) return undefined;
   if (user !== undefined)
-    return msg`[san.inUse] LUN ${wwid} is in use: ${user}. Stop, unmount or deactivate that first.`;
+    return msg`[san.inUse] LUN ${wwid} is in use: ${user}. Stop, unmount or deactivate that first`;
   if (consent.erase !== undefined && consent.erase !== wwid)
-    return msg`[san.wrongConfirmation] The confirmation is not the WWID of LUN ${wwid}.`;
+    return msg`[san.wrongConfirmation] the confirmation is not the WWID of LUN ${wwid}`;
   if (lun.usage === 'unused' || consent.erase === wwid) return undefined;
   if (lun.vgname !== undefined)
-    return msg`[san.holdsGroup] LUN ${wwid} holds the volume group '${lun.vgname}'. If no other cluster uses it, give that name as 'vgname' to keep its data, or the WWID as 'erase' to destroy it.`;
+    return msg`[san.holdsGroup] LUN ${wwid} holds the volume group '${lun.vgname}'. If no other cluster uses it, give that name as 'vgname' to keep its data, or the WWID as 'erase' to destroy it`;
   return detail.includes('VMFS')
-    ? msg`[san.holdsVmfs] LUN ${wwid} is a VMware datastore (VMFS), and ESXi hosts may be running VMs from it. To destroy all of them, give the WWID as 'erase'.`
-    : msg`[san.holdsData] LUN ${wwid} is not empty (${detail}). To destroy its data, give the WWID as 'erase'.`;
+    ? msg`[san.holdsVmfs] LUN ${wwid} is a VMware datastore (VMFS), and ESXi hosts may be running VMs from it. To destroy all of them, give the WWID as 'erase'`
+    : msg`[san.holdsData] LUN ${wwid} is not empty (${detail}). To destroy its data, give the WWID as 'erase'`;
 }
 
 export function assertLunAvailable(lun: SanLun, consent: LunConsent): void {
@@ -64,7 +64,7 @@ export async function checkKeptGroup(group: string, lunCount: number, task: Task
   if (row?.vg_attr[2] === 'x')
     throw new RyokanError(
       'state',
-      msg`[san.groupExported] The volume group is exported. Run 'vgimport ${group}' on a host that is connected to it.`,
+      msg`[san.groupExported] the volume group is exported. Run 'vgimport ${group}' on a host that is connected to it`,
     );
   if (Number(row?.pv_count) > lunCount)
     task.warn(
@@ -77,7 +77,7 @@ export async function checkKeptGroup(group: string, lunCount: number, task: Task
 }
 
 export const absentError = (wwid: string) =>
-  new RyokanError('not-found', msg`[san.absent] This node does not see LUN ${wwid}.`);
+  new RyokanError('not-found', msg`[san.absent] this node does not see LUN ${wwid}`);
 
 /** Returns the LUN behind a path in /dev. */
 export function requireLunAt(path: string): SanDevice {

@@ -70,7 +70,7 @@ export async function discoverTargets({ portal = '', transport, target }: Reques
     errors[0] ??
     new RyokanError(
       'not-found',
-      msg`[san.noTarget] ${portal} offers this node no matching target. On the array, admit the initiator names that 'pvesm san status' shows.`,
+      msg`[san.noTarget] ${portal} offers this node no matching target. On the array, admit the initiator names that 'pvesm san status' shows`,
     )
   );
 }

@@ -72,15 +72,15 @@ export function checkSetup(services: Services, request: Request): void {
   const nodes = nodesOf(services, request);
   if (!nodes.includes(node) || !nodes.every((name) => nodeNamesOf(services).includes(name)))
     throw new ParameterError({
-      nodes: msg`[san.nodeList] List only nodes of the cluster, including '${node}'.`,
+      nodes: msg`[san.nodeList] list only nodes of the cluster, including '${node}'`,
     });
 }
 
 const groupExistsError = (name: string) =>
-  new RyokanError('exists', msg`[disk.groupExists] The volume group '${name}' already exists.`);
+  new RyokanError('exists', msg`[disk.groupExists] the volume group '${name}' already exists`);
 
 const chooseError = (parameter: string, choices: readonly string[]) =>
-  new RyokanError('parameter', msg`[san.choose] Set '${parameter}' to one of these: ${choices.join(', ')}`);
+  new RyokanError('parameter', msg`[san.choose] set '${parameter}' to one of these: ${choices.join(', ')}`);
 
 export async function setUpSan(services: Services, request: Request, client: SanClient, task: TaskContext) {
   checkSetup(services, request);
@@ -131,7 +131,7 @@ export async function setUpSan(services: Services, request: Request, client: San
       if (!luns.some((seen) => seen.wwid === wwid && seen.vgname === group))
         throw new RyokanError(
           'state',
-          msg`[san.groupNotSeen] Node '${node}' does not see the new volume group '${group}'. Check its LVM filter, then repeat the setup with that name as 'vgname'.`,
+          msg`[san.groupNotSeen] node '${node}' does not see the new volume group '${group}'. Check its LVM filter, then repeat the setup with that name as 'vgname'`,
         );
     const { content, 'snapshot-as-volume-chain': chain } = request;
     const values = {
@@ -186,7 +186,7 @@ function chooseLun(luns: readonly SanLun[], wwid: string | undefined): SanLun {
     );
   throw new RyokanError(
     'not-found',
-    msg`[san.noLuns] The array shows this node no LUN. Map one to all nodes.`,
+    msg`[san.noLuns] the array shows this node no LUN. Map one to all nodes`,
   );
 }
 
@@ -196,7 +196,7 @@ function assertUnambiguous({ wwid }: SanLun, { target }: Target): void {
   if (lun?.multipath === 'none' && lun.paths.some((path) => path.target !== target))
     throw new RyokanError(
       'state',
-      msg`[san.ambiguousWwid] Another target also has a LUN with the WWID ${wwid}. If it is the same disk, add the WWID to the multipath settings first. Otherwise, change its ID on the array.`,
+      msg`[san.ambiguousWwid] another target also has a LUN with the WWID ${wwid}. If it is the same disk, add the WWID to the multipath settings first. Otherwise, change its ID on the array`,
     );
 }
 
@@ -250,7 +250,7 @@ export async function checkNodes(
     if (['none', 'pending'].includes(lun.multipath))
       throw new RyokanError(
         'state',
-        msg`[san.noFailover] LUN ${wwid} has no multipath device, so it cannot switch to another path.`,
+        msg`[san.noFailover] LUN ${wwid} has no multipath device, so it cannot switch to another path`,
       );
     const groups = (await client.getOnce(node, scanLvm, { node })).filter(({ vg }) => vg === group);
     if (groups.length > (lun.vgname === group ? 1 : 0)) throw groupExistsError(group);

@@ -37,7 +37,7 @@ export function requireReservationPeers(services: Services, storage: string): st
   const provider = services.storage.configs().find((other) => base.startsWith(`${other.storage}:`));
   if (config.type !== 'lvm' || !isShared(config) || !['iscsi', 'nvmeof'].includes(provider?.type ?? ''))
     throw stateError(
-      msg`[san.reservationsNeedSan] Storage '${storage}' must be a shared LVM storage whose 'base' is an iSCSI LUN or an NVMe namespace.`,
+      msg`[san.reservationsNeedSan] storage '${storage}' must be a shared LVM storage whose 'base' is an iSCSI LUN or an NVMe namespace`,
     );
   const members = readMembers(services.store);
   const peers = nodeNamesOf(services).filter(
@@ -45,7 +45,7 @@ export function requireReservationPeers(services: Services, storage: string): st
   );
   if (!members || !everyNodeHas(members, 'san-reservations') || peers.length === 0)
     throw stateError(
-      msg`[san.reservationsNeedPeers] Storage '${storage}' must be available on a second node, and all nodes of the cluster must be upgraded.`,
+      msg`[san.reservationsNeedPeers] storage '${storage}' must be available on a second node, and all nodes of the cluster must be upgraded`,
     );
   return peers;
 }
@@ -93,22 +93,22 @@ async function requireTestableLun({ store }: Services, config: StorageConfig): P
     !lun.paths.every(({ isUsable, isStandby }) => isUsable || isStandby)
   )
     throw stateError(
-      msg`[san.reservationsNeedOneLun] Storage '${storage}' must be on a single LUN, and all of its paths must work.`,
+      msg`[san.reservationsNeedOneLun] storage '${storage}' must be on a single LUN, and all of its paths must work`,
     );
   if ((await openLogicalVolumes()).some((volume) => volume.startsWith(`${properties.vgname}/`)))
     throw stateError(
-      msg`[san.reservationsNeedIdleNode] The test locks this node out of storage '${storage}' for a moment. Run it on a node whose guests and tasks do not use the storage.`,
+      msg`[san.reservationsNeedIdleNode] the test locks this node out of storage '${storage}' for a moment. Run it on a node whose guests and tasks do not use the storage`,
     );
   // A node that is still withdrawing could release the reservation at any time.
   const [node] = [...readRegistrations(store)].find(([, { luns }]) => luns[lun.wwid]) ?? [];
   if (node !== undefined)
     throw stateError(
-      msg`[san.reservationsInUse] Node '${node}' is already registered with LUN ${lun.wwid}. To repeat the test, turn off '${reservationOption}' and wait until all nodes are online.`,
+      msg`[san.reservationsInUse] node '${node}' is already registered with LUN ${lun.wwid}. To repeat the test, turn off '${reservationOption}' and wait until all nodes are online`,
     );
   const foreign = (await path.keys()).filter((key) => !key.startsWith(keyPrefix));
   if (foreign.length > 0 || (await path.reservation()) === 'other')
     throw stateError(
-      msg`[san.foreignReservation] Another host has registered with LUN ${lun.wwid} or reserved it. Check it with 'sg_persist' or 'nvme resv-report', and remove that host's access first.`,
+      msg`[san.foreignReservation] another host has registered with LUN ${lun.wwid} or reserved it. Check it with 'sg_persist' or 'nvme resv-report', and remove that host's access first`,
     );
   return lun;
 }
@@ -125,7 +125,7 @@ async function waitForPeers(
   if (await waitUntil(() => missing().length === 0, { intervalMs: 200, timeoutMs, signal: task.signal }))
     return;
   throw stateError(
-    msg`[san.peersNotRegistered] These nodes have not registered with LUN ${lun.wwid}: ${missing().join(', ')}. Check that they are online, see the LUN, and have the package 'sg3-utils' for iSCSI or a host ID of their own for NVMe.`,
+    msg`[san.peersNotRegistered] these nodes have not registered with LUN ${lun.wwid}: ${missing().join(', ')}. Check that they are online, see the LUN, and have the package 'sg3-utils' for iSCSI or a host ID of their own for NVMe`,
   );
 }
 
@@ -144,7 +144,7 @@ async function testLockout(
       );
       if (failure !== undefined)
         throw stateError(
-          msg`[san.arrayFailed] The array has failed the test on /dev/${path.device}, so its guests keep resetting their node. Expected: ${expectation} (${failure})`,
+          msg`[san.arrayFailed] the array has failed the test on /dev/${path.device}, so its guests keep resetting their node. Expected: ${expectation} (${failure})`,
         );
     }
     task.log(expectation);

@@ -66,7 +66,7 @@ export class SdnAgent {
         if (isAppliedDamaged(services.paths.root))
           throw new RyokanError(
             'state',
-            msg`[sdnNode.stateDamaged] The SDN state of the node is damaged. It is rebuilt as soon as the node has a quorum.`,
+            msg`[sdnNode.stateDamaged] the SDN state of the node is damaged. It is rebuilt as soon as the node has a quorum`,
           );
         const applied = {
           ...readApplied(services.paths.root),

@@ -5,7 +5,15 @@
  */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { nodeSdnStep, nodeSdnTrial } from '@ryokan/api/methods/sdn/node-steps.ts';
-import { type AnyText, joinTexts, msg, textIn, textsIn } from '@ryokan/api/text.ts';
+import {
+  type AnyText,
+  capitalized,
+  joinSentences,
+  joinTexts,
+  msg,
+  textIn,
+  textsIn,
+} from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../cluster/quorum.ts';
 import { type ClusterClient, clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { NodeRefusal } from '../../cluster/rpc/node-refusal.ts';
@@ -52,7 +60,7 @@ export function assertClientStaysConnected(
   if (subnet && !subnetOfClient(readRunningOrPending(store), settings.node, remote))
     throw new RyokanError(
       'state',
-      msg`[sdnNode.locksOut] The subnet ${subnet.cidr} contains your address ${remote}, so you would lose access to the node. Choose another subnet.`,
+      msg`[sdnNode.locksOut] the subnet ${subnet.cidr} contains your address ${remote}, so you would lose access to the node. Choose another subnet`,
     );
 }
 
@@ -113,7 +121,7 @@ class ClusterApply {
         if (lacksSdn(error) && this.config.zones.some((zone) => isOnNode(zone, node)))
           throw new RyokanError(
             'state',
-            msg`[sdnNode.oldVersion] The version of Ryokan on node '${node}' does not support SDN. Update the node, or limit the zones to other nodes.`,
+            msg`[sdnNode.oldVersion] the version of Ryokan on node '${node}' does not support SDN. Update the node, or limit the zones to other nodes`,
           );
         this.warnings.push(catchesUp(node, textOf(error)));
       }
@@ -155,7 +163,7 @@ class ClusterApply {
       await Promise.all(changed.map((node) => this.revert(node, deadline + revertSeconds * 1000)));
       throw new RyokanError(
         'failed',
-        msg`[sdnNode.reverted] The SDN changes were reverted and are still pending. ${textOf(cause)}`,
+        msg`[sdnNode.reverted] the SDN changes were reverted and are still pending. ${capitalized(textOf(cause))}`,
         { cause },
       );
     }
@@ -163,12 +171,12 @@ class ClusterApply {
     if (failures.length > 0)
       throw new RyokanError(
         'failed',
-        msg`[sdnNode.incomplete] The SDN configuration is saved, but is not fully in effect. The nodes keep trying. ${joinTexts(failures, ' ')}`,
+        msg`[sdnNode.incomplete] the SDN configuration is saved, but is not fully in effect. The nodes keep trying. ${joinSentences(failures)}`,
       );
   }
 
   private async waitUntilReady(node: string, deadline: number, signal: AbortSignal): Promise<void> {
-    let reason: AnyText = msg`[sdnNode.slow] The node did not load the configuration in time.`;
+    let reason: AnyText = msg`[sdnNode.slow] the node did not load the configuration in time`;
     const isReady = async () => {
       const trial = await this.client
         .getOnce(node, nodeSdnTrial, { node, run: this.id })
@@ -200,7 +208,7 @@ class ClusterApply {
         { intervalMs: 1000, timeoutMs: commitSeconds * 1000 },
       );
       if (result.changed)
-        throw new RyokanError('state', msg`[network.alreadyReverted] The change has been reverted already.`);
+        throw new RyokanError('state', msg`[network.alreadyReverted] the change has been reverted already`);
       for (const text of textsIn(result, 'warnings')) this.task.warn(onNode(node, text));
       const outcome = this.changed.includes(node)
         ? msg`[sdnNode.applied] applied`
@@ -227,7 +235,12 @@ class ClusterApply {
     });
     if (end)
       this.task.log(
-        onNode(node, msg`[network.reverted] The network change was reverted: ${textIn(end, 'reason') ?? ''}`),
+        onNode(
+          node,
+          capitalized(
+            msg`[network.reverted] the network change was reverted: ${textIn(end, 'reason') ?? ''}`,
+          ),
+        ),
       );
     else
       this.task.warn(

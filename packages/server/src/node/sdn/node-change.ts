@@ -155,7 +155,7 @@ export function assertChangeApplicable(services: Services, { conflicts }: NodeCh
   if (otherManager())
     throw new RyokanError(
       'state',
-      msg`[sdnNode.migrationPending] Apply the pending migration to ifupdown2 first.`,
+      msg`[sdnNode.migrationPending] apply the pending migration to ifupdown2 first`,
     );
   if (conflicts.length > 0) throw new RyokanError('state', joinTexts(conflicts, ' '));
 }
@@ -212,7 +212,7 @@ export function sdnTrialProgress(services: Services, id: string): TrialProgress 
   if (lost.length > 0)
     return {
       state: 'loading',
-      reason: msg`[sdnNode.lostTargets] These addresses no longer respond: ${lost.join(', ')}`,
+      reason: msg`[sdnNode.lostTargets] these addresses no longer respond: ${lost.join(', ')}`,
     };
   return { state: trial.checkedAt === undefined ? 'loading' : 'ready' };
 }

@@ -1,7 +1,7 @@
 /** Creates, removes and applies private networks without touching the pending changes of other users. */
 import { isDeepStrictEqual } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { capitalized, msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { interfaces, routes } from '../../network/bridge.ts';
 import { readOnlyReason } from '../../network/host/manager.ts';
@@ -26,7 +26,7 @@ export function privateNetworkProblem(): Text | undefined {
   const reason = readOnlyReason();
   return (
     reason &&
-    msg`[sdnNode.needsIfupdown2] Private networks need a host network that ifupdown2 manages. The NAT bridge works without it. ${reason}`
+    msg`[sdnNode.needsIfupdown2] private networks need a host network that ifupdown2 manages. The NAT bridge works without it. ${capitalized(reason)}`
   );
 }
 

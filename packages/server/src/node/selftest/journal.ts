@@ -71,7 +71,7 @@ export class Journal {
     if (failures.length === 0) return;
     throw new RyokanError(
       'failed',
-      msg`[selftest.notRemoved] Some objects of ${this.marker} are left, and the node will try again to remove them: ${joinTexts(failures, '; ')}`,
+      msg`[selftest.notRemoved] some objects of ${this.marker} are left, and the node will try again to remove them: ${joinTexts(failures, '; ')}`,
     );
   }
 

@@ -29,7 +29,7 @@ export function assertNoSelftestRuns({ tasks }: Services): void {
   if (tasks.list({ source: 'active', typefilter: 'selftest' }).rows.length > 0)
     throw new RyokanError(
       'state',
-      msg`[selftest.alreadyRuns] A self-test is already running on this node. Wait for its task, or stop it`,
+      msg`[selftest.alreadyRuns] a self-test is already running on this node. Wait for its task, or stop it`,
     );
 }
 

@@ -80,19 +80,19 @@ function builtInState({ membership }: NodeParts, name: ServiceName, unit: UnitSt
 }
 
 const notInstalled = (name: ServiceName): AnyText =>
-  msg`[system.serviceMissing] The service '${name}' is not installed on this node`;
+  msg`[system.serviceMissing] the service '${name}' is not installed on this node`;
 
 function restartBlocker(name: ServiceName): AnyText | undefined {
   if (name === 'corosync')
     return msg`[system.clusterService] Ryokan starts and stops the cluster communication itself. 'pvecm status' shows its state`;
   if (!runsAsService())
-    return msg`[system.notService] This node does not run as a systemd service, so it cannot restart itself. Run 'ryokan down' and 'ryokan up'`;
+    return msg`[system.notService] this node does not run as a systemd service, so it cannot restart itself. Run 'ryokan down' and 'ryokan up'`;
   return undefined;
 }
 
 function builtInBlocker(parts: NodeParts, name: ServiceName, action: ServiceAction): AnyText | undefined {
   if (action === 'stop')
-    return msg`[system.essentialService] The service '${name}' is part of Ryokan and cannot be stopped separately. To stop the node, run 'ryokan down' on it`;
+    return msg`[system.essentialService] the service '${name}' is part of Ryokan and cannot be stopped separately. To stop the node, run 'ryokan down' on it`;
   const isRunning = name !== 'corosync' || parts.membership.members !== undefined;
   return action === 'restart' || !isRunning ? restartBlocker(name) : undefined;
 }

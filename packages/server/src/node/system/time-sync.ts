@@ -81,7 +81,7 @@ async function findTimeService(): Promise<(TimeService & { isActive: boolean }) 
 }
 
 const noTimeService = (): AnyText =>
-  msg`[system.noTimeService] Neither chrony nor systemd-timesyncd is installed on this node. Run 'apt install chrony'`;
+  msg`[system.noTimeService] neither chrony nor systemd-timesyncd is installed on this node. Run 'apt install chrony'`;
 
 export async function readTimeSync(paths: DataPaths): Promise<ResultOf<typeof nodeTimeSync>> {
   const [maxError, service] = await Promise.all([clockMaxErrorSeconds(), findTimeService()]);

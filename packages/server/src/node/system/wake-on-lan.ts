@@ -51,7 +51,7 @@ export async function wake({ mac, broadcastAddress, iface }: WakeRequest): Promi
     if (!(cause instanceof ExecError)) throw cause;
     throw new RyokanError(
       'failed',
-      msg`[system.wakeFailed] The wake-on-LAN packet could not be sent (${cause.stderr.trim()}). Check bind-interface and broadcast-address in the option wakeonlan of the sending node`,
+      msg`[system.wakeFailed] the wake-on-LAN packet could not be sent (${cause.stderr.trim()}). Check bind-interface and broadcast-address in the option wakeonlan of the sending node`,
       { cause },
     );
   }

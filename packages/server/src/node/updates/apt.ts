@@ -14,7 +14,7 @@ export function readOnlyReason(services: Pick<Services, 'paths' | 'settings'>): 
     assertOwnsMachine(services);
     return undefined;
   } catch {
-    return msg`[updates.sharesMachine] Node '${services.settings.node}' shares its machine with others (its data is not in the usual folder), so it does not manage packages. Use apt on the machine`;
+    return msg`[updates.sharesMachine] node '${services.settings.node}' shares its machine with others (its data is not in the usual folder), so it does not manage packages. Use apt on the machine`;
   }
 }
 

@@ -58,6 +58,6 @@ export function assertKernelsFit(
   if (space.freeBytes >= neededBytes) return;
   throw new RyokanError(
     'no-space',
-    msg`[updates.bootFull] Nothing was installed: ${shortage(space.freeBytes, neededBytes)}. ${cleanupRemedy}`,
+    msg`[updates.bootFull] nothing was installed: ${shortage(space.freeBytes, neededBytes)}. ${cleanupRemedy}`,
   );
 }

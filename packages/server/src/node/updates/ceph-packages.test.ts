@@ -13,5 +13,5 @@ it('expects the candidate, unless a version is already installed', () => {
 it('refuses to install another release than the requested one', () => {
   expect(requireRelease('19.2.3-1', 'squid')).toBe('19.2.3-1');
   expect(() => requireRelease('18.2.7+ds-1', 'squid')).toThrow("not the release 'squid'");
-  expect(() => requireRelease(undefined, undefined)).toThrow('No repository');
+  expect(() => requireRelease(undefined, undefined)).toThrow('no repository');
 });

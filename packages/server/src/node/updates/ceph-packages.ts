@@ -36,12 +36,12 @@ export function requireRelease(offered: string | undefined, wanted: string | und
   if (offered === undefined)
     throw new RyokanError(
       'state',
-      msg`[ceph.noPackages] No repository of this node has Ceph. Enable Debian's main repository`,
+      msg`[ceph.noPackages] no repository of this node has Ceph. Enable Debian's main repository`,
     );
   if (wanted === undefined || majorVersions[wanted] === Number.parseInt(offered, 10)) return offered;
   throw new RyokanError(
     'state',
-    msg`[ceph.otherRelease] This node has or would get Ceph ${offered}, which is not the release '${wanted}'. Add a repository for that release in /etc/apt/sources.list.d. An installed Ceph is upgraded with the node's updates`,
+    msg`[ceph.otherRelease] this node has or would get Ceph ${offered}, which is not the release '${wanted}'. Add a repository for that release in /etc/apt/sources.list.d. An installed Ceph is upgraded with the node's updates`,
   );
 }
 

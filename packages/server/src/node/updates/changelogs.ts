@@ -71,7 +71,7 @@ export async function installedChangelog(name: string): Promise<string> {
   if (!path)
     throw new RyokanError(
       'not-found',
-      msg`[updates.noChangelog] No changelog of the package '${name}' is installed`,
+      msg`[updates.noChangelog] no changelog of the package '${name}' is installed`,
     );
   return readMaybeCompressed(path);
 }
@@ -93,7 +93,7 @@ export async function downloadChangelog(
     const output = hideCredentials(messageOf(error));
     throw new RyokanError(
       'failed',
-      msg`[updates.changelogFailed] Failed to download the changelog of '${name}': ${output}`,
+      msg`[updates.changelogFailed] failed to download the changelog of '${name}': ${output}`,
     );
   }
 }

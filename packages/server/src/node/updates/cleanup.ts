@@ -65,7 +65,7 @@ export function cleanUp(
     if (digest !== undefined && digest !== plan.digest)
       throw new RyokanError(
         'conflict',
-        msg`[updates.kernelsChanged] The old kernels have changed since they were listed. Review them and try again`,
+        msg`[updates.kernelsChanged] the old kernels have changed since they were listed. Review them and try again`,
       );
     // The downloads go first, because dpkg needs free space to remove a package.
     if (downloads) {

@@ -102,7 +102,7 @@ export class AptHistory {
 const noTransaction = (time: number): RyokanError =>
   new RyokanError(
     'not-found',
-    msg`[updates.noTransaction] The logs of apt have no transaction that started at ${time}`,
+    msg`[updates.noTransaction] the logs of apt have no transaction that started at ${time}`,
   );
 
 function transactionOf(stanza: Stanza, time: number, index: number): Transaction {

@@ -45,7 +45,7 @@ const pidPath = (paths: DataPaths): string => join(paths.run, 'apt.pid');
 export const isInstalling = (paths: DataPaths): boolean => readPidFile(pidPath(paths)) !== undefined;
 
 export const stillInstalling = (node: string): Text =>
-  msg`[updates.alreadyInstalling] Node '${node}' is already installing updates. Wait until that has finished`;
+  msg`[updates.alreadyInstalling] node '${node}' is already installing updates. Wait until that has finished`;
 
 export function assertNotInstalling({ paths, settings }: AptServices): void {
   if (isInstalling(paths)) throw new RyokanError('locked', stillInstalling(settings.node));
@@ -55,12 +55,12 @@ export function assertNotInstalling({ paths, settings }: AptServices): void {
 export function removalRefusal(removals: readonly string[], isAllowed = false): Text | undefined {
   const essential = removals.filter((name) => essentialPackages.test(name));
   if (essential.length > 0)
-    return msg`[updates.removesEssential] The updates would remove packages that Ryokan needs: ${essential.join(', ')}. Check the repositories`;
+    return msg`[updates.removesEssential] the updates would remove packages that Ryokan needs: ${essential.join(', ')}. Check the repositories`;
   if (removals.length === 0 || isAllowed) return undefined;
-  return msg`[updates.removesPackages] The updates would remove these packages: ${removals.join(', ')}. To accept that, use the option allow-removals`;
+  return msg`[updates.removesPackages] the updates would remove these packages: ${removals.join(', ')}. To accept that, use the option allow-removals`;
 }
 
-export const updatesChanged = msg`[updates.changed] The available updates have changed since they were listed. Review them and try again`;
+export const updatesChanged = msg`[updates.changed] the available updates have changed since they were listed. Review them and try again`;
 
 function assertPlanUnchanged(plan: UpgradePlan, digest: string): void {
   const isEmpty = plan.updates.length + plan.removals.length === 0;
@@ -202,7 +202,7 @@ export function adviseOnReboot(task: Pick<TaskContext, 'log' | 'warn'>, machine?
 }
 
 export const brokenPackages = (names: readonly string[]): Text =>
-  msg`[updates.broken] The installation of these packages is incomplete: ${names.join(', ')}. Fix the cause shown in the log and install the updates again`;
+  msg`[updates.broken] the installation of these packages is incomplete: ${names.join(', ')}. Fix the cause shown in the log and install the updates again`;
 
 export const bootPartitionsOutdated = msg`[updates.bootPartitionsOutdated] The boot loader was not updated on every EFI system partition, so the node may not boot if a disk fails. Run 'ryokan-update-boot-partitions' to see why`;
 

@@ -108,7 +108,7 @@ export function refreshLists(
 }
 
 export const refreshFailure = (error: string) =>
-  msg`[updates.refreshFailed] Failed to refresh the package lists: ${error}`;
+  msg`[updates.refreshFailed] failed to refresh the package lists: ${error}`;
 
 /** Resolves to apt's error message if it fails. */
 async function runAptUpdate(

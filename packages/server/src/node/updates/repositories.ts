@@ -108,7 +108,7 @@ export class Repositories {
     if (!standard) {
       const handles = standardRepositories.map((candidate) => candidate.handle).join(', ');
       throw new ParameterError({
-        handle: msg`[updates.unknownHandle] Unknown repository. Use one of: ${handles}`,
+        handle: msg`[updates.unknownHandle] unknown repository. Use one of: ${handles}`,
       });
     }
     const files = this.readUnchanged(digest);
@@ -116,7 +116,7 @@ export class Repositories {
     if (!codename)
       throw new RyokanError(
         'unsupported',
-        msg`[updates.notDebian] The machine does not run a release of Debian. Edit the files in /etc/apt yourself`,
+        msg`[updates.notDebian] the machine does not run a release of Debian. Edit the files in /etc/apt yourself`,
       );
     const path = join(this.root, 'etc/apt/sources.list.d', `${handle}.sources`);
     const found = findStandard(files, standard, codename);
@@ -132,7 +132,7 @@ export class Repositories {
     if (!entry)
       throw new RyokanError(
         'not-found',
-        msg`[updates.noRepository] There is no repository at index ${index} of '${path}'`,
+        msg`[updates.noRepository] there is no repository at index ${index} of '${path}'`,
       );
     if (enabled) await this.writeChecked(path, entry.withEnabled(true));
     else if (enabled === false) await write(path, entry.withEnabled(false));
@@ -166,7 +166,7 @@ export class Repositories {
     if (added)
       throw new RyokanError(
         'state',
-        msg`[updates.sourcesRejected] The repository was not changed, because apt could not use it: ${added.reason}. Correct the file first`,
+        msg`[updates.sourcesRejected] the repository was not changed, because apt could not use it: ${added.reason}. Correct the file first`,
       );
     await write(path, text);
   }

@@ -51,8 +51,8 @@ const refusal = (code: string | undefined) =>
   new RyokanError(
     'state',
     code === 'UNKNOWN-UPS'
-      ? msg`[ups.unknownName] The NUT server has no UPS of this name. 'upsc -l' on the server lists the names.`
-      : msg`[ups.noData] The NUT server reports no state (${code ?? 'ups.status'}). Check its driver, its access list and the cable to the UPS.`,
+      ? msg`[ups.unknownName] the NUT server has no UPS of this name. 'upsc -l' on the server lists the names`
+      : msg`[ups.noData] the NUT server reports no state (${code ?? 'ups.status'}). Check its driver, its access list and the cable to the UPS`,
   );
 
 async function listVariables(source: string): Promise<string> {
@@ -60,7 +60,7 @@ async function listVariables(source: string): Promise<string> {
     /^([^@]+)@(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(source) ?? [];
   const socket = connect({ host: ipv6 ?? host, port: Number(port) }).setEncoding('utf8');
   const incomplete = () =>
-    new RyokanError('state', msg`[ups.noResponse] The NUT server sent no complete response.`);
+    new RyokanError('state', msg`[ups.noResponse] the NUT server sent no complete response`);
   const timer = setTimeout(() => socket.destroy(incomplete()), timeoutMs);
   try {
     socket.write(`LIST VAR ${name}\n`);

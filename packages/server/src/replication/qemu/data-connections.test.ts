@@ -62,14 +62,14 @@ test('rejects an increment whose data ends early, although its headers are compl
     Buffer.concat([recordHead({ disk: 0, offset: 0, length: 6, data: Buffer.alloc(6) }), endRecord()]),
   );
   await source.close();
-  await expect(receive()).rejects.toThrow('The stream ended');
+  await expect(receive()).rejects.toThrow('the stream ended');
 });
 
 test('interrupts a transfer that the other node does not accept', async () => {
   const { source } = await connectedEnds(1);
   await source.transfer('send', Buffer.alloc(1));
   const blocked = expect(source.transfer('send', Buffer.alloc(32 * 1024 ** 2))).rejects.toThrow(
-    'The stream ended',
+    'the stream ended',
   );
   await setTimeout(20);
   await source.close();

@@ -31,10 +31,10 @@ function inSnapshots(strategy: ReplicationStrategy, { snapshots }: GuestConfigFi
 }
 
 export const templateText = (vmid: number): Text =>
-  msg`[replication.template] Guest ${vmid} is a template and cannot be replicated. Templates never change: restore a backup of it on the other node`;
+  msg`[replication.template] guest ${vmid} is a template and cannot be replicated. Templates never change: restore a backup of it on the other node`;
 
 export const noVolumesText = (vmid: number): Text =>
-  msg`[replication.noVolumes] Guest ${vmid} has no disks on local storages that could be replicated`;
+  msg`[replication.noVolumes] guest ${vmid} has no disks on local storages that could be replicated`;
 
 function localVolumesOf(
   { storage }: GuestServices,

@@ -126,7 +126,7 @@ export class LostSegmentError extends RyokanError {
   constructor(volid: string) {
     super(
       'state',
-      msg`[replication.stagedLost] The staged changes in '${volid}' are missing or damaged, so the replica is incomplete. The next replication run repairs it`,
+      msg`[replication.stagedLost] the staged changes in '${volid}' are missing or damaged, so the replica is incomplete. The next replication run repairs it`,
     );
   }
 }

@@ -108,7 +108,7 @@ export class StorageStage {
     const needed = readableSize(Math.ceil(this.stagedBytes + furtherBytes));
     return new RyokanError(
       'no-space',
-      msg`[replication.storageFull] Storage '${storageId}' on node '${this.services.settings.node}' needs at least ${needed} of free space for the changes of VM ${vmid}. Free up space there`,
+      msg`[replication.storageFull] storage '${storageId}' on node '${this.services.settings.node}' needs at least ${needed} of free space for the changes of VM ${vmid}. Free up space there`,
     );
   }
 }

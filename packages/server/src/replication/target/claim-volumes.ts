@@ -64,7 +64,7 @@ export async function claimVolumes(
     else
       throw new RyokanError(
         'exists',
-        msg`[replication.foreignVolume] Volume '${volid}' already exists on node '${settings.node}' and is no copy of this guest. Remove or rename it there`,
+        msg`[replication.foreignVolume] volume '${volid}' already exists on node '${settings.node}' and is no copy of this guest. Remove or rename it there`,
       );
   }
   if (!known) return;

@@ -109,7 +109,7 @@ async function syncConfigWithReplica(
   if (broken)
     throw new RyokanError(
       'state',
-      msg`[replication.copyNotWhole] The copy of disk ${broken.key} of ${driver.label} ${vmid} is incomplete: its replication was interrupted. Migrate the guest back to the node that it was on, or restore it from a backup`,
+      msg`[replication.copyNotWhole] the copy of disk ${broken.key} of ${driver.label} ${vmid} is incomplete: its replication was interrupted. Migrate the guest back to the node that it was on, or restore it from a backup`,
     );
   const lost = lostSnapshots(driver, file, replica);
   const kept = snapshotsToKeep(services, file, replica);

@@ -68,7 +68,7 @@ export async function realPathWithoutBlocking(path: string): Promise<string> {
 function lookUp(path: string): Promise<string> {
   const timeout = deadline(foreignMountTimeoutMs, 'load').ms();
   return new Promise((resolve, reject) => {
-    const text = msg`[storage.mountSilent] The file system of '${path}' does not respond. Check its server.`;
+    const text = msg`[storage.mountSilent] the file system of '${path}' does not respond. Check its server`;
     const timer = setTimeout(() => reject(new RyokanError('state', text)), timeout);
     const onError = (error: unknown) => {
       const isMissing = error instanceof ExecError && error.stderr.endsWith('No such file or directory\n');

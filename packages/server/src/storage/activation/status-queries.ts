@@ -21,7 +21,7 @@ export class StatusQueries {
   query(storage: string): Promise<StorageStatus & { readonly shared: boolean }> {
     const timeoutError = new RyokanError(
       'state',
-      msg`[storage.noAnswer] Storage '${storage}' does not respond. Check its disks and its server.`,
+      msg`[storage.noAnswer] storage '${storage}' does not respond. Check its disks and its server`,
     );
     if (this.unresponsive.has(storage)) return Promise.reject(timeoutError);
     return new Promise((resolve, reject) => {

@@ -114,9 +114,9 @@ async function decryptBlob(
 export const missingKeyError = (cause?: unknown) =>
   new RyokanError(
     'unsupported',
-    msg`[backup.encrypted] The backup is encrypted with a key that the storage does not have. Set it with 'pvesm set STORAGE --encryption-key', then try again`,
+    msg`[backup.encrypted] the backup is encrypted with a key that the storage does not have. Set it with 'pvesm set STORAGE --encryption-key', then try again`,
     { cause },
   );
 
-const damagedText = msg`[backup.blobDamaged] A part of the backup is damaged. Restore another backup`;
+const damagedText = msg`[backup.blobDamaged] a part of the backup is damaged. Restore another backup`;
 const corruptBlobError = () => new DamageError(damagedText);

@@ -15,24 +15,24 @@ export class DamageError extends RyokanError {
 
 export const missingChunk = (digest: string): DamageError =>
   new DamageError(
-    msg`[backup.chunkMissing] The chunk '${digest}' of the datastore is missing. Restore another backup`,
+    msg`[backup.chunkMissing] the chunk '${digest}' of the datastore is missing. Restore another backup`,
   );
 
 export const corruptChunk = (digest: string): DamageError =>
   new DamageError(
-    msg`[backup.chunkDamaged] The chunk '${digest}' of the datastore is damaged. Restore another backup`,
+    msg`[backup.chunkDamaged] the chunk '${digest}' of the datastore is damaged. Restore another backup`,
   );
 
 export const vanishedChunk = (digest: string): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.chunkVanished] The chunk '${digest}' disappeared from the storage while this backup was using it. Run the backup again`,
+    msg`[backup.chunkVanished] the chunk '${digest}' disappeared from the storage while this backup was using it. Run the backup again`,
   );
 
 /** Names the file, because garbage collection cannot continue until the user removes its backup. */
 export const unusableIndex = (path: string): DamageError =>
   new DamageError(
-    msg`[backup.indexBlocksCollection] The index '${path}' is damaged, so it is unknown which chunks are in use. Remove that backup`,
+    msg`[backup.indexBlocksCollection] the index '${path}' is damaged, so it is unknown which chunks are in use. Remove that backup`,
   );
 
 /** Directory of a datastore with one entry per chunk that a verification found corrupt or missing. */

@@ -241,4 +241,4 @@ function bodyOf(file: Buffer, magic: Buffer): Buffer {
 }
 
 const corruptIndexError = () =>
-  new DamageError(msg`[backup.indexDamaged] The backup's index is damaged. Restore another backup`);
+  new DamageError(msg`[backup.indexDamaged] the backup's index is damaged. Restore another backup`);

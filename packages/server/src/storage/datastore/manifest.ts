@@ -127,7 +127,7 @@ export async function openManifest(blob: Buffer, keys: DatastoreKeys): Promise<O
   const key = fingerprint === keys.key?.fingerprint ? keys.key : keys.findKey?.(fingerprint);
   if (!key || isSignedWith(key)) return { manifest, key };
   throw new DamageError(
-    msg`[backup.signature] The list of the backup's files does not match its signature. Restore another backup`,
+    msg`[backup.signature] the list of the backup's files does not match its signature. Restore another backup`,
   );
 }
 
@@ -178,10 +178,10 @@ export async function readBlob(
 
 const missingFile = (filename: string) =>
   new DamageError(
-    msg`[backup.indexMissing] The backup is damaged: '${filename}' is missing. Restore another backup`,
+    msg`[backup.indexMissing] the backup is damaged: '${filename}' is missing. Restore another backup`,
   );
 
 const mismatchedFile = (filename: string) =>
   new DamageError(
-    msg`[backup.fileMismatch] The backup is damaged: '${filename}' does not match the manifest. Restore another backup`,
+    msg`[backup.fileMismatch] the backup is damaged: '${filename}' does not match the manifest. Restore another backup`,
   );

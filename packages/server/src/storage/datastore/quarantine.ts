@@ -54,6 +54,6 @@ export async function assertNoChunkLost(store: QuarantineRecords, indexes: reado
   if (digest === undefined) return;
   throw new RyokanError(
     'failed',
-    msg`[backup.chunkQuarantined] A verification found the chunk '${digest}' damaged while this backup was using it. Run the backup again`,
+    msg`[backup.chunkQuarantined] a verification found the chunk '${digest}' damaged while this backup was using it. Run the backup again`,
   );
 }

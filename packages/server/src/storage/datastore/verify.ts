@@ -93,7 +93,7 @@ function readFailure(filename: string, cause: unknown): RyokanError {
   if (cause instanceof RyokanError && cause.code === 'unsupported') return cause;
   return new RyokanError(
     'failed',
-    msg`[backup.verifyUnreadable] The backup could not be verified because reading '${filename}' failed: ${textOf(cause)}. Nothing was changed. Check the storage, then verify the backup again`,
+    msg`[backup.verifyUnreadable] the backup could not be verified because reading '${filename}' failed: ${textOf(cause)}. Nothing was changed. Check the storage, then verify the backup again`,
     { cause },
   );
 }

@@ -126,7 +126,7 @@ export class DiskInUseError extends RyokanError {
   ) {
     super(
       'state',
-      msg`[storage.diskHasUser] '${volid}' was kept, because it is in use by ${user}. Stop that guest or program first.`,
+      msg`[storage.diskHasUser] '${volid}' was kept, because it is in use by ${user}. Stop that guest or program first`,
     );
   }
 }
@@ -153,7 +153,7 @@ export async function assertLongIdle(storages: Storages, volid: string): Promise
   if (isRecentWrite(lastWrite))
     throw new RyokanError(
       'state',
-      msg`[storage.diskWrittenRecently] '${volid}' was kept, because it was written at ${readableTime(lastWrite)}, so a guest on another host may be using it. Check that host, and try again after ${recentSeconds / 60} minutes without writes.`,
+      msg`[storage.diskWrittenRecently] '${volid}' was kept, because it was written at ${readableTime(lastWrite)}, so a guest on another host may be using it. Check that host, and try again after ${recentSeconds / 60} minutes without writes`,
     );
 }
 

@@ -62,7 +62,7 @@ export class StagedVolumes {
     if (record)
       throw new RyokanError(
         'state',
-        msg`[replication.stagedVolume] Volume '${volid}' holds changes for the replica of job '${record.job}'. It is removed when the job has run or is deleted`,
+        msg`[replication.stagedVolume] volume '${volid}' holds changes for the replica of job '${record.job}'. It is removed when the job has run or is deleted`,
       );
   }
 

@@ -47,7 +47,7 @@ export const isAttached = ({ key = '', isClone }: VolumeUser): boolean =>
 export const volumeInUseError = (volid: string, user: VolumeUser): RyokanError =>
   new RyokanError(
     'state',
-    msg`[storage.volumeInUse] volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first.`,
+    msg`[storage.volumeInUse] volume '${volid}' is used by guest ${user.vmid} as '${user.key ?? '?'}'. Detach it there first`,
   );
 
 export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>

@@ -43,7 +43,7 @@ export async function ensureVolumeGroupOnLun(
   if ((await readContents(device, size)).includes('data'))
     throw new RyokanError(
       'state',
-      msg`[san.unknownData] The LUN '${base}' holds data of an unknown kind. To erase it, use 'pvesm san setup' with --erase.`,
+      msg`[san.unknownData] the LUN '${base}' holds data of an unknown kind. To erase it, use 'pvesm san setup' with --erase`,
     );
   if (skipInDryRun(`creates volume group '${group}' on '${base}'`)) return;
   if (device.startsWith('/dev/dm-')) return createGroupOnMultipath(device, base, group);
@@ -55,7 +55,7 @@ export function assertOffersNoImages({ storage, properties }: StorageConfig): vo
   if (properties.content === 'none') return;
   throw new RyokanError(
     'state',
-    msg`[san.offersImages] Storage '${storage}' offers the LUNs of this target as guest disks. Set its content to 'none' first.`,
+    msg`[san.offersImages] storage '${storage}' offers the LUNs of this target as guest disks. Set its content to 'none' first`,
   );
 }
 
@@ -65,7 +65,7 @@ async function createGroupOnMultipath(device: string, base: string, group: strin
   if (found !== '')
     throw new RyokanError(
       'state',
-      msg`[disk.notEmpty] ${device} (${base}) is not empty: ${found}. Wipe it first.`,
+      msg`[disk.notEmpty] ${device} (${base}) is not empty: ${found}. Wipe it first`,
     );
   await lvm('vgcreate', [group, device]);
 }

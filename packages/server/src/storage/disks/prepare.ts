@@ -37,7 +37,7 @@ export function diskUndos(table: UndoTable): void {
     // After a reboot, the name may belong to another disk. The user may also have put the disk to use since.
     if (interrupted)
       throw new UndoSkipped(
-        msg`[disk.notCleared] The setup of ${device} was interrupted. Check the disk, and wipe it if necessary.`,
+        msg`[disk.notCleared] the setup of ${device} was interrupted. Check the disk, and wipe it if necessary`,
       );
     await clearDisk(device);
   });
@@ -109,12 +109,12 @@ const roundUp = (size: number, unit: number): number => Math.ceil(size / unit) *
 
 export async function assertVolumeGroupNameUnused(name: string): Promise<void> {
   if ((await lvmReport('vgs', ['vg_name'])).some((row) => row.vg_name === name))
-    throw new RyokanError('exists', msg`[disk.groupExists] The volume group '${name}' already exists.`);
+    throw new RyokanError('exists', msg`[disk.groupExists] the volume group '${name}' already exists`);
   // vgcreate would refuse the name too, but only after the disk was erased.
   if (existsSync(`/dev/${name}`))
     throw new RyokanError(
       'exists',
-      msg`[disk.groupNameInDev] A volume group cannot be named like /dev/${name}. Choose another name.`,
+      msg`[disk.groupNameInDev] a volume group cannot be named like /dev/${name}. Choose another name`,
     );
 }
 
@@ -160,18 +160,18 @@ export function poolLayout({ raidlevel, devices, draid }: PoolRequest): string[]
   if (new Set(devices).size < count || count < minDisks) {
     throw new RyokanError(
       'parameter',
-      msg`[disk.tooFew] ${raidlevel} needs at least ${minDisks} different disks.`,
+      msg`[disk.tooFew] ${raidlevel} needs at least ${minDisks} different disks`,
     );
   }
   if (raidlevel === 'single') {
     if (count === 1) return [...devices];
-    throw new RyokanError('parameter', msg`[disk.onlyOne] A pool without redundancy is created on one disk.`);
+    throw new RyokanError('parameter', msg`[disk.onlyOne] a pool without redundancy is created on one disk`);
   }
   if (raidlevel === 'raid10') {
     if (count % 2 === 0) {
       return devices.flatMap((device, index) => (index % 2 === 0 ? ['mirror', device] : [device]));
     }
-    throw new RyokanError('parameter', msg`[disk.evenNumber] raid10 needs an even number of disks.`);
+    throw new RyokanError('parameter', msg`[disk.evenNumber] raid10 needs an even number of disks`);
   }
   const value = (key: string) => new RegExp(`${key}=(\\d+)`).exec(draid ?? '')?.[1];
   const data = value('data');
@@ -187,7 +187,7 @@ export async function createDirectory(
   const disk = await requireEmptyDisk(device);
   const path = join('/mnt/pve', name);
   if ((await readMountUnits()).some((unit) => unit.path === path) || (await isMounted(path))) {
-    throw new RyokanError('exists', msg`[disk.folderInUse] Something is already mounted at ${path}.`);
+    throw new RyokanError('exists', msg`[disk.folderInUse] something is already mounted at ${path}`);
   }
   const part = disk.parent ? device : await addPartition(device);
   if (!disk.parent) task.undo(clearUndo, { device });
@@ -220,5 +220,5 @@ async function addPartition(device: string): Promise<string> {
   await waitForUdev();
   const part = (await readDisks()).find(({ parent }) => parent === device);
   if (part) return part.path;
-  throw new RyokanError('failed', msg`[disk.noPartition] The new partition of ${device} did not appear.`);
+  throw new RyokanError('failed', msg`[disk.noPartition] the new partition of ${device} did not appear`);
 }

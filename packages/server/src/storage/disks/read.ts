@@ -121,7 +121,7 @@ export async function stableDiskPath(path: string, folder = '/dev/disk/by-id'): 
  */
 export function requireIdle(disks: readonly Disk[], path: string): Disk {
   const disk = disks.find((candidate) => candidate.path === path);
-  if (!disk) throw new RyokanError('not-found', msg`[disk.missing] The node has no disk '${path}'.`);
+  if (!disk) throw new RyokanError('not-found', msg`[disk.missing] the node has no disk '${path}'`);
   if (isBusy(disk)) {
     throw new RyokanError(
       'state',
@@ -137,7 +137,7 @@ export async function requireIdleDisk(path: string): Promise<Disk> {
   if (await isHeldExclusively(path)) {
     throw new RyokanError(
       'state',
-      msg`[disk.held] ${path} (${diskLabel(disk)}) is held by the kernel or a program, for example as part of a btrfs file system or by a mount in a container. Release it first.`,
+      msg`[disk.held] ${path} (${diskLabel(disk)}) is held by the kernel or a program, for example as part of a btrfs file system or by a mount in a container. Release it first`,
     );
   }
   return disk;
@@ -168,7 +168,7 @@ export async function requireEmptyDisk(path: string): Promise<Disk> {
   if (used === undefined) return disk;
   throw new RyokanError(
     'state',
-    msg`[disk.notEmpty] ${path} (${diskLabel(disk)}) is not empty: ${used}. Wipe it first.`,
+    msg`[disk.notEmpty] ${path} (${diskLabel(disk)}) is not empty: ${used}. Wipe it first`,
   );
 }
 

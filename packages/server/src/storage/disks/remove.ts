@@ -20,7 +20,7 @@ import { poolMembers, readBlockDevices } from './read.ts';
 export async function removeDirectory(name: string, task: Pick<TaskContext, 'log'>): Promise<string[]> {
   const path = join('/mnt/pve', name);
   const unit = (await readMountUnits()).find((candidate) => candidate.path === path);
-  if (!unit) throw new RyokanError('not-found', msg`[disk.noDirectory] There is no mount unit for ${path}.`);
+  if (!unit) throw new RyokanError('not-found', msg`[disk.noDirectory] there is no mount unit for ${path}`);
   const mount = (await readMounts()).findLast(({ point }) => point === path);
   const disks = withWholeDisks(await devicesOf(mount), await readBlockDevices());
   if (hasSystemd()) await run('systemctl', ['disable', '--now', mountUnitName(path)]);
@@ -42,7 +42,7 @@ export async function removeVolumeGroup(name: string, task: Pick<TaskContext, 'l
     const names = volumes.map((row) => row.lv_name).join(', ');
     throw new RyokanError(
       'state',
-      msg`[disk.groupNotEmpty] The volume group '${name}' still has logical volumes: ${names}`,
+      msg`[disk.groupNotEmpty] the volume group '${name}' still has logical volumes: ${names}`,
     );
   }
   const disks = await disksOfGroup(name);
@@ -60,14 +60,14 @@ export async function removeThinPool(
   if (!rows.some((row) => row.lv_name === name && row.lv_attr.startsWith('t'))) {
     throw new RyokanError(
       'not-found',
-      msg`[storage.noThinPool] The volume group '${group}' has no thin pool '${name}'.`,
+      msg`[storage.noThinPool] the volume group '${group}' has no thin pool '${name}'`,
     );
   }
   const inside = rows.filter((row) => row.pool_lv === name).map((row) => row.lv_name);
   if (inside.length > 0) {
     throw new RyokanError(
       'state',
-      msg`[disk.poolNotEmpty] The thin pool '${group}/${name}' still has volumes: ${inside.join(', ')}`,
+      msg`[disk.poolNotEmpty] the thin pool '${group}/${name}' still has volumes: ${inside.join(', ')}`,
     );
   }
   await lvm('lvremove', ['--yes', `${group}/${name}`]);

@@ -113,7 +113,7 @@ export function createSiteDriver({ storage, properties }: StorageConfig, host: D
     if (found?.type === 'ryokan') return found;
     throw new RyokanError(
       'state',
-      msg`[site.notPaired] This site is not paired with a main site '${site}'. Pair it with 'ryokan site pair'`,
+      msg`[site.notPaired] this site is not paired with a main site '${site}'. Pair it with 'ryokan site pair'`,
     );
   };
   const client = new SiteClient(site, link, { keepAlive: true, timeout: idleConnectionMs });
@@ -214,7 +214,7 @@ class BackupOnlyDriver implements StorageDriver {
   private refuse(): never {
     throw new RyokanError(
       'unsupported',
-      msg`[storage.onlyBackupsHere] Storage '${this.storage}' can hold only backups`,
+      msg`[storage.onlyBackupsHere] storage '${this.storage}' can hold only backups`,
     );
   }
 }

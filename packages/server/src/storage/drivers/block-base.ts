@@ -238,7 +238,7 @@ class FlatDriver implements StorageDriver {
     if (this.backend.path) return this.backend.path(file);
     throw new RyokanError(
       'unsupported',
-      msg`[storage.noLocalPath] Volumes of a storage of type '${this.type}' have no path on the node.`,
+      msg`[storage.noLocalPath] volumes of a storage of type '${this.type}' have no path on the node`,
     );
   }
 
@@ -286,7 +286,7 @@ class FlatDriver implements StorageDriver {
     if (await this.snapshots.hasBaseSnapshot?.(file)) {
       throw new RyokanError(
         'state',
-        msg`[storage.oldBaseSnapshot] '${name}' still has the snapshot '__base__' of an earlier template, so its clones would get old data. Remove that snapshot with the tools of the storage first.`,
+        msg`[storage.oldBaseSnapshot] '${name}' still has the snapshot '__base__' of an earlier template, so its clones would get old data. Remove that snapshot with the tools of the storage first`,
       );
     }
     const base = file.replace(/^vm-/, 'base-').replace(/^subvol-/, 'basevol-');
@@ -421,7 +421,7 @@ class FlatDriver implements StorageDriver {
 
   private async assertNoSnapshots(name: string, file: string): Promise<void> {
     if (!this.backend.snapshots || (await this.snapshots.list(file)).length === 0) return;
-    throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first.`);
+    throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first`);
   }
 
   private get snapshots(): FlatSnapshots {
@@ -481,7 +481,7 @@ const taken = (name: string): RyokanError =>
 const filesUnsupportedError = (content: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[storage.noFileContent] Files cannot be stored as content type '${content}'.`,
+    msg`[storage.noFileContent] files cannot be stored as content type '${content}'`,
   );
 
 /**

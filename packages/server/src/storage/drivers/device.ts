@@ -19,7 +19,7 @@ export async function grantDeviceToGuestUser(path: string): Promise<void> {
   ) {
     throw new RyokanError(
       'state',
-      msg`[storage.noDevice] The device ${path} did not appear. Check 'dmesg' and 'systemctl status systemd-udevd'.`,
+      msg`[storage.noDevice] the device ${path} did not appear. Check 'dmesg' and 'systemctl status systemd-udevd'`,
     );
   }
   const user = findUser(guestUser);

@@ -46,7 +46,7 @@ export function createEsxiDriver({ storage, properties }: StorageConfig, host: D
   const refuse = (): never => {
     throw new RyokanError(
       'unsupported',
-      msg`[vmware.onlyImport] Storage '${storage}' can only be used to import VMs`,
+      msg`[vmware.onlyImport] storage '${storage}' can only be used to import VMs`,
     );
   };
   const reject = async () => refuse();

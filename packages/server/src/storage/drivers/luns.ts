@@ -108,7 +108,7 @@ class LunDriver implements StorageDriver {
     if (this.backend.path) return this.backend.path(file);
     throw new RyokanError(
       'unsupported',
-      msg`[storage.noLocalPath] Volumes of a storage of type '${this.type}' have no path on the node.`,
+      msg`[storage.noLocalPath] volumes of a storage of type '${this.type}' have no path on the node`,
     );
   }
 

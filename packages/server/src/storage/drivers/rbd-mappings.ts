@@ -68,7 +68,7 @@ export class KernelMappings {
     if (!mapping) {
       throw new RyokanError(
         'state',
-        msg`[storage.noDevice] The device ${this.path(name)} did not appear. Check 'dmesg' and 'systemctl status systemd-udevd'.`,
+        msg`[storage.noDevice] the device ${this.path(name)} did not appear. Check 'dmesg' and 'systemctl status systemd-udevd'`,
       );
     }
     if (isRecordable(mapping) && (await readlink(link).catch(() => '')) !== mapping.device)

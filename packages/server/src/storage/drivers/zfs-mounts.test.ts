@@ -124,7 +124,7 @@ it('refuses a container volume that is mounted elsewhere or hidden by another mo
   const driver = await activeDriver();
   await set(`mounted-${volume}`);
   await mkdir(join(folder, dataset), { recursive: true });
-  await expect(driver.prepare?.(volume)).rejects.toThrow(/Another mount hides/);
+  await expect(driver.prepare?.(volume)).rejects.toThrow(/another mount hides/);
   await set(`mountpoint-${volume}`, join(folder, 'elsewhere'));
   await expect(driver.prepare?.(volume)).rejects.toThrow(/has the mount point/);
 });

@@ -59,7 +59,7 @@ export class PoolImport {
       if ((await this.importedGuid()) !== undefined) return;
       const error = new RyokanError(
         'state',
-        msg`[storage.poolImport] The ZFS pool '${this.pool}' cannot be imported: ${textOf(cause)}. Check its disks with 'zpool import'.`,
+        msg`[storage.poolImport] the ZFS pool '${this.pool}' cannot be imported: ${textOf(cause)}. Check its disks with 'zpool import'`,
         { cause },
       );
       this.failure = { error, at: performance.now() };
@@ -102,7 +102,7 @@ export async function mountVolume(dataset: string, path: string): Promise<void> 
   if (state.mountpoint !== path && !(state.mounted === 'yes' && (await isMountedAt(dataset, path)))) {
     throw new RyokanError(
       'state',
-      msg`[storage.datasetMountPoint] The ZFS dataset '${dataset}' has the mount point '${state.mountpoint}' instead of '${path}'. Correct its property 'mountpoint'.`,
+      msg`[storage.datasetMountPoint] the ZFS dataset '${dataset}' has the mount point '${state.mountpoint}' instead of '${path}'. Correct its property 'mountpoint'`,
     );
   }
   if (state.mounted !== 'no') return assertNotCovered(dataset, path);
@@ -122,7 +122,7 @@ async function assertNotCovered(dataset: string, path: string): Promise<void> {
   if (!own || own.dev !== parent?.dev) return;
   throw new RyokanError(
     'state',
-    msg`[storage.datasetCovered] Another mount hides the ZFS dataset '${dataset}' at '${path}'. Unmount both and mount them again, the parent first.`,
+    msg`[storage.datasetCovered] another mount hides the ZFS dataset '${dataset}' at '${path}'. Unmount both and mount them again, the parent first`,
   );
 }
 
@@ -137,7 +137,7 @@ export async function assertSnapshotMounted(snapshot: string, path: string): Pro
   if (!own || own.dev !== parent?.dev) return;
   throw new RyokanError(
     'state',
-    msg`[storage.snapshotNotMounted] ZFS did not mount the snapshot '${snapshot}' at '${path}'. Stop the container, then unmount its dataset and mount it again. Until then, back it up in mode 'suspend'.`,
+    msg`[storage.snapshotNotMounted] ZFS did not mount the snapshot '${snapshot}' at '${path}'. Stop the container, then unmount its dataset and mount it again. Until then, back it up in mode 'suspend'`,
   );
 }
 

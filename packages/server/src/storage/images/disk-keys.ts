@@ -100,7 +100,7 @@ function unseal(clusterKey: Buffer, sealed: Buffer, vmid: number): Buffer {
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[storage.diskKeyDamaged] The key of the encrypted disks of guest ${vmid} is damaged. Restore the configuration from a copy.`,
+      msg`[storage.diskKeyDamaged] the key of the encrypted disks of guest ${vmid} is damaged. Restore the configuration from a copy`,
       { cause },
     );
   }

@@ -61,13 +61,13 @@ export function imageSize(size: number): number {
   if (!Number.isInteger(size) || size <= 0) {
     throw new RyokanError(
       'parameter',
-      msg`[storage.noSize] The size of a disk must be at least 1 byte, not ${size}.`,
+      msg`[storage.noSize] the size of a disk must be at least 1 byte, not ${size}`,
     );
   }
   if (size > Number.MAX_SAFE_INTEGER - 1024) {
     throw new RyokanError(
       'parameter',
-      msg`[storage.impossibleSize] A disk of ${readableSize(size)} is too large.`,
+      msg`[storage.impossibleSize] a disk of ${readableSize(size)} is too large`,
     );
   }
   return Math.ceil(size / 1024) * 1024;
@@ -81,7 +81,7 @@ export function assertSnapshotName(snapshot: string): void {
   if (!/^[a-zA-Z][a-zA-Z0-9_-]{0,39}$/.test(snapshot)) {
     throw new RyokanError(
       'parameter',
-      msg`[storage.snapshotName] '${snapshot.slice(0, 60)}' is not a valid snapshot name.`,
+      msg`[storage.snapshotName] '${snapshot.slice(0, 60)}' is not a valid snapshot name`,
     );
   }
 }

@@ -117,7 +117,7 @@ export async function withImage<T>(
 /** Describes an error that this image has caused. `end` is the error with which qemu-nbd has exited by itself, if any. */
 export function imageFailure(name: string, cause: unknown, end?: unknown): RyokanError {
   if (isNoSpace(cause))
-    return new RyokanError('no-space', msg`[storage.imageFull] The storage of '${name}' is full.`, {
+    return new RyokanError('no-space', msg`[storage.imageFull] the storage of '${name}' is full`, {
       cause,
     });
   const reason = end === undefined ? messageOf(cause) : `${messageOf(cause)} (${exitReason(end)})`;

@@ -45,7 +45,7 @@ test('names the image that is full when several are open', async () => {
   };
   await expect(
     withDevice('/dev/full', (full) => withDevice('/dev/null', () => full.write(0, Buffer.alloc(1)))),
-  ).rejects.toThrow("The storage of '/dev/full' is full");
+  ).rejects.toThrow("the storage of '/dev/full' is full");
 });
 
 test.each([
@@ -79,7 +79,7 @@ test('names a full image that is written through qemu-nbd, and keeps the cause',
     ),
   ).rejects.toMatchObject({
     code: 'no-space',
-    message: "The storage of 'disk' is full.",
+    message: "the storage of 'disk' is full",
     cause: { code: 'ENOSPC' },
   });
 });

@@ -76,7 +76,7 @@ export class PendingRenames {
     } catch (cause) {
       throw new RyokanError(
         'state',
-        msg`[storage.renameUnfinished] The rename of '${from}' to '${to}' on storage '${this.config.storage}' was interrupted, and its snapshots cannot be moved: ${textOf(cause)}. Repair the storage, or remove the renamed volume`,
+        msg`[storage.renameUnfinished] the rename of '${from}' to '${to}' on storage '${this.config.storage}' was interrupted, and its snapshots cannot be moved: ${textOf(cause)}. Repair the storage, or remove the renamed volume`,
         { cause },
       );
     }

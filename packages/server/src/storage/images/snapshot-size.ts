@@ -62,6 +62,6 @@ export async function assertSnapshotFits(read: Read, volume: string, snapshot: s
   const { size } = resized;
   throw new RyokanError(
     'state',
-    msg`[storage.snapshotLarger] Snapshot '${snapshot}' of '${volume}' is larger than the disk is now, so it cannot be copied completely. Resize the disk to at least ${String(size)} bytes, or roll back to the snapshot, and try again`,
+    msg`[storage.snapshotLarger] snapshot '${snapshot}' of '${volume}' is larger than the disk is now, so it cannot be copied completely. Resize the disk to at least ${String(size)} bytes, or roll back to the snapshot, and try again`,
   );
 }

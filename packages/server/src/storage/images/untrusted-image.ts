@@ -50,7 +50,7 @@ export async function assertSelfContainedImage(
   if (problem)
     throw new RyokanError(
       'unsupported',
-      msg`[import.noImage] This ${format} image cannot be imported: ${problem}`,
+      msg`[import.noImage] this ${format} image cannot be imported: ${problem}`,
     );
 }
 

@@ -31,7 +31,7 @@ export async function openArchive(path: string): Promise<OpenedArchive> {
     if (!descriptor) throw notOva(msg`[import.noOvf] it has no OVF descriptor`);
     const textOf = async ({ name, offset, size }: TarMember) => {
       if (size > maxTextBytes)
-        throw new RyokanError('unsupported', msg`[import.longMember] '${name}' in the OVA is too large.`);
+        throw new RyokanError('unsupported', msg`[import.longMember] '${name}' in the OVA is too large`);
       const buffer = Buffer.alloc(size);
       await file.read(buffer, 0, size, offset);
       return decodeText(buffer);

@@ -24,7 +24,7 @@ export async function assertImportable(file: string, path: string, task: TaskCon
   if (!format)
     throw new RyokanError(
       'parameter',
-      msg`[import.fileName] '${file}' cannot be imported. Its name must end with the format, such as .ova or .qcow2.`,
+      msg`[import.fileName] '${file}' cannot be imported. Its name must end with the format, such as .ova or .qcow2`,
     );
   if (format === 'ovf') await queryParser({ ask: 'ovf' }, path, { signal });
   else if (format === 'ova') {

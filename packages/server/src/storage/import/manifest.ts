@@ -31,7 +31,7 @@ export function parseManifest(text: string): Map<string, ManifestEntry> {
     if (!match || !algorithm) {
       throw new RyokanError(
         'unsupported',
-        msg`[import.invalidManifest] Line ${index + 1} of the OVA manifest is invalid.`,
+        msg`[import.invalidManifest] line ${index + 1} of the OVA manifest is invalid`,
       );
     }
     const name = (match[2] as string).trim().replace(/^.*\//, '');
@@ -75,7 +75,7 @@ export async function compareWithManifest(
     if (!member)
       throw new RyokanError(
         'unsupported',
-        msg`[import.missingMember] The OVA does not contain '${name}', which is listed in its manifest. Copy the file again.`,
+        msg`[import.missingMember] the OVA does not contain '${name}', which is listed in its manifest. Copy the file again`,
       );
     return { member, entry };
   });
@@ -91,7 +91,7 @@ export async function compareWithManifest(
     if (hash.digest('hex') !== entry.digest) {
       throw new RyokanError(
         'unsupported',
-        msg`[import.memberChecksum] '${member.name}' does not match its ${entry.algorithm} checksum in the OVA manifest. Copy the file again.`,
+        msg`[import.memberChecksum] '${member.name}' does not match its ${entry.algorithm} checksum in the OVA manifest. Copy the file again`,
       );
     }
   }

@@ -76,7 +76,7 @@ export async function queryParser(
   throw new RyokanError('unsupported', end && 'problem' in end ? problemText(end.problem) : unreadable);
 }
 
-const unreadable = msg`[import.parserFailed] The file could not be read as OVA or OVF.`;
+const unreadable = msg`[import.parserFailed] the file could not be read as OVA or OVF`;
 
 /**
  * Converts a parser problem to an error message of limited length, because the text may come from the

@@ -162,6 +162,6 @@ describe('OVA manifest', () => {
   });
 
   it.each(['MD5(a)= 00', 'SHA256(a) 00', 'hello'])('rejects the line %s', (text) => {
-    expect(() => parseManifest(text)).toThrow(/Line 1 of the OVA manifest is invalid/);
+    expect(() => parseManifest(text)).toThrow(/line 1 of the OVA manifest is invalid/);
   });
 });

@@ -85,7 +85,7 @@ interface Extra {
 }
 
 export const notOva = (problem: Text) =>
-  new RyokanError('unsupported', msg`[import.notOva] The file is not a valid OVA: ${problem}`);
+  new RyokanError('unsupported', msg`[import.notOva] the file is not a valid OVA: ${problem}`);
 
 const tooManyFiles = msg`[import.manyFiles] it contains more than ${maxMembers} files`;
 const endMissing = msg`[import.endMissing] the end of the file is missing. Copy it again`;

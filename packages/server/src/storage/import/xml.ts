@@ -42,7 +42,7 @@ export function parseXml(
   const invalidError = (problem: AnyText) =>
     new RyokanError(
       'unsupported',
-      msg`[import.invalidOvf] The OVF descriptor is invalid in line ${parser.line}: ${problem}`,
+      msg`[import.invalidOvf] the OVF descriptor is invalid in line ${parser.line}: ${problem}`,
     );
   if (source.length > maxLength) throw invalidError(msg`[import.ovfTooLong] it is too long`);
   const open: OpenElement[] = [];

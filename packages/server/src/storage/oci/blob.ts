@@ -100,7 +100,7 @@ export class ScratchFiles {
       if (this.freeBytes >= 0) return file.writeFile(bytes);
       throw new RyokanError(
         'no-space',
-        msg`[oci.noScratchSpace] There is not enough free space in '${this.folder}' to decompress the image.`,
+        msg`[oci.noScratchSpace] there is not enough free space in '${this.folder}' to decompress the image`,
       );
     };
     await decompress(blob, compression, write, signal);

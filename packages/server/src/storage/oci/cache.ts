@@ -85,7 +85,7 @@ export async function authorizePull(
   if (best) return best.config.storage;
   throw new RyokanError(
     'state',
-    msg`[oci.noStorage] No active storage for container templates is available to you for the image. Ask an administrator for ${privilege} on one.`,
+    msg`[oci.noStorage] no active storage for container templates is available to you for the image. Ask an administrator for ${privilege} on one`,
   );
 }
 

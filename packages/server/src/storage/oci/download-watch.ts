@@ -43,7 +43,7 @@ export async function watchDownload(
     await download(AbortSignal.any([task.signal, stalled.signal]));
   } catch (cause) {
     if (!stalled.signal.aborted) throw cause;
-    const text = msg`[oci.stalled] The registry has sent no data of '${name}' for ${Math.round(idleTimeoutMs / 1000)} s. Check the connection to it, and try again.`;
+    const text = msg`[oci.stalled] the registry has sent no data of '${name}' for ${Math.round(idleTimeoutMs / 1000)} s. Check the connection to it, and try again`;
     throw new RyokanError('failed', text, { cause });
   } finally {
     await watch.stop();

@@ -29,7 +29,7 @@ export async function withImageName<T>(name: string, work: () => Promise<T>): Pr
     return await work();
   } catch (cause) {
     if (!(cause instanceof ImageProblem)) throw cause;
-    const text = msg`[lxc.imageUnusable] The image '${name}' cannot be unpacked: ${cause.problem}`;
+    const text = msg`[lxc.imageUnusable] the image '${name}' cannot be unpacked: ${cause.problem}`;
     throw new RyokanError('unsupported', text, { cause });
   }
 }

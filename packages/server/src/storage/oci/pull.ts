@@ -37,7 +37,7 @@ export function requireReference(text: string, parameter = 'reference'): ImageRe
   const reference = parseImageReference(text);
   if (reference) return reference;
   throw new ParameterError({
-    [parameter]: msg`[oci.badReference] Specify an image such as docker.io/library/nginx:stable.`,
+    [parameter]: msg`[oci.badReference] specify an image such as docker.io/library/nginx:stable`,
   });
 }
 

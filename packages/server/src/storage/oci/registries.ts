@@ -62,7 +62,7 @@ export async function setRegistry(
     if ((settings.username === undefined) !== (settings.password === undefined))
       throw new ParameterError({
         [settings.username ? 'password' : 'username']:
-          msg`[oci.loginIncomplete] A login needs a user name and a password or access token.`,
+          msg`[oci.loginIncomplete] a login needs a user name and a password or access token`,
       });
     return settings;
   };
@@ -77,7 +77,7 @@ function assertCertificate(text: string): void {
     // Reported by the throw below.
   }
   throw new ParameterError({
-    ca: msg`[oci.badCertificate] Specify the text of a certificate in PEM format, without its private key.`,
+    ca: msg`[oci.badCertificate] specify the text of a certificate in PEM format, without its private key`,
   });
 }
 
@@ -86,7 +86,7 @@ export async function removeRegistry(store: ConfigStore, registry: string, autho
   if (!store.get(path))
     throw new RyokanError(
       'not-found',
-      msg`[oci.noSuchRegistry] No settings are stored for the registry '${registry}'.`,
+      msg`[oci.noSuchRegistry] no settings are stored for the registry '${registry}'`,
     );
   await store.commit([], [{ path, text: null }], { author });
 }

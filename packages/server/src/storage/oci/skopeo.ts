@@ -71,7 +71,7 @@ export async function runSkopeo(
     );
   } catch (cause) {
     if (!(cause instanceof ExecError) || options.signal?.aborted) throw cause;
-    const text = msg`[templates.pullFailed] The image '${formatImageReference(reference)}' could not be pulled from its registry: ${explain(cause, registry, connection)}`;
+    const text = msg`[templates.pullFailed] the image '${formatImageReference(reference)}' could not be pulled from its registry: ${explain(cause, registry, connection)}`;
     throw new RyokanError('failed', text, { cause });
   }
 }
@@ -140,14 +140,14 @@ function explain(
   const header = login && basicCredentials(login);
   const detail = (header ? message.replaceAll(header, '***') : message).trim().slice(0, 600);
   if (/x509: /.test(detail))
-    return msg`[oci.untrustedCertificate] ${detail}. If the registry has a private CA, store its certificate with 'ryokan registry set ${registry} --ca'.`;
+    return msg`[oci.untrustedCertificate] ${detail}. If the registry has a private CA, store its certificate with 'ryokan registry set ${registry} --ca'`;
   if (/server gave HTTP response to HTTPS client/.test(detail))
-    return msg`[oci.plainHttp] ${detail}. To use this registry without encryption, run 'ryokan registry set ${registry} --insecure'.`;
+    return msg`[oci.plainHttp] ${detail}. To use this registry without encryption, run 'ryokan registry set ${registry} --insecure'`;
   if (!/unauthorized|authentication required|denied|toomanyrequests|invalid username/i.test(detail))
     return detail;
   if (login)
-    return msg`[oci.loginRefused] ${detail}. Check the name of the image, and the login of '${login.username}'.`;
+    return msg`[oci.loginRefused] ${detail}. Check the name of the image, and the login of '${login.username}'`;
   return isLoginWithheld
-    ? msg`[oci.loginWithheld] ${detail}. The login for '${registry}' is not shared with you. Ask an administrator to share it or to pull the image.`
-    : msg`[oci.loginNeeded] ${detail}. Check the name of the image, or store a login with 'ryokan registry set ${registry} --username NAME --password'.`;
+    ? msg`[oci.loginWithheld] ${detail}. The login for '${registry}' is not shared with you. Ask an administrator to share it or to pull the image`
+    : msg`[oci.loginNeeded] ${detail}. Check the name of the image, or store a login with 'ryokan registry set ${registry} --username NAME --password'`;
 }

@@ -36,7 +36,7 @@ export function assertOwnsSan({ settings }: ApplyContext): void {
   if (isLabNode(settings))
     throw new RyokanError(
       'unsupported',
-      msg`[san.labNode] A node of a test lab does not manage the SAN of its host.`,
+      msg`[san.labNode] a node of a test lab does not manage the SAN of its host`,
     );
 }
 
@@ -61,10 +61,7 @@ export async function writeConfigFiles(
     const path = join(folder, `ryokan-${name}.conf`);
     const [current, text] = [readTextIfPresent(path) ?? '', body && header + body];
     if (current === '' || current.startsWith(header)) return current === text ? [] : { path, text };
-    throw new RyokanError(
-      'state',
-      msg`[san.foreignFile] ${path} was not written by Ryokan. Rename the file.`,
-    );
+    throw new RyokanError('state', msg`[san.foreignFile] ${path} was not written by Ryokan. Rename the file`);
   });
   for (const { path, text } of changes) {
     await makePublicFolders(folder);

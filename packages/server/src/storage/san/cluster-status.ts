@@ -7,7 +7,7 @@ import {
   type SanReport,
   sanReport,
 } from '@ryokan/api/methods/storage/san.ts';
-import { joinTexts, textIn, withTexts } from '@ryokan/api/text.ts';
+import { joinSentences, textIn, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import type { SanContext } from './configured.ts';
@@ -82,7 +82,7 @@ function withDuplicatesFlagged(nodes: SanStatus['nodes']): SanStatus['nodes'] {
       owners.includes(name) ? [text, remedy] : [],
     );
     if (problems.length === 0) return node;
-    const error = joinTexts([textIn(node, 'error') ?? [], problems].flat(), ' ');
+    const error = joinSentences([textIn(node, 'error') ?? [], problems].flat());
     return {
       ...node,
       state: 'unavailable',

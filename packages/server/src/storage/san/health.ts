@@ -1,6 +1,6 @@
 /** Health checks for lost paths, and for nodes that an array cannot tell apart. */
 import type { SanReport } from '@ryokan/api/methods/storage/san.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { asSentence, msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
 import { applyErrorOf } from './apply.ts';
 import type { SanStatus } from './cluster-status.ts';
@@ -39,9 +39,11 @@ function pathFindings({ lun, health, multipath, pathList }: AssessedLun): Findin
     remedy: msg`[san.pathRemedy] Check the cables, the switches and the ports of the array. A repaired path returns automatically.`,
   };
   if (state === 'failed')
-    return [finding(id, 'danger', msg`[san.noPath] LUN ${wwid} has no working path.`, details)];
+    return [finding(id, 'danger', asSentence(msg`[san.noPath] LUN ${wwid} has no working path`), details)];
   if (multipath === 'pending' || (multipath === 'none' && lun.paths.length > 1)) {
-    const text = msg`[san.noFailover] LUN ${wwid} has no multipath device, so it cannot switch to another path.`;
+    const text = asSentence(
+      msg`[san.noFailover] LUN ${wwid} has no multipath device, so it cannot switch to another path`,
+    );
     const remedy = msg`[san.noFailoverRemedy] Install multipath-tools and add the WWID to the multipath settings. If the LUN is in use, reboot the node afterwards.`;
     return [finding(id, 'warning', text, { ...details, remedy })];
   }
@@ -54,7 +56,7 @@ const absentFinding = (health: SanReport['luns'][number]): Finding =>
   finding(
     `san-${health.wwid}`,
     health['used-by-storage'] === undefined ? 'warning' : 'danger',
-    msg`[san.absent] This node does not see LUN ${health.wwid}.`,
+    asSentence(msg`[san.absent] this node does not see LUN ${health.wwid}`),
     {
       subject: subjectOf(health),
       remedy: msg`[san.absentRemedy] Give the node access on the array, then run 'pvesm san rescan'. If the LUN is no longer needed, remove its storage and its multipath entry.`,

@@ -20,9 +20,9 @@ export function nvmeProblem(): Text | undefined {
   const missing = missingToolText('nvme');
   if (missing) return missing;
   if (!hostNqn || !hostId)
-    return msg`[san.noHostNqn] This node has no NVMe identity in /etc/nvme/hostnqn and /etc/nvme/hostid. Reinstall the package 'nvme-cli'.`;
+    return msg`[san.noHostNqn] this node has no NVMe identity in /etc/nvme/hostnqn and /etc/nvme/hostid. Reinstall the package 'nvme-cli'`;
   return attribute('/sys/module/nvme_core/parameters/multipath') === 'N'
-    ? msg`[san.noNativeMultipath] NVMe multipathing is off. Remove 'nvme_core.multipath=N' and reboot the node.`
+    ? msg`[san.noNativeMultipath] NVMe multipathing is off. Remove 'nvme_core.multipath=N' and reboot the node`
     : undefined;
 }
 

@@ -52,7 +52,7 @@ export const unreachableDevices = (luns: readonly SanDevice[]): string[] =>
 export function assertMappingsReachable(names: readonly string[], root = '/'): void {
   for (const { wwid, device } of readSanDevices(root).filter((lun) => !hasUsablePath(lun)))
     if (stackOn(device, root).some((above) => names.includes(displayNameOf(above, root))))
-      throw new RyokanError('state', msg`[san.noPath] LUN ${wwid} has no working path.`);
+      throw new RyokanError('state', msg`[san.noPath] LUN ${wwid} has no working path`);
 }
 
 export const withPartitions = (devices: readonly string[]): string[] =>

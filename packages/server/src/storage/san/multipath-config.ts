@@ -63,7 +63,7 @@ export async function createEntry(
   const { wwid } = entry;
   if (/^(?:eui|uuid|nvme)\./.test(wwid) || !isValidWwid(wwid))
     throw new ParameterError({
-      wwid: msg`[san.notScsi] '${wwid}' is not the WWID of a SCSI disk. NVMe needs no multipath entry.`,
+      wwid: msg`[san.notScsi] '${wwid}' is not the WWID of a SCSI disk. NVMe needs no multipath entry`,
     });
   await changeSections(store, entriesPath, edit, (sections) => {
     if (sections.some(({ id }) => id === wwid))
@@ -112,7 +112,7 @@ function withSettings(
   for (const [key, name] of Object.entries({ wwid, alias: settings.alias }))
     if (name !== undefined && taken.includes(name))
       throw new ParameterError({
-        [key]: msg`[san.nameTaken] '${name}' is the alias or WWID of another LUN.`,
+        [key]: msg`[san.nameTaken] '${name}' is the alias or WWID of another LUN`,
       });
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   return withValues(

@@ -18,7 +18,7 @@ export async function multipathd(...args: readonly string[]): Promise<string> {
   if (code === 0 && !/^(?:fail|timeout)\b/.test(stdout)) return stdout;
   throw new RyokanError(
     'state',
-    msg`[san.multipathdFailed] 'multipathd ${args[0] ?? ''}' failed (${(stdout + stderr).trim().split('\n')[0] || code}). Check 'systemctl status multipathd'.`,
+    msg`[san.multipathdFailed] 'multipathd ${args[0] ?? ''}' failed (${(stdout + stderr).trim().split('\n')[0] || code}). Check 'systemctl status multipathd'`,
   );
 }
 
@@ -28,7 +28,7 @@ export const isAllowed = (wwid: string, root = '/'): boolean =>
 const noMapError = (wwid: string) =>
   new RyokanError(
     'state',
-    msg`[san.noMap] No multipath device was created for LUN ${wwid}. Check that multipath.conf does not exclude it, and that nothing uses one of its paths.`,
+    msg`[san.noMap] no multipath device was created for LUN ${wwid}. Check that multipath.conf does not exclude it, and that nothing uses one of its paths`,
   );
 
 export async function allowWwid(wwid: string): Promise<void> {

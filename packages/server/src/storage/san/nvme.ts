@@ -30,7 +30,7 @@ async function loadDriver(): Promise<void> {
     await run('modprobe', ['nvme-tcp']).catch((cause: unknown) => {
       throw new RyokanError(
         'state',
-        msg`[san.noNvmeDriver] The kernel module for NVMe over TCP cannot be loaded: ${textOf(cause)}`,
+        msg`[san.noNvmeDriver] the kernel module for NVMe over TCP cannot be loaded: ${textOf(cause)}`,
         { cause },
       );
     });
@@ -50,7 +50,7 @@ export const discoveryPortalsOf = (portal: string): string[] =>
   [ports.discovery, ports.data].map((port) => withPort(portal, port));
 
 export const unreachableText = (portal: string) =>
-  msg`[san.portalUnreachable] The portal ${portal} accepts no connection. Check the address and the network.`;
+  msg`[san.portalUnreachable] the portal ${portal} accepts no connection. Check the address and the network`;
 
 export async function nvmeSubsystems(portal: string): Promise<{ subsysnqn: string; portals: string }[]> {
   await loadDriver();
@@ -101,7 +101,7 @@ export async function connectSubsystem(
   if (!isLive())
     throw new RyokanError(
       'state',
-      msg`[san.notConnected] There is no connection to '${subsysnqn}': ${reason}`,
+      msg`[san.notConnected] there is no connection to '${subsysnqn}': ${reason}`,
     );
 }
 

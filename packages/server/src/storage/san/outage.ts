@@ -33,7 +33,7 @@ export async function assertNoQueuedWrites(
     await run('dd', args, { timeout: deadline(10_000, 'load'), okCodes: [0, 1] }).catch((cause: unknown) => {
       throw new RyokanError(
         'state',
-        msg`[san.writesQueued] LUN ${wwid} does not respond, and this node may still hold writes of the guest for it. Restore a path, wait until the writes have failed, or reset the node.`,
+        msg`[san.writesQueued] LUN ${wwid} does not respond, and this node may still hold writes of the guest for it. Restore a path, wait until the writes have failed, or reset the node`,
         { cause },
       );
     });

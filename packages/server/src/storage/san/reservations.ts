@@ -61,10 +61,7 @@ export function usablePathsOf({ device, multipath, paths }: SanDevice): Registra
 
 /** Tries one path after the other, because a path that has just failed still counts as usable. */
 export async function onAnyPath<T>(lun: SanDevice | undefined, work: (path: Registrant) => Promise<T>) {
-  let failure: unknown = new RyokanError(
-    'state',
-    msg`[san.lunUnreachable] This node has no path to the LUN.`,
-  );
+  let failure: unknown = new RyokanError('state', msg`[san.lunUnreachable] this node has no path to the LUN`);
   for (const path of lun ? usablePathsOf(lun) : []) {
     try {
       return await work(path);
@@ -92,7 +89,7 @@ export async function waitForRegistration(dataFolder: string, config: StorageCon
   if (await waitUntil(isRegistered, { intervalMs: 200, timeoutMs })) return;
   throw new RyokanError(
     'state',
-    msg`[san.notRegistered] storage '${config.storage}' is offline: this node is not registered with its LUN. A node that was locked out registers again once it has a quorum and its former guests have exited. For other causes, see the log of the daemon.`,
+    msg`[san.notRegistered] storage '${config.storage}' is offline: this node is not registered with its LUN. A node that was locked out registers again once it has a quorum and its former guests have exited. For other causes, see the log of the daemon`,
   );
 }
 
@@ -128,7 +125,7 @@ export async function fenceVolume(
     if (isOnline(node) && !hasGivenUp(node, volumes))
       throw new RyokanError(
         'state',
-        msg`[san.volumeStillOpen] Node '${node}' still has the volume open. Restore its paths, reboot it, or run '${`ha-manager fence ${node}`}'.`,
+        msg`[san.volumeStillOpen] node '${node}' still has the volume open. Restore its paths, reboot it, or run '${`ha-manager fence ${node}`}'`,
       );
     await confirm?.();
     const lun = readSanDevices().find((candidate) => candidate.wwid === wwid);
@@ -145,6 +142,6 @@ async function lockOut(path: Registrant, key: string, victim: string, node: stri
   }
   throw new RyokanError(
     'state',
-    msg`[san.notLockedOut] The array has not locked out node '${node}'. Check the keys and the reservation of /dev/${path.device} with 'sg_persist' or 'nvme resv-report'.`,
+    msg`[san.notLockedOut] the array has not locked out node '${node}'. Check the keys and the reservation of /dev/${path.device} with 'sg_persist' or 'nvme resv-report'`,
   );
 }

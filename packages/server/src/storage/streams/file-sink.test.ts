@@ -37,7 +37,7 @@ it('refuses the volume itself as the target, under any name', async () => {
 it('names the target if it cannot be written', async () => {
   const path = `${await existingFile()}-missing/file`;
   const { sink, finish, close } = fileSink(path);
-  const error = { code: 'failed', message: expect.stringContaining(`Cannot write the export to '${path}'`) };
+  const error = { code: 'failed', message: expect.stringContaining(`cannot write the export to '${path}'`) };
   await expect(sink(Buffer.from('a'))).rejects.toMatchObject(error);
   await expect(finish().finally(close)).rejects.toMatchObject(error);
 });

@@ -58,7 +58,7 @@ export function fileSink(path: string): {
   const fail = (cause: unknown): never => {
     throw new RyokanError(
       'failed',
-      msg`[storage.exportTargetFailed] Cannot write the export to '${path}': ${textOf(cause)}. Check that the target exists, is writable and has enough free space`,
+      msg`[storage.exportTargetFailed] cannot write the export to '${path}': ${textOf(cause)}. Check that the target exists, is writable and has enough free space`,
       { cause },
     );
   };

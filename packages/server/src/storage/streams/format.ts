@@ -43,15 +43,15 @@ export async function readSizeHeader(input: ByteReader): Promise<number> {
   if (size >= 0n && size <= BigInt(Number.MAX_SAFE_INTEGER)) return Number(size);
   throw new RyokanError(
     'failed',
-    msg`[storage.streamHeader] The stream does not begin with the size of a volume. Check its format.`,
+    msg`[storage.streamHeader] the stream does not begin with the size of a volume. Check its format`,
   );
 }
 
 export const streamTooLongError = (): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[storage.streamTooLong] The stream is longer than the size at its beginning. Use a file from 'pvesm export', or import a plain disk image with 'qm disk import'`,
+    msg`[storage.streamTooLong] the stream is longer than the size at its beginning. Use a file from 'pvesm export', or import a plain disk image with 'qm disk import'`,
   );
 
 export const streamTruncatedError = (): RyokanError =>
-  new RyokanError('failed', msg`[storage.streamEnded] The stream ended before the volume was complete.`);
+  new RyokanError('failed', msg`[storage.streamEnded] the stream ended before the volume was complete`);

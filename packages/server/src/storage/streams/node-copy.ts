@@ -98,7 +98,7 @@ export async function waitForCopy(
   else if (outcome === 'failed')
     throw new RyokanError(
       'failed',
-      msg`[storage.nodeCopyFailed] Node '${node}' could not create the copy: ${status}`,
+      msg`[storage.nodeCopyFailed] node '${node}' could not create the copy: ${status}`,
     );
 }
 

@@ -112,7 +112,7 @@ export async function listenOnFreePort(server: TcpServer, host: string): Promise
 export const noResponseError = (host: string, port: number, cause?: unknown): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[storage.streamNoResponse] The node at ${host} does not respond on port ${port}. Check the network and the firewall between the nodes.`,
+    msg`[storage.streamNoResponse] the node at ${host} does not respond on port ${port}. Check the network and the firewall between the nodes`,
     { cause },
   );
 

@@ -246,7 +246,7 @@ async function receiveImageFile(
     if (!header || header.backingFile !== undefined || dataFile !== undefined) {
       throw new RyokanError(
         'failed',
-        msg`[storage.foreignReferences] The received image is damaged, or refers to other files.`,
+        msg`[storage.foreignReferences] the received image is damaged, or refers to other files`,
       );
     }
     const { uid, gid, mode } = await stat(path);

@@ -46,7 +46,7 @@ export async function checkBuild({ storage }: IncomingServices, params: BuildPar
   await access(plan.keyring).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
-      msg`[templates.noKeyring] The packages of ${plan.distribution} cannot be verified, as the keyring ${plan.keyring} is missing. Run 'apt install ${plan.keyringPackage}' on the node.`,
+      msg`[templates.noKeyring] the packages of ${plan.distribution} cannot be verified, as the keyring ${plan.keyring} is missing. Run 'apt install ${plan.keyringPackage}' on the node`,
       { cause },
     );
   });
@@ -184,7 +184,7 @@ async function assertDebootstrapInstalled(): Promise<void> {
   await access(debootstrap).catch((cause: unknown) => {
     throw new RyokanError(
       'unsupported',
-      msg`[templates.noDebootstrap] debootstrap is not installed. Run 'apt install debootstrap' on the node.`,
+      msg`[templates.noDebootstrap] debootstrap is not installed. Run 'apt install debootstrap' on the node`,
       {
         cause,
       },

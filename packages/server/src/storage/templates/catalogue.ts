@@ -122,7 +122,7 @@ async function fetchNow(services: CatalogueServices, wanted: string, signal?: Ab
   if (keyring === undefined && !url.startsWith('https:')) {
     throw new RyokanError(
       'state',
-      msg`[templates.unsignedIndex] An index downloaded over HTTP needs a signature. Set 'keyring' in the option template-catalogue.`,
+      msg`[templates.unsignedIndex] an index downloaded over HTTP needs a signature. Set 'keyring' in the option template-catalogue`,
     );
   }
   // Avoid the spool directory, which belongs to the gateway user and is not accessible from a sandbox.
@@ -158,7 +158,7 @@ async function verifySignature(
   const missing = (cause: unknown) =>
     new RyokanError(
       'state',
-      msg`[templates.keyring] The keyring '${keyring}' of the option template-catalogue cannot be read.`,
+      msg`[templates.keyring] the keyring '${keyring}' of the option template-catalogue cannot be read`,
       {
         cause,
       },
@@ -169,6 +169,6 @@ async function verifySignature(
   if (problem === undefined) return;
   throw new RyokanError(
     'failed',
-    msg`[templates.badSignature] The index ${withoutPassword(url)} is not signed by a key of '${keyring}': ${problem}`,
+    msg`[templates.badSignature] the index ${withoutPassword(url)} is not signed by a key of '${keyring}': ${problem}`,
   );
 }

@@ -187,7 +187,7 @@ function assertRunnableArch(arch: string, own: string): void {
   const possible = runnable[own] ?? [own];
   if (possible.includes(arch)) return;
   throw new ParameterError({
-    arch: msg`[templates.foreignArch] This node cannot build templates for ${arch}, only for ${possible.join(' and ')}. Use another node.`,
+    arch: msg`[templates.foreignArch] this node cannot build templates for ${arch}, only for ${possible.join(' and ')}. Use another node`,
   });
 }
 
@@ -229,10 +229,10 @@ export function buildFailure(plan: BuildPlan, lines: readonly string[]): AnyText
   const errors = lines.filter((line) => /^[EW]: /.test(line)).map((line) => line.slice(3));
   const last = errors.at(-1) ?? lines.at(-1) ?? 'no output';
   if (/Failed getting release file/i.test(last))
-    return msg`[templates.noSuite] The mirror ${plan.mirror} does not respond or has no suite '${plan.suite}'. Check that the node can reach ${plan.mirror}/dists/${plan.suite}/, or specify another mirror or suite.`;
+    return msg`[templates.noSuite] the mirror ${plan.mirror} does not respond or has no suite '${plan.suite}'. Check that the node can reach ${plan.mirror}/dists/${plan.suite}/, or specify another mirror or suite`;
   if (/Invalid Release (file|signature)|signed by unknown key|Release signature/i.test(last))
-    return msg`[templates.unsignedSuite] The suite '${plan.suite}' of ${plan.mirror} is not signed by a key of ${plan.keyring}. Update the package ${plan.keyringPackage}, or specify another mirror.`;
+    return msg`[templates.unsignedSuite] the suite '${plan.suite}' of ${plan.mirror} is not signed by a key of ${plan.keyring}. Update the package ${plan.keyringPackage}, or specify another mirror`;
   if (/Couldn't find these debs|No such package/i.test(last))
-    return msg`[templates.missingPackages] The suite '${plan.suite}' of ${plan.mirror} does not have these packages: ${last}`;
+    return msg`[templates.missingPackages] the suite '${plan.suite}' of ${plan.mirror} does not have these packages: ${last}`;
   return `debootstrap: ${last}`;
 }

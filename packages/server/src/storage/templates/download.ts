@@ -52,7 +52,7 @@ function requireChecksum(offer: OfferedTemplate): ExpectedChecksum {
   const sum = checksumOf(offer);
   if (sum) return sum;
   throw new ParameterError({
-    template: msg`[templates.noChecksum] '${offer.template}' cannot be downloaded, as the catalogue has no checksum for it.`,
+    template: msg`[templates.noChecksum] '${offer.template}' cannot be downloaded, as the catalogue has no checksum for it`,
   });
 }
 

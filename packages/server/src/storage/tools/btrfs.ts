@@ -154,7 +154,7 @@ export async function replaceSubvolume(path: string, fresh: string): Promise<voi
   if ((await callOnThreadPool(await renameAt(), ...args)) === 0) return;
   throw new RyokanError(
     'failed',
-    msg`[storage.replaceFailed] '${path}' cannot be replaced and is unchanged. Check that it is not mounted and that its file system is not full.`,
+    msg`[storage.replaceFailed] '${path}' cannot be replaced and is unchanged. Check that it is not mounted and that its file system is not full`,
   );
 }
 
@@ -178,7 +178,7 @@ export async function assertNoNestedFiles(path: string): Promise<void> {
   if (nested === undefined) return;
   throw new RyokanError(
     'state',
-    msg`[storage.nestedSubvolume] '${nested}' is a nested btrfs subvolume. Snapshots and linked clones would omit its files, and a rollback would delete them. Replace it with an ordinary directory, or make a full clone of the stopped container.`,
+    msg`[storage.nestedSubvolume] '${nested}' is a nested btrfs subvolume. Snapshots and linked clones would omit its files, and a rollback would delete them. Replace it with an ordinary directory, or make a full clone of the stopped container`,
   );
 }
 

@@ -41,7 +41,7 @@ async function estimateNewPool(client: CephClient, pool: string, usage: Usage): 
   const pools = await query<PoolSettings[]>(client, 'osd', 'pool', 'ls', 'detail');
   const settings = pools.find(({ pool_name: name }) => name === pool);
   if (!settings)
-    throw new RyokanError('state', msg`[storage.noCephPool] The Ceph cluster has no pool '${pool}'.`);
+    throw new RyokanError('state', msg`[storage.noCephPool] the Ceph cluster has no pool '${pool}'`);
   const free = Math.floor(usage.stats.total_avail_bytes / settings.size);
   return { stored: 0, max_avail: free, quota_bytes: settings.quota_max_bytes };
 }

@@ -84,7 +84,7 @@ export class CephClient {
     if (cluster === undefined) {
       throw new RyokanError(
         'state',
-        msg`[storage.noCeph] storage '${this.storage}': this node has no /etc/ceph/ceph.conf. For the cluster's own Ceph, run 'pveceph install' on this node. For an external one, specify 'monhost'.`,
+        msg`[storage.noCeph] storage '${this.storage}': this node has no /etc/ceph/ceph.conf. For the cluster's own Ceph, run 'pveceph install' on this node. For an external one, specify 'monhost'`,
       );
     }
     const path = join(this.folder, 'keyring');

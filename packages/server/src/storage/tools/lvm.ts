@@ -107,7 +107,7 @@ function translateError(error: ExecError): unknown {
   if (group !== undefined) {
     return new RyokanError(
       'state',
-      msg`[storage.noVolumeGroup] The volume group '${group}' does not exist on this node.`,
+      msg`[storage.noVolumeGroup] the volume group '${group}' does not exist on this node`,
       { cause: error },
     );
   }
@@ -115,7 +115,7 @@ function translateError(error: ExecError): unknown {
   if (duplicate !== undefined) {
     return new RyokanError(
       'state',
-      msg`[storage.duplicateVolumeGroup] Several volume groups are named '${duplicate}'. Find their disks with 'pvs -o +vg_uuid'. Unmap or unplug those of another host, or run 'vgrename UUID NAME' if that host is gone.`,
+      msg`[storage.duplicateVolumeGroup] several volume groups are named '${duplicate}'. Find their disks with 'pvs -o +vg_uuid'. Unmap or unplug those of another host, or run 'vgrename UUID NAME' if that host is gone`,
       { cause: error },
     );
   }

@@ -38,7 +38,7 @@ function translateError(error: ExecError): unknown {
   if (missing !== undefined) {
     return new RyokanError(
       'state',
-      msg`[storage.noDataset] The ZFS dataset '${missing}' does not exist on this node. Import its pool first.`,
+      msg`[storage.noDataset] the ZFS dataset '${missing}' does not exist on this node. Import its pool first`,
       { cause: error },
     );
   }

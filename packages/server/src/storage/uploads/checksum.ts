@@ -37,7 +37,7 @@ export function expectedChecksum(params: {
   if (algorithm === undefined || digest === undefined) return undefined;
   if (!/^[0-9a-f]*$/.test(digest) || digest.length !== digits[algorithm]) {
     throw new ParameterError({
-      checksum: msg`[storage.checksumLength] A ${algorithm} checksum has ${digits[algorithm]} hexadecimal digits.`,
+      checksum: msg`[storage.checksumLength] a ${algorithm} checksum has ${digits[algorithm]} hexadecimal digits`,
     });
   }
   return { algorithm, digest };

@@ -84,7 +84,7 @@ describe('download', () => {
 
   it('rejects unsupported protocols, invalid URLs and unreachable servers', async () => {
     const options = { target: join(folder, 'file'), maxBytes: 1000 };
-    await expect(download('file:///etc/passwd', options)).rejects.toThrow(/Only HTTP/);
+    await expect(download('file:///etc/passwd', options)).rejects.toThrow(/only HTTP/);
     await expect(download('http://', options)).rejects.toThrow(/not a valid URL/);
     await expect(download('http://127.0.0.1:1/x', options)).rejects.toThrow(/refuses connections/);
     expect(await readdir(folder)).toEqual([]);

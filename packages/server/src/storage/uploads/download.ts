@@ -206,7 +206,7 @@ function parseUrl(text: string, base?: URL): URL {
   if (url.protocol !== 'http:' && url.protocol !== 'https:') {
     throw new RyokanError(
       'failed',
-      msg`[storage.urlProtocol] Only HTTP and HTTPS are supported, not '${url.protocol}'.`,
+      msg`[storage.urlProtocol] only HTTP and HTTPS are supported, not '${url.protocol}'`,
     );
   }
   return url;

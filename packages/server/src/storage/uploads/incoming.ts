@@ -56,12 +56,12 @@ export async function checkUpload(
   if (!mayReplace && (await volumeIfPresent(storage, volid)))
     throw new RyokanError(
       'exists',
-      msg`[upload.mayNotReplace] volume '${volid}' already exists. Replacing it requires Datastore.Allocate on /storage/${params.storage}. Choose another name.`,
+      msg`[upload.mayNotReplace] volume '${volid}' already exists. Replacing it requires Datastore.Allocate on /storage/${params.storage}. Choose another name`,
     );
   if (isAmbiguousName(params.filename) && (await volumeIfPresent(storage, volid)))
     throw new RyokanError(
       'exists',
-      msg`[upload.ambiguousName] '${params.filename}' would be stored as '${volid}', which already exists and may be another file. Choose a name with only ASCII characters.`,
+      msg`[upload.ambiguousName] '${params.filename}' would be stored as '${volid}', which already exists and may be another file. Choose a name with only ASCII characters`,
     );
   if (params.tmpfilename !== undefined) await spooledFile(paths, params.tmpfilename);
   if (length === undefined || params.tmpfilename !== undefined) return;
@@ -71,7 +71,7 @@ export async function checkUpload(
   if (length > bavail * bsize) {
     throw new RyokanError(
       'no-space',
-      msg`[storage.uploadTooLarge] The file is ${readableSize(length)} in size, but the node has only ${readableSize(bavail * bsize)} free for uploads.`,
+      msg`[storage.uploadTooLarge] the file is ${readableSize(length)} in size, but the node has only ${readableSize(bavail * bsize)} free for uploads`,
     );
   }
 }
@@ -102,7 +102,7 @@ export async function assertVolumeAbsent(storage: StorageManager, volid: string)
 const fileExistsError = (volid: string): RyokanError =>
   new RyokanError(
     'exists',
-    msg`[storage.fileExists] refusing to override existing file: volume '${volid}' already exists. Remove it first, or choose another name.`,
+    msg`[storage.fileExists] refusing to override existing file: volume '${volid}' already exists. Remove it first, or choose another name`,
   );
 
 export async function volumeIfPresent(storage: StorageManager, volid: string): Promise<Volume | undefined> {
@@ -123,7 +123,7 @@ export async function receiveUpload(
   task: TaskContext,
 ): Promise<void> {
   if (params.tmpfilename === undefined)
-    throw new ParameterError({ tmpfilename: msg`[storage.noUpload] No file was uploaded.` });
+    throw new ParameterError({ tmpfilename: msg`[storage.noUpload] no file was uploaded` });
   const received = await spooledFile(paths, params.tmpfilename);
   const staged = await newStagingPath(storage, paths, params);
   task.undo(stagedFileUndo, { path: staged });
@@ -306,7 +306,7 @@ export async function newStagingPath(
 async function spooledFile(paths: DataPaths, requestedPath: string): Promise<string> {
   const refused = new RyokanError(
     'forbidden',
-    msg`[storage.foreignUpload] The uploaded file is not in the upload directory of this node.`,
+    msg`[storage.foreignUpload] the uploaded file is not in the upload directory of this node`,
   );
   const name = basename(requestedPath);
   if (!requestedPath.startsWith('/') || !/^[A-Za-z0-9][A-Za-z0-9_.-]*$/.test(name)) throw refused;
@@ -320,7 +320,7 @@ async function spooledFile(paths: DataPaths, requestedPath: string): Promise<str
   if (!stats)
     throw new RyokanError(
       'not-found',
-      msg`[storage.uploadGone] The uploaded file no longer exists. Upload it again.`,
+      msg`[storage.uploadGone] the uploaded file no longer exists. Upload it again`,
     );
   if (!stats.isFile()) throw refused;
   return path;

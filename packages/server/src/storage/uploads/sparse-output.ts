@@ -58,5 +58,5 @@ export class SparseOutput {
 const tooLargeError = (maxBytes: number) =>
   new RyokanError(
     'no-space',
-    msg`[storage.unpackedTooLarge] The unpacked file does not fit into the free space (${readableSize(maxBytes)}).`,
+    msg`[storage.unpackedTooLarge] the unpacked file does not fit into the free space (${readableSize(maxBytes)})`,
   );

@@ -86,7 +86,7 @@ export async function moveIntoStaging(
   if (stats.isFile() && stats.nlink === 1) return moved;
   if (moved) await rename(target, source);
   else await rm(target, { force: true });
-  throw new RyokanError('forbidden', msg`[storage.notRegularFile] The received file is not a regular file.`);
+  throw new RyokanError('forbidden', msg`[storage.notRegularFile] the received file is not a regular file`);
 }
 
 async function moveOrCopy(source: string, target: string, options: StagingMoveOptions): Promise<boolean> {

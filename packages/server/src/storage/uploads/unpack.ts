@@ -140,7 +140,7 @@ class PackedInput {
     if (!existsSync(program))
       throw new RyokanError(
         'unsupported',
-        msg`[storage.noUnpacker] The program '${basename(program)}' is not installed on this node.`,
+        msg`[storage.noUnpacker] the program '${basename(program)}' is not installed on this node`,
       );
     const { signal, isPartial } = this.options;
     // The index of a zip archive is at its end, so 7-Zip cannot read it from a pipe.
@@ -187,6 +187,6 @@ function onlyImage(members: readonly Member[]): Member {
   const names = candidates.slice(0, 5).map(({ name }) => name.replace(/\p{C}/gu, '?').slice(0, 80));
   throw new RyokanError(
     'unsupported',
-    msg`[import.notOneImage] The archive does not contain exactly one disk image (${names.join(', ')}). Unpack it, and import each image separately`,
+    msg`[import.notOneImage] the archive does not contain exactly one disk image (${names.join(', ')}). Unpack it, and import each image separately`,
   );
 }

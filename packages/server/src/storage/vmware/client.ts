@@ -191,7 +191,7 @@ export class VsphereClient {
     const { server, username } = this.login;
     return new RyokanError(
       'failed',
-      msg`[vmware.loginRejected] The VMware server '${server}' rejected the login of '${username}'. To keep the account from being locked, the login is not retried until you enter the password of the storage again on this node`,
+      msg`[vmware.loginRejected] the VMware server '${server}' rejected the login of '${username}'. To keep the account from being locked, the login is not retried until you enter the password of the storage again on this node`,
     );
   }
 

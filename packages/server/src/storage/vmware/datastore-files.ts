@@ -16,9 +16,9 @@ function refusal(path: string, status = 0): RyokanError {
   if (status === 401 || status === 403)
     return new RyokanError(
       'state',
-      msg`[vmware.fileForbidden] The VMware server denied access to '${path}'. Give the account the privileges Datastore.Browse and Datastore.FileManagement`,
+      msg`[vmware.fileForbidden] the VMware server denied access to '${path}'. Give the account the privileges Datastore.Browse and Datastore.FileManagement`,
     );
-  const text = msg`[vmware.fileUnreadable] The VMware server cannot read '${path}' (HTTP ${status}). If its VM is running, shut it down first`;
+  const text = msg`[vmware.fileUnreadable] the VMware server cannot read '${path}' (HTTP ${status}). If its VM is running, shut it down first`;
   return status === 502 || status === 504
     ? new RyokanError('unavailable', text)
     : new LockedFileError('state', text);

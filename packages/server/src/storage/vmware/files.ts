@@ -27,7 +27,7 @@ export class LockedFileError extends RyokanError {}
 export const missingFile = (path: string): RyokanError =>
   new RyokanError(
     'not-found',
-    msg`[vmware.fileMissing] The file '${printable(path)}' does not exist at the source`,
+    msg`[vmware.fileMissing] the file '${printable(path)}' does not exist at the source`,
   );
 
 export const outsideSource = (path: string): RyokanError =>
@@ -39,7 +39,7 @@ export const outsideSource = (path: string): RyokanError =>
 export const truncatedFile = (path: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[vmware.truncated] The file '${path}' is truncated. Check the disk in VMware, or copy it again`,
+    msg`[vmware.truncated] the file '${path}' is truncated. Check the disk in VMware, or copy it again`,
   );
 
 /** Resolves a file name in the VMX file or descriptor `from`. Throws if it leads out of the source. */

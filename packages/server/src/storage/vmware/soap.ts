@@ -26,7 +26,7 @@ export const encodeCall = (method: string, target: ObjectReference, args: readon
   '<s:Envelope xmlns:s="http://schemas.xmlsoap.org/soap/envelope/" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance">' +
   `<s:Body><${method} xmlns="urn:vim25">${reference('_this', target)}${args.join('')}</${method}></s:Body></s:Envelope>`;
 
-export const readOnlyLicense = msg`[vmware.readOnlyLicense] The license of this ESXi host permits no changes through its API. In VMware, shut down the VM and disable its autostart before the cutover, and restore both after a revert`;
+export const readOnlyLicense = msg`[vmware.readOnlyLicense] the license of this ESXi host permits no changes through its API. In VMware, shut down the VM and disable its autostart before the cutover, and restore both after a revert`;
 
 export class VsphereFault extends RyokanError {
   /** Type of the fault, such as `InvalidLogin`. */
@@ -39,7 +39,7 @@ export class VsphereFault extends RyokanError {
       'state',
       fault === 'RestrictedVersion'
         ? readOnlyLicense
-        : msg`[vmware.fault] The VMware server refused ${method}: ${reason}`,
+        : msg`[vmware.fault] the VMware server refused ${method}: ${reason}`,
     );
     this.fault = fault;
   }
@@ -51,7 +51,7 @@ export const isFault = (error: unknown, fault: string): boolean =>
 export const invalidResponse = (request: string): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[vmware.invalidResponse] The response to '${request}' is invalid. Check that the address and port belong to ESXi or vCenter`,
+    msg`[vmware.invalidResponse] the response to '${request}' is invalid. Check that the address and port belong to ESXi or vCenter`,
   );
 
 /** Returns the `returnval` elements, or throws the fault. */

@@ -84,6 +84,6 @@ export class Transport {
 export const vmwareConnectionError = (server: string, cause: unknown): RyokanError =>
   new RyokanError(
     cause instanceof CertificateError ? 'failed' : 'unavailable',
-    msg`[vmware.connection] The connection to the VMware server '${server}' failed: ${textOf(cause)}`,
+    msg`[vmware.connection] the connection to the VMware server '${server}' failed: ${textOf(cause)}`,
     { cause },
   );

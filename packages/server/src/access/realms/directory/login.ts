@@ -39,7 +39,7 @@ export async function checkStoredDirectory(
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[access.directoryFailed] realm '${config.realm}' cannot check passwords at the moment, because its directory did not respond as expected. Administrators find the reason in the log of the node.`,
+      msg`[access.directoryFailed] realm '${config.realm}' cannot check passwords at the moment, because its directory did not respond as expected. Administrators find the reason in the log of the node`,
       { cause },
     );
   }

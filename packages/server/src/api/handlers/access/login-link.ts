@@ -17,7 +17,7 @@ export function loginLinkHandlers(table: HandlerTable, { access, store, clusterL
     if (call.remote !== 'local')
       throw new RyokanError(
         'forbidden',
-        msg`[access.loginLinkNotLocal] A login link can only be created on the node itself. Run 'sudo ryokan login-link' there`,
+        msg`[access.loginLinkNotLocal] a login link can only be created on the node itself. Run 'sudo ryokan login-link' there`,
       );
     if (loginBlockingReason(readUserConfig(store), rootUser, Date.now()) !== undefined)
       throw new RyokanError(
@@ -30,7 +30,7 @@ export function loginLinkHandlers(table: HandlerTable, { access, store, clusterL
     if (!links.redeem(code))
       throw new RyokanError(
         'unauthenticated',
-        msg`[access.loginLinkInvalid] This login link has expired, has been used, or belongs to another node. Run 'sudo ryokan login-link' for a new one`,
+        msg`[access.loginLinkInvalid] this login link has expired, has been used, or belongs to another node. Run 'sudo ryokan login-link' for a new one`,
       );
     const result = access.loginVouched(rootUser, { remote: call.remote, agent: call.agent ?? '' });
     clusterLog.add(rootUser, `successful auth for user '${rootUser}'`);

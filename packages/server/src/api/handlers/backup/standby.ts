@@ -91,7 +91,7 @@ function taskHandlers(table: HandlerTable, services: Services): void {
       if (!hasStandbyMark(store, vmid))
         throw new RyokanError(
           'state',
-          msg`[standby.notMarked] Guest ${vmid} is neither a standby nor a locked original`,
+          msg`[standby.notMarked] guest ${vmid} is neither a standby nor a locked original`,
         );
     },
     run: ({ vmid }, task) => unlockGuest(services, vmid, task),

@@ -95,7 +95,7 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
       if (reason) throw new ParameterError({ vmid: reason });
       if ((await leftoverVolumes(services.storage, vmid)).length > 0)
         throw new ParameterError({
-          vmid: msg`[approval.vmidTaken] VMID ${vmid} is not free: an earlier guest has left disks under it.`,
+          vmid: msg`[approval.vmidTaken] VMID ${vmid} is not free: an earlier guest has left disks under it`,
         });
       return String(vmid);
     }

@@ -60,7 +60,7 @@ export function healthHandlers(table: HandlerTable, services: DaemonServices): v
     if (!found || !visibleTo(call)(found))
       throw new RyokanError(
         'not-found',
-        msg`[health.noSuchFinding] There is no finding '${id}'. 'ryokan doctor' lists the current ones`,
+        msg`[health.noSuchFinding] there is no finding '${id}'. 'ryokan doctor' lists the current ones`,
       );
     const until = Math.floor(Date.now() / 1000) + hours * 3600;
     await addMute(store, id, {

@@ -51,12 +51,12 @@ function datacenterOffError(services: DaemonServices, vmid: number, call: Call):
   if (!call.can('/', ['Sys.Modify']))
     return new RyokanError(
       'state',
-      msg`[firewall.needsAdministrator] The firewall is disabled for the datacenter. Ask an administrator to enable it.`,
+      msg`[firewall.needsAdministrator] the firewall is disabled for the datacenter. Ask an administrator to enable it`,
     );
   const { nodes, guests, hidden } = affectedByDatacenter(services, vmid, call);
   const others = [...guests, ...(hidden > 0 ? [`+${hidden}`] : [])].join(', ') || '-';
   return new RyokanError(
     'state',
-    msg`[firewall.needsDatacenter] The firewall is disabled for the datacenter. Enabling it also filters the traffic of nodes (${nodes.join(', ') || '-'}) and of other guests (${others}). To proceed, add --datacenter 1.`,
+    msg`[firewall.needsDatacenter] the firewall is disabled for the datacenter. Enabling it also filters the traffic of nodes (${nodes.join(', ') || '-'}) and of other guests (${others}). To proceed, add --datacenter 1`,
   );
 }

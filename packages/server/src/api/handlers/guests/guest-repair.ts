@@ -43,7 +43,7 @@ function handlersOf(table: HandlerTable, services: DaemonServices, driver: Guest
       if (guest.problems.length === 0 && !editable) {
         throw new RyokanError(
           'state',
-          msg`[guest.notDamaged] The configuration of ${driver.label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
+          msg`[guest.notDamaged] the configuration of ${driver.label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
         );
       }
       const file = readRepaired(text);
@@ -62,7 +62,7 @@ function readRepaired(text: string): GuestConfigFile {
   const wrong = problems.map(({ line, problem }) => `line ${line}: ${problem}`).join('; ');
   throw new RyokanError(
     'parameter',
-    msg`[guest.repairDamaged] Nothing was changed, because the new text is damaged as well: ${wrong}`,
+    msg`[guest.repairDamaged] nothing was changed, because the new text is damaged as well: ${wrong}`,
   );
 }
 

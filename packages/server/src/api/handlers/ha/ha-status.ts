@@ -15,7 +15,7 @@ import {
   nodeMaintenance,
 } from '@ryokan/api/methods/ha/ha-status.ts';
 import { haFreezeOf } from '@ryokan/api/schema/resource.ts';
-import { msg, textIn, withTexts } from '@ryokan/api/text.ts';
+import { capitalized, msg, textIn, withTexts } from '@ryokan/api/text.ts';
 import { missingWitnessAdvice } from '../../../ha/advice.ts';
 import { agentsOf, currentHaState } from '../../../ha/cluster-state.ts';
 import { vmidOf } from '../../../ha/configuration.ts';
@@ -229,7 +229,7 @@ function serviceRows(
     const reason = ha.env.hasQuorum()
       ? (outlook.unprotectedReason(sid) ??
         (status ? undefined : msg`[ha.isQueued] The HA manager has not added it yet`))
-      : msg`[ha.noQuorum] This node has no quorum`;
+      : capitalized(msg`[ha.noQuorum] this node has no quorum`);
     const until = manager?.waiting_until?.[sid];
     const seconds = until === undefined ? undefined : Math.max(0, until - ha.env.date());
     const noTarget = status?.state === 'recovery' ? outlook.noTargetReason(sid, node) : undefined;

@@ -111,12 +111,12 @@ export async function authorizeTemplate(services: Services, call: Call, ostempla
   if (!call.isRoot)
     throw new RyokanError(
       'forbidden',
-      msg`[lxc.templatePathNeedsRoot] Only root@pam can use a template by its path. Specify a volume ID`,
+      msg`[lxc.templatePathNeedsRoot] only root@pam can use a template by its path. Specify a volume ID`,
     );
   if (!(await stat(ostemplate).catch(() => undefined))?.isFile())
     throw new RyokanError(
       'not-found',
-      msg`[lxc.noTemplateFile] The template '${ostemplate}' is not a file on the node`,
+      msg`[lxc.noTemplateFile] the template '${ostemplate}' is not a file on the node`,
     );
 }
 

@@ -92,7 +92,7 @@ export function tunnelSocketHandlers(table: HandlerTable, services: DaemonServic
   const open = (vmid: number, socket: string, ticket: string, call: Call) => {
     const path = resolveTunnelSocket(paths, vmid, socket);
     if (path === undefined || !access.checkConsoleTicket(ticket, call.user, ticketPath(socket), noPort))
-      throw new RyokanError('forbidden', msg`[remote.invalidTicket] Invalid tunnel ticket`);
+      throw new RyokanError('forbidden', msg`[remote.invalidTicket] invalid tunnel ticket`);
     return new RelayReply(consoles.crossClusterTunnel(call, unixTarget(path, false))) as never;
   };
   for (const method of [qemuTunnelSocket, lxcTunnelSocket])

@@ -116,7 +116,7 @@ function portRangeHandlers(table: HandlerTable, { store }: Services): void {
   });
   table.on(portRangeRemove, async ({ pool = '' }, call) => {
     if (!portRanges(store).has(pool))
-      throw new RyokanError('not-found', msg`[network.noPortRange] No such port range is delegated.`);
+      throw new RyokanError('not-found', msg`[network.noPortRange] no such port range is delegated`);
     await setPortRange(store, pool, undefined, call.user);
     return null;
   });

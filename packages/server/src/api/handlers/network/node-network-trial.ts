@@ -115,7 +115,7 @@ export function trialHandlers(table: HandlerTable, services: DaemonServices): vo
     if (node !== settings.node || !trial || !matchesConfirmationCode(trial, code))
       throw new RyokanError(
         'forbidden',
-        msg`[network.wrongCode] This confirmation code is not valid on this node, or has expired.`,
+        msg`[network.wrongCode] this confirmation code is not valid on this node, or has expired`,
       );
   };
   table.on(

@@ -38,7 +38,7 @@ function terminalOf(services: DaemonServices, { cmd = 'login' }: ShellParams, ca
   if (cmd === 'ceph_install')
     throw new RyokanError(
       'unsupported',
-      msg`[console.noCephInstall] This shell cannot install Ceph. Use the Ceph page, or run 'pveceph install'`,
+      msg`[console.noCephInstall] this shell cannot install Ceph. Use the Ceph page, or run 'pveceph install'`,
     );
   assertManagesPackages(services);
   const args = [installedPath('ryokan.js'), 'upgrade-shell', '--data', services.paths.root];

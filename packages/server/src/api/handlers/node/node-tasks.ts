@@ -55,7 +55,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     async check({ source, vms, 'powered-off': isOff, 'address-reused': isAddressReused }) {
       if (!isOff)
         throw new ParameterError({
-          'powered-off': msg`[cluster.recoverUnconfirmed] Make sure that node '${source}' is powered off, then confirm it with this option`,
+          'powered-off': msg`[cluster.recoverUnconfirmed] make sure that node '${source}' is powered off, then confirm it with this option`,
         });
       await assertRecoverable(services, { source, only: vmids(vms), isAddressReused });
     },

@@ -102,7 +102,7 @@ export function spiceTunnel(services: DaemonServices): (target: string) => strin
     if (!ticket)
       throw new RyokanError(
         'forbidden',
-        msg`[console.invalidSpiceTicket] The SPICE ticket is invalid or has expired. Open the console again`,
+        msg`[console.invalidSpiceTicket] the SPICE ticket is invalid or has expired. Open the console again`,
       );
     const { caller, vmid, shell } = ticket;
     if (shell) return consoles.tunnel(caller, `/nodes/${services.settings.node}`, shell);

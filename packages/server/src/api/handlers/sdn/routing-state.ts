@@ -29,7 +29,7 @@ export function routingStateHandlers(table: HandlerTable, services: Services): v
   const requireEvpn = (key: 'zone' | 'name', id: string) => {
     const vnet = readApplied(services.paths.root).plan.vnets.find((other) => other.vrf && other[key] === id);
     if (!vnet)
-      throw new RyokanError('not-found', msg`[sdnRouting.notEvpn] '${id}' does not use EVPN on this node.`);
+      throw new RyokanError('not-found', msg`[sdnRouting.notEvpn] '${id}' does not use EVPN on this node`);
     return vnet;
   };
   table.on(nodeSdnFabricIndex, () => childrenOf(nodeSdnFabricIndex, 'subdir'));

@@ -91,7 +91,7 @@ function backupHandlers(table: HandlerTable, services: DaemonServices): void {
     if (backup === undefined || covers(backup, call)) return;
     throw new RyokanError(
       'forbidden',
-      msg`[site.backupNotShared] The backup '${backup}' is not part of the failback`,
+      msg`[site.backupNotShared] the backup '${backup}' is not part of the failback`,
     );
   };
   table.on(partnerStorage, (params, call) => {
@@ -174,7 +174,7 @@ function storageState(services: DaemonServices, storage: string): ResultOf<typeo
   if (!config || usable.length === 0)
     throw new RyokanError(
       'unavailable',
-      msg`[site.storageOffline] No node that is online has the storage '${storage}'`,
+      msg`[site.storageOffline] no node that is online has the storage '${storage}'`,
     );
   const nodes = isShared(config) ? usable.slice(0, 1) : usable;
   const sum = (field: 'maxdisk' | 'disk') =>
@@ -200,7 +200,7 @@ async function startRelease(
   if (!requirePartner(store, site).allowsSwitch)
     throw new RyokanError(
       'forbidden',
-      msg`[site.switchNotAllowed] The second site may not shut down guests. At the main site, run 'ryokan site release ${site}' first, or 'ryokan site set ${site} --allow-switch 1'`,
+      msg`[site.switchNotAllowed] the second site may not shut down guests. At the main site, run 'ryokan site release ${site}' first, or 'ryokan site set ${site} --allow-switch 1'`,
     );
   const byUid = vmidsByUid(store);
   const vmids = wanted.map((uid) => {
@@ -214,7 +214,7 @@ async function startRelease(
       return vmid;
     throw new RyokanError(
       'not-found',
-      msg`[site.guestNotShared] No guest with the ID '${uid}' has been backed up to '${storage}'`,
+      msg`[site.guestNotShared] no guest with the ID '${uid}' has been backed up to '${storage}'`,
     );
   });
   planRelease(store, { site, vmids, storage });

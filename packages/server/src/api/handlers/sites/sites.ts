@@ -52,7 +52,7 @@ export function siteHandlers(table: HandlerTable, services: DaemonServices): voi
     const grant = grantOf(services, params, call);
     if (params.failback && !grant.storages?.length)
       throw new ParameterError({
-        storage: msg`[site.failbackNeedsStorage] Choose the storage with the backups of the guests for the failback`,
+        storage: msg`[site.failbackNeedsStorage] choose the storage with the backups of the guests for the failback`,
       });
     const failback = params.failback && guestsForFailback(services, params.site);
     const { token, expires } = await invitePartner(
@@ -111,7 +111,7 @@ function removeLinkOf(services: DaemonServices, site: string, call: Call): Promi
   if (services.followedGuests?.(site).some(({ state }) => state === 'standby'))
     throw new RyokanError(
       'state',
-      msg`[site.stillFollowed] A standby job keeps guests of site '${site}'. Remove the job first`,
+      msg`[site.stillFollowed] a standby job keeps guests of site '${site}'. Remove the job first`,
     );
   return removeLink({ store, paths, node: settings.node, author: call.user }, site);
 }

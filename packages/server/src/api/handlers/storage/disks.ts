@@ -158,7 +158,7 @@ function assertOwnsDisks({ settings }: Services): void {
   if (!isLabNode(settings)) return;
   throw new RyokanError(
     'unsupported',
-    msg`[disk.labNode] Node '${settings.node}' belongs to a test lab, so it does not wipe or format the disks of the host, or destroy their pools. Use the tools of the host`,
+    msg`[disk.labNode] node '${settings.node}' belongs to a test lab, so it does not wipe or format the disks of the host, or destroy their pools. Use the tools of the host`,
   );
 }
 

@@ -157,7 +157,7 @@ function taskHandlers(table: HandlerTable, services: Services): void {
     check(request, call) {
       // As with wiping a local disk.
       if (request.erase !== undefined && !call.isRoot)
-        throw new RyokanError('forbidden', msg`[san.eraseNeedsRoot] Only root@pam can erase a LUN.`);
+        throw new RyokanError('forbidden', msg`[san.eraseNeedsRoot] only root@pam can erase a LUN`);
       checkSetup(services, request);
     },
     run: (request, task) => setUpSan(services, request, clientOf(task), task),

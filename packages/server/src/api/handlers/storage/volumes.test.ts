@@ -39,7 +39,7 @@ describe('volumes', () => {
     const make = (params: Record<string, unknown>) =>
       bed.call('POST', content, { vmid: 100, filename: '', size: '1M', ...params });
     expect((await make({ size: '8000000G' })).reason).toMatch(/needs 7.63 PiB, but .* has only .* free/);
-    expect((await make({ size: '99999999G' })).reason).toBe('A disk of 95.37 PiB is too large.');
+    expect((await make({ size: '99999999G' })).reason).toBe('a disk of 95.37 PiB is too large');
     expect((await make({ size: '1T' })).status).toBe(400);
     expect((await make({ filename: 'vm-101-disk-0.raw' })).reason).toMatch(/illegal name/);
     expect((await make({ filename: '../vm-100-disk-0.raw' })).reason).toMatch(/illegal name/);

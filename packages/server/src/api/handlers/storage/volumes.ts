@@ -214,7 +214,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     if (volume.protected) {
       throw new RyokanError(
         'state',
-        msg`[storage.protected] volume '${volid}' is protected. Remove the protection first.`,
+        msg`[storage.protected] volume '${volid}' is protected. Remove the protection first`,
       );
     }
     // A damaged backup may have to make room for its copy.
@@ -222,13 +222,13 @@ function removalHandlers(table: HandlerTable, services: Services): void {
     if (volume.content === 'backup' && isIntact && backupsInUse(services.store).inUse.includes(volid)) {
       throw new RyokanError(
         'state',
-        msg`[backup.neededByLiveRestore] Backup '${volid}' cannot be removed, because the disks of an unfinished live restore depend on it, or a restore has removed the disks that it replaces. Complete the restore or remove its guest first`,
+        msg`[backup.neededByLiveRestore] backup '${volid}' cannot be removed, because the disks of an unfinished live restore depend on it, or a restore has removed the disks that it replaces. Complete the restore or remove its guest first`,
       );
     }
     if (volume.content === 'backup' && isIntact && backupsInUse(services.store).mayBeInUse(volume))
       throw new RyokanError(
         'state',
-        msg`[backup.maybeNeeded] Backup '${volid}' cannot be removed, because an unfinished live restore may depend on it. First correct or remove the damaged file in /etc/pve/backup-state that the health check names`,
+        msg`[backup.maybeNeeded] backup '${volid}' cannot be removed, because an unfinished live restore may depend on it. First correct or remove the damaged file in /etc/pve/backup-state that the health check names`,
       );
     assertVolumeUnused(services, volume);
   };

@@ -141,5 +141,5 @@ export class FileComparison {
 const misplacedError = (path: string): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.differentialMisplaced] The backup is damaged: the entry '/${displayName(path.slice(0, 200))}' is repeated or out of place. Restore another backup`,
+    msg`[backup.differentialMisplaced] the backup is damaged: the entry '/${displayName(path.slice(0, 200))}' is repeated or out of place. Restore another backup`,
   );

@@ -146,5 +146,5 @@ function untouchedPaths(
 const layoutError = (vmid: number): RyokanError =>
   new RyokanError(
     'unsupported',
-    msg`[backup.differentialLayout] The files of CT ${vmid} cannot be compared with the backup, because its ID mapping or the place of a volume differs. Replace the container with 'pct restore' and --force 1 instead`,
+    msg`[backup.differentialLayout] the files of CT ${vmid} cannot be compared with the backup, because its ID mapping or the place of a volume differs. Replace the container with 'pct restore' and --force 1 instead`,
   );

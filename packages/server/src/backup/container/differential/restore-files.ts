@@ -61,7 +61,7 @@ export class FileRestore {
     if (!index || !header || !archive || contents)
       throw new RyokanError(
         'unsupported',
-        msg`[backup.differentialNoJournal] This backup does not record which files it has excluded, because Proxmox VE or an early release has made it. Replace the container with 'pct restore' and --force 1 instead`,
+        msg`[backup.differentialNoJournal] this backup does not record which files it has excluded, because Proxmox VE or an early release has made it. Replace the container with 'pct restore' and --force 1 instead`,
       );
     return new FileRestore(archive, () => readStream(backup, index), header, untouched, listPath, task);
   }

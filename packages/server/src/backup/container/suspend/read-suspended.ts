@@ -52,7 +52,7 @@ export async function readSuspended(
     if (options.targetFolder === undefined || (await isOnNetwork(options.targetFolder)))
       throw new RyokanError(
         'no-space',
-        msg`[backup.noScratchSpace] The node has no space for a temporary copy of the files of CT ${vmid}, so the container would be suspended during the whole upload. Name a folder with --tmpdir, use --mode stop, or move the container to a storage with snapshots`,
+        msg`[backup.noScratchSpace] the node has no space for a temporary copy of the files of CT ${vmid}, so the container would be suspended during the whole upload. Name a folder with --tmpdir, use --mode stop, or move the container to a storage with snapshots`,
       );
     task.log(
       msg`[backup.suspendedThroughout] the node has no space for a temporary copy of the files: the container is suspended until its backup is complete. To avoid this, name a folder with --tmpdir, or move the container to a storage with snapshots`,
@@ -175,7 +175,7 @@ function mountLiveFileSystems(services: GuestServices, vmid: number): MountArgsP
     if (!live)
       throw new RyokanError(
         'state',
-        msg`[backup.notMounted] '${key}' of the running container is not mounted.`,
+        msg`[backup.notMounted] '${key}' of the running container is not mounted`,
       );
     // The kernel refuses a second mount that would switch the file system between read-only and read-write.
     return ['-o', `${live.isReadOnlyFileSystem ? 'ro' : 'rw'},nodev,nosuid,noatime`, live.source, target];

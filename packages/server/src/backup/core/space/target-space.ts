@@ -60,7 +60,7 @@ export class TargetSpace {
     const reserve = readableSize(reserveOf(await statfs(this.folder)));
     throw new RyokanError(
       'no-space',
-      msg`[backup.storageReserve] The backup storage '${this.name}' is almost full. The backup was stopped to leave ${reserve} of space and some inodes to the guests or the node on the same file system. Remove old backups or choose another storage`,
+      msg`[backup.storageReserve] the backup storage '${this.name}' is almost full. The backup was stopped to leave ${reserve} of space and some inodes to the guests or the node on the same file system. Remove old backups or choose another storage`,
     );
   }
 }
@@ -76,6 +76,6 @@ export const spareInodes = ({ files, ffree }: { readonly files: number; readonly
 export const storageFull = (name: string, cause: unknown): RyokanError =>
   new RyokanError(
     'no-space',
-    msg`[backup.namedStorageFull] The backup storage '${name}' is full. Remove old backups or choose another storage`,
+    msg`[backup.namedStorageFull] the backup storage '${name}' is full. Remove old backups or choose another storage`,
     { cause },
   );

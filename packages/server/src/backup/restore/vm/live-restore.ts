@@ -231,7 +231,7 @@ async function runFromBackup(
     task.signal.throwIfAborted();
     throw new RyokanError(
       'failed',
-      msg`[backup.liveRestoreFailed] The live restore is incomplete: ${textOf(cause)}. VM ${vmid} is stopped and keeps the data that it has written. Resume with: qmrestore ${archive} ${vmid} --live-restore 1`,
+      msg`[backup.liveRestoreFailed] the live restore is incomplete: ${textOf(cause)}. VM ${vmid} is stopped and keeps the data that it has written. Resume with: qmrestore ${archive} ${vmid} --live-restore 1`,
       { cause },
     );
   }

@@ -76,7 +76,7 @@ function dumpFolder(folder: string): ArchiveFolder['storages'] {
     async adopt(storage, _content, file, staged) {
       const path = join(folder, file);
       if (existsSync(path))
-        throw new RyokanError('exists', msg`[backup.archiveExists] The archive '${path}' already exists`);
+        throw new RyokanError('exists', msg`[backup.archiveExists] the archive '${path}' already exists`);
       await rename(staged, path);
       await syncFolder(folder);
       return formatVolumeId(storage, `backup/${file}`);

@@ -129,7 +129,7 @@ async function archiveFolder({ storage }: GuestServices, id: string): Promise<Ar
   const driver = await storage.driver(id);
   const folder = (await driver.stagingFolder('backup')) ?? backupFolder(driver);
   if (folder !== undefined) return { storages: storage, storage: id, path: folder, isUserFolder: false };
-  throw new RyokanError('unsupported', msg`[backup.noFiles] Storage '${id}' cannot hold backup files`);
+  throw new RyokanError('unsupported', msg`[backup.noFiles] storage '${id}' cannot hold backup files`);
 }
 
 /** The API refuses these options without `deduplicate`, but storage.cfg can also be edited as a file. */

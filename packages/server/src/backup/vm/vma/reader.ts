@@ -200,6 +200,6 @@ const badExtent = msg`[backup.badExtent] the header of a section is damaged`;
 function damaged(bytes: ByteReader, problem: Text): RyokanError {
   return new RyokanError(
     'failed',
-    msg`[backup.damaged] The backup is damaged at byte ${bytes.position} of its unpacked content: ${problem}. Restore another backup`,
+    msg`[backup.damaged] the backup is damaged at byte ${bytes.position} of its unpacked content: ${problem}. Restore another backup`,
   );
 }

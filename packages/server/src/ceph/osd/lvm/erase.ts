@@ -45,7 +45,7 @@ export async function eraseVolumes(uuid: string, cleanup: boolean, task: Log): P
   if (failures.length === 0) return;
   throw new RyokanError(
     'failed',
-    msg`[ceph.osdNotErased] A disk of the OSD could not be erased: ${textOf(failures[0])}`,
+    msg`[ceph.osdNotErased] a disk of the OSD could not be erased: ${textOf(failures[0])}`,
     { cause: failures[0] },
   );
 }

@@ -57,7 +57,7 @@ export async function appendPartition(disk: string, sizeBytes: number, uuid: str
   await updateKernelTable(['--update', disk]);
   const created = (await readPartitions()).find((partition) => partition.uuid === uuid);
   if (!created)
-    throw new RyokanError('failed', msg`[disk.noPartition] The new partition of ${disk} did not appear.`);
+    throw new RyokanError('failed', msg`[disk.noPartition] the new partition of ${disk} did not appear`);
   return created.path;
 }
 

@@ -23,7 +23,7 @@ export async function assertDeviceNotAttached(services: Services, device: string
   if (vmid === undefined) return;
   throw new RyokanError(
     'state',
-    msg`[disk.attached] ${device} is attached to guest ${vmid}. Detach it from the guest first.`,
+    msg`[disk.attached] ${device} is attached to guest ${vmid}. Detach it from the guest first`,
   );
 }
 

@@ -200,7 +200,7 @@ export function configChanges(keySchema: KeySchema) {
     if (!free)
       throw new RyokanError(
         'failed',
-        msg`[guest.tooManyUnused] The configuration cannot hold more unused disks. Remove unused disks first`,
+        msg`[guest.tooManyUnused] the configuration cannot hold more unused disks. Remove unused disks first`,
       );
     properties[free] = volid;
   }

@@ -184,7 +184,7 @@ function openSection(
 function damaged(path: string, { line, problem }: ConfigProblem): RyokanError {
   return new RyokanError(
     'failed',
-    msg`[config.damaged] The configuration '${path}' is damaged: line ${line}: ${problem}. ${repairHint(path)}`,
+    msg`[config.damaged] the configuration '${path}' is damaged: line ${line}: ${problem}. ${repairHint(path)}`,
     { context: { path, line } },
   );
 }

@@ -58,7 +58,7 @@ export function invalidValuesMessage(
 ): Text | undefined {
   const problems = Object.entries(invalid).map(([key, problem]) => `${key}: ${problem}`);
   if (problems.length === 0) return undefined;
-  return msg`[guest.invalidValues] The configuration of ${guest} has invalid values: ${problems.join('; ')}`;
+  return msg`[guest.invalidValues] the configuration of ${guest} has invalid values: ${problems.join('; ')}`;
 }
 
 /** Returns the members of a disk or network device that a later version has written, as `name=value`. */

@@ -61,7 +61,7 @@ export async function planCopy(
   if (!format) {
     throw new RyokanError(
       'unsupported',
-      msg`[guest.noFormat] Storage '${storage}' does not support a disk format that a ${driver.label} on this node can use. Choose another storage`,
+      msg`[guest.noFormat] storage '${storage}' does not support a disk format that a ${driver.label} on this node can use. Choose another storage`,
     );
   }
   const size =

@@ -81,7 +81,7 @@ export function addUnused(
   if (!free)
     throw new RyokanError(
       'failed',
-      msg`[guest.tooManyUnused] The configuration cannot hold more unused disks. Remove unused disks first`,
+      msg`[guest.tooManyUnused] the configuration cannot hold more unused disks. Remove unused disks first`,
     );
   return { ...file, properties: { ...file.properties, [free]: volid } };
 }

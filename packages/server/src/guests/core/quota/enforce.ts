@@ -220,8 +220,8 @@ function assertWithinQuota(
     throw refusal(
       // Only the pool of a member of a class has an owner.
       owner !== undefined
-        ? msg`[quota.memberEnded] Pool '${pool}' has reached its end date, so its guests cannot run. Their data is kept. The teacher of the class can extend the end date`
-        : msg`[quota.ended] Pool '${pool}' has reached its end date, so its guests cannot run. Their data is kept. Ask an administrator to change the end date`,
+        ? msg`[quota.memberEnded] pool '${pool}' has reached its end date, so its guests cannot run. Their data is kept. The teacher of the class can extend the end date`
+        : msg`[quota.ended] pool '${pool}' has reached its end date, so its guests cannot run. Their data is kept. Ask an administrator to change the end date`,
     );
   for (const resource of grown) {
     const limit = limits?.[resource];
@@ -229,13 +229,13 @@ function assertWithinQuota(
     if (to.unlimited[resource] > from.unlimited[resource])
       throw refusal(
         resource === 'disk'
-          ? msg`[quota.needsSize] The quota of pool '${pool}' limits disk space, so each volume needs a size. Specify one, on a storage that can enforce it`
-          : msg`[quota.needsCores] The quota of pool '${pool}' limits CPUs, so each container needs the option 'cores'. Set it first`,
+          ? msg`[quota.needsSize] the quota of pool '${pool}' limits disk space, so each volume needs a size. Specify one, on a storage that can enforce it`
+          : msg`[quota.needsCores] the quota of pool '${pool}' limits CPUs, so each container needs the option 'cores'. Set it first`,
       );
     const total = totalOf(resource);
     if (total > limit)
       throw refusal(
-        msg`[quota.exceeded] The quota of pool '${pool}' limits ${resourceNames[resource]} to ${limit}, but this would need ${Math.ceil(total * 100) / 100}. Free some first, or ask an administrator to raise the limit`,
+        msg`[quota.exceeded] the quota of pool '${pool}' limits ${resourceNames[resource]} to ${limit}, but this would need ${Math.ceil(total * 100) / 100}. Free some first, or ask an administrator to raise the limit`,
       );
   }
 }

@@ -47,7 +47,7 @@ export async function assertCanRollBack(
   if (section.vmstate !== undefined && !(await volumeExists(services, section.vmstate))) {
     throw new RyokanError(
       'state',
-      msg`[snapshot.noMemory] The memory state '${section.vmstate}' of snapshot '${name}' no longer exists. Clone the snapshot to access its disks`,
+      msg`[snapshot.noMemory] the memory state '${section.vmstate}' of snapshot '${name}' no longer exists. Clone the snapshot to access its disks`,
     );
   }
   for (const { key, volid } of disksOf(section)) {

@@ -57,7 +57,7 @@ export function formatImageSettings(settings: ImageSettings): string {
   if (stored.length <= maxStoredBytes) return stored;
   throw new RyokanError(
     'unsupported',
-    msg`[application.settingsTooLarge] The command and variables of the image exceed ${maxStoredBytes / 1024} KiB. Build an image that has this data in files.`,
+    msg`[application.settingsTooLarge] the command and variables of the image exceed ${maxStoredBytes / 1024} KiB. Build an image that has this data in files`,
   );
 }
 

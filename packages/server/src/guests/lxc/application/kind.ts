@@ -62,7 +62,7 @@ export function assertFromImage(config: CommandOptions, vmid: number): void {
   if (config['oci-config'] !== undefined) return;
   throw new RyokanError(
     'unsupported',
-    msg`[application.notFromImage] CT ${vmid} is not an application container. Only a container that this release has created from an OCI image has a log and can update its image.`,
+    msg`[application.notFromImage] CT ${vmid} is not an application container. Only a container that this release has created from an OCI image has a log and can update its image`,
   );
 }
 

@@ -56,7 +56,7 @@ export async function unpackNewRoot(
     if (!program)
       throw new RyokanError(
         'parameter',
-        msg`[application.notAnImage] '${posix.basename(archive)}' is a system template, not an OCI image.`,
+        msg`[application.notAnImage] '${posix.basename(archive)}' is a system template, not an OCI image`,
       );
     const stored = formatImageSettings(program.settings);
     // A start cannot write the host name and the DNS servers to a read-only root.
@@ -111,7 +111,7 @@ export async function carryOverVolumes(
       if (!copy.startsWith(`${stagingDir}/new/`))
         throw new RyokanError(
           'unsupported',
-          msg`[application.volumeIsRoot] '${path}' links to the root directory in the new image. Give it a mount point first.`,
+          msg`[application.volumeIsRoot] '${path}' links to the root directory in the new image. Give it a mount point first`,
         );
       // As with a volume of Docker, the present files hide those of the new image.
       await rm(namespace.path(copy), { recursive: true });

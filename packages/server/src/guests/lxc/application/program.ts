@@ -36,7 +36,7 @@ export function requireImageSettings(config: Pick<LxcConfig, 'oci-config'>): Ima
   if (image) return image;
   throw new RyokanError(
     'parameter',
-    msg`[application.settingsDamaged] The settings of the image ('oci-config') are damaged. Update the image, or restore the container.`,
+    msg`[application.settingsDamaged] the settings of the image ('oci-config') are damaged. Update the image, or restore the container`,
   );
 }
 
@@ -69,7 +69,7 @@ export function withinIdMap(program: Program, ids: readonly IdRange[]): Program 
     return { ...program, groups: groups.filter((id) => hostId(ids, id, 'group') !== undefined) };
   throw new RyokanError(
     'parameter',
-    msg`[application.unmappedUser] The program runs as user ${String(uid)} and group ${String(gid)}, which is outside the ID range of the container. Choose IDs below 65536 with the option 'run-as'.`,
+    msg`[application.unmappedUser] the program runs as user ${String(uid)} and group ${String(gid)}, which is outside the ID range of the container. Choose IDs below 65536 with the option 'run-as'`,
   );
 }
 
@@ -115,7 +115,7 @@ function accountOf(user: string, group: string, files: AccountFiles): Account {
   if (uid === undefined || gid === undefined)
     throw new RyokanError(
       'parameter',
-      msg`[application.unknownUser] The user or group ${JSON.stringify((uid === undefined ? user : group).slice(0, 64))} does not exist in the container. Choose another one with the option 'run-as'.`,
+      msg`[application.unknownUser] the user or group ${JSON.stringify((uid === undefined ? user : group).slice(0, 64))} does not exist in the container. Choose another one with the option 'run-as'`,
     );
   const memberships = allGroups
     .filter(([, , , members]) => group === '' && name !== undefined && members?.split(',').includes(name))

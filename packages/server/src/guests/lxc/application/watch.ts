@@ -60,7 +60,7 @@ export async function watchStart(
   if (restartsAfter(config, failure)) recordOutage(services, vmid, describeExit(vmid, failure));
   throw new RyokanError(
     'failed',
-    msg`[application.exitedAtStart] The program of CT ${vmid} exited right after its start (${failure ?? 'exit code 0'}): ${lines}`,
+    msg`[application.exitedAtStart] the program of CT ${vmid} exited right after its start (${failure ?? 'exit code 0'}): ${lines}`,
     { context: { vmid } },
   );
 }

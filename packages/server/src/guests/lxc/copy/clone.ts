@@ -91,7 +91,7 @@ export async function assertContainerCopyable(
   await assertContainerSupportsSnapshots(services, properties).catch((cause: unknown) => {
     throw new RyokanError(
       'state',
-      msg`[lxc.cloneRunning] Cannot do full clones on a running container without snapshots. Stop CT ${vmid} first (${textOf(cause)}).`,
+      msg`[lxc.cloneRunning] Cannot do full clones on a running container without snapshots. Stop CT ${vmid} first (${textOf(cause)})`,
       { cause },
     );
   });

@@ -140,7 +140,7 @@ export function assertCopySucceeded(key: string, ends: readonly TarExit[], progr
   if (isNoSpaceOutput(stderrText)) {
     throw new RyokanError(
       'no-space',
-      msg`[lxc.copyNoSpace] '${key}' could not be copied: the new volume or its storage is full.`,
+      msg`[lxc.copyNoSpace] '${key}' could not be copied: the new volume or its storage is full`,
     );
   }
   const first = stderrText.split('\n').find(Boolean) ?? `${program} was killed`;

@@ -24,18 +24,18 @@ export async function planContainerMove(services: GuestServices, request: MoveRe
   const guest = readForMove(services, lxcDriver, request);
   const text = guest.file.properties[disk];
   if (text === undefined)
-    throw new RyokanError('not-found', msg`[lxc.noVolume] CT ${vmid} has no volume '${disk}'.`);
+    throw new RyokanError('not-found', msg`[lxc.noVolume] CT ${vmid} has no volume '${disk}'`);
   const volid = containerConfigRules.volumeOf(disk, text);
   if (volid === undefined) {
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.moveNotVolume] '${disk}' cannot be moved: it is a directory or device of the node, not a volume of a storage.`,
+      msg`[lxc.moveNotVolume] '${disk}' cannot be moved: it is a directory or device of the node, not a volume of a storage`,
     );
   }
   if (isRunning(services.paths, vmid) && !disk.startsWith('unused')) {
     throw new RyokanError(
       'state',
-      msg`[lxc.moveRunning] Volumes of a running container cannot be moved. Stop CT ${vmid} first.`,
+      msg`[lxc.moveRunning] volumes of a running container cannot be moved. Stop CT ${vmid} first`,
     );
   }
   return planVolumeMove(services, lxcDriver, guest, { key: disk, volid }, request);

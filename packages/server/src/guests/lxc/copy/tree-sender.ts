@@ -151,7 +151,7 @@ export class TreeSender {
     if (reason === undefined) return undefined;
     return new RyokanError(
       isNoSpaceOutput(reason) ? 'no-space' : 'failed',
-      msg`[lxc.receiveFailed] The target node could not write '${this.tree.key}': ${reason.replaceAll('"/rootfs/', '"/')}`,
+      msg`[lxc.receiveFailed] the target node could not write '${this.tree.key}': ${reason.replaceAll('"/rootfs/', '"/')}`,
       { cause },
     );
   }

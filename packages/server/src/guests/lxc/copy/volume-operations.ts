@@ -30,14 +30,14 @@ export const containerVolumes: VolumeOperations = {
     if (key === 'rootfs') {
       throw new RyokanError(
         'unsupported',
-        msg`[lxc.reassignRootfs] The root file system cannot be reassigned. Clone the container instead.`,
+        msg`[lxc.reassignRootfs] the root file system cannot be reassigned. Clone the container instead`,
       );
     }
     const volid = containerConfigRules.volumeOf(key, text);
     if (volid !== undefined) return volid;
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.reassignNotVolume] '${key}' is a directory or device of the node and does not belong to a guest.`,
+      msg`[lxc.reassignNotVolume] '${key}' is a directory or device of the node and does not belong to a guest`,
     );
   },
   reassignedValue({ source, target, disk, targetDisk, volid }, size) {
@@ -46,7 +46,7 @@ export const containerVolumes: VolumeOperations = {
     const value = parseVolume(disk, source.file.properties[disk] ?? '');
     if (targetDisk === 'rootfs' || value.mp === undefined) {
       throw new ParameterError({
-        'target-volume': msg`[lxc.reassignNoPath] '${disk}' cannot become '${targetDisk}' of the target container. Reassign it as unused0, then attach it there with a path (mp=).`,
+        'target-volume': msg`[lxc.reassignNoPath] '${disk}' cannot become '${targetDisk}' of the target container. Reassign it as unused0, then attach it there with a path (mp=)`,
       });
     }
     return formatVolume(targetDisk, { ...value, size });
@@ -67,6 +67,6 @@ function assertSameIdMapping(source: StoredGuest, target: StoredGuest): void {
   if (idsOf(source) === idsOf(target)) return;
   throw new RyokanError(
     'unsupported',
-    msg`[lxc.reassignOtherIds] CT ${source.vmid} and CT ${target.vmid} have different user IDs (unprivileged, lxc.idmap), so the files would have no valid owner there.`,
+    msg`[lxc.reassignOtherIds] CT ${source.vmid} and CT ${target.vmid} have different user IDs (unprivileged, lxc.idmap), so the files would have no valid owner there`,
   );
 }

@@ -26,7 +26,7 @@ export function setMemoryLimit(group: string, bytes: number): void {
       const [usedMib, requestedMib] = [Math.ceil(remaining / mib), Math.floor(bytes / mib)];
       throw new RyokanError(
         'state',
-        msg`[lxc.memoryInUse] The container uses ${usedMib} MiB of memory; a limit of ${requestedMib} MiB would kill its processes. Stop some of them, or restart the container.`,
+        msg`[lxc.memoryInUse] the container uses ${usedMib} MiB of memory; a limit of ${requestedMib} MiB would kill its processes. Stop some of them, or restart the container`,
         { context: { key: 'memory' } },
       );
     }

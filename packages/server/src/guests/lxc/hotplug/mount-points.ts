@@ -70,7 +70,7 @@ async function plugMount(
   if (mountedAt(init, target)) {
     throw new RyokanError(
       'state',
-      msg`[lxc.mountPointTaken] Something is already mounted at '${target}' in the container.`,
+      msg`[lxc.mountPointTaken] something is already mounted at '${target}' in the container`,
     );
   }
   const source = `${stagingDir}/${key}`;
@@ -106,7 +106,7 @@ async function unplugMount({ monitor, init }: Processes, key: string, value: Vol
   if (mounted && !(await unmountInNamespace(init, mounted.path).catch(throwMountError))) {
     throw new RyokanError(
       'state',
-      msg`[lxc.mountPointBusy] '${mounted.path}' is in use in the container. Stop the processes that use it, or restart the container.`,
+      msg`[lxc.mountPointBusy] '${mounted.path}' is in use in the container. Stop the processes that use it, or restart the container`,
     );
   }
   await unmountStaging(monitor, source);
@@ -143,7 +143,7 @@ function throwMountError(cause: unknown): never {
   const reason = cause instanceof ExecError ? cause.stderr.trim() : '';
   throw new RyokanError(
     'failed',
-    reason || msg`[lxc.mountChangeFailed] The mount points of the container could not be changed.`,
+    reason || msg`[lxc.mountChangeFailed] the mount points of the container could not be changed`,
     { cause },
   );
 }

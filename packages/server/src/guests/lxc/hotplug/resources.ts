@@ -94,7 +94,7 @@ function write(path: string, value: string): void {
   } catch (cause) {
     throw new RyokanError(
       'state',
-      msg`[lxc.limitRefused] The kernel does not accept the value ${value} for ${path}. If this is a memory limit, the container may be using more memory than that.`,
+      msg`[lxc.limitRefused] the kernel does not accept the value ${value} for ${path}. If this is a memory limit, the container may be using more memory than that`,
       { cause },
     );
   }

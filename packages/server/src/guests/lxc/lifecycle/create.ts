@@ -125,7 +125,7 @@ function assertUnpacksIntoOwnVolumes(
     if (owner !== undefined)
       throw new RyokanError(
         'parameter',
-        msg`[lxc.foreignVolume] ${key}: '${volid}' belongs to guest ${owner}, and its files would be overwritten. Attach it after the container has been created.`,
+        msg`[lxc.foreignVolume] ${key}: '${volid}' belongs to guest ${owner}, and its files would be overwritten. Attach it after the container has been created`,
       );
     if (namesImage(key, values)) assertNoOtherUser(services, vmid, volid);
   }
@@ -261,8 +261,8 @@ export async function assertContainerTemplate(services: GuestServices, volid: st
   throw new RyokanError(
     'parameter',
     volume.content === 'backup'
-      ? msg`[lxc.backupAsTemplate] '${volid}' is a backup. Restore it with pct restore.`
-      : msg`[lxc.notTemplate] '${volid}' has the content type '${volume.content}'. Choose a container template (vztmpl).`,
+      ? msg`[lxc.backupAsTemplate] '${volid}' is a backup. Restore it with pct restore`
+      : msg`[lxc.notTemplate] '${volid}' has the content type '${volume.content}'. Choose a container template (vztmpl)`,
     { context: { key: 'ostemplate' } },
   );
 }

@@ -18,7 +18,7 @@ export function assertContainerRemovable(
   if (file.properties.protection === '1') {
     throw new RyokanError(
       'state',
-      msg`[lxc.protected] can't remove CT ${vmid} - protection mode enabled. Turn off the option 'protection' first.`,
+      msg`[lxc.protected] can't remove CT ${vmid} - protection mode enabled. Turn off the option 'protection' first`,
     );
   }
   assertGuestUnlocked(withoutUnfinishedRestore(file.properties), 'lxc');

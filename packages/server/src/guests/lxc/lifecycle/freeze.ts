@@ -23,7 +23,7 @@ export function assertContainerSuspendable(services: GuestServices, vmid: number
   assertLocalGuestUnlocked(services, 'lxc', vmid);
   requireRunningContainer(services, vmid);
   if (cgroupOf(services, vmid).frozen())
-    throw new RyokanError('state', msg`[lxc.alreadySuspended] CT ${vmid} is already suspended.`, {
+    throw new RyokanError('state', msg`[lxc.alreadySuspended] CT ${vmid} is already suspended`, {
       context: { vmid },
     });
 }
@@ -31,7 +31,7 @@ export function assertContainerSuspendable(services: GuestServices, vmid: number
 export function assertContainerResumable(services: GuestServices, vmid: number): void {
   requireRunningContainer(services, vmid);
   if (!cgroupOf(services, vmid).frozen())
-    throw new RyokanError('state', msg`[lxc.notSuspended] CT ${vmid} is not suspended.`, {
+    throw new RyokanError('state', msg`[lxc.notSuspended] CT ${vmid} is not suspended`, {
       context: { vmid },
     });
 }

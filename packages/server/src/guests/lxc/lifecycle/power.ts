@@ -77,7 +77,7 @@ export async function kill(
     if (!(await killAndWait(monitor, killTimeoutMs))) {
       throw new RyokanError(
         'failed',
-        msg`[lxc.killFailed] The processes of CT ${vmid} cannot be killed. Check whether its storage responds.`,
+        msg`[lxc.killFailed] the processes of CT ${vmid} cannot be killed. Check whether its storage responds`,
       );
     }
   }
@@ -166,7 +166,7 @@ export async function shutDown(
   }
   throw new RyokanError(
     'failed',
-    msg`[lxc.shutdownTimeout] CT ${vmid} did not shut down within ${timeout} s. Stop it, or check its console.`,
+    msg`[lxc.shutdownTimeout] CT ${vmid} did not shut down within ${timeout} s. Stop it, or check its console`,
     { context: { vmid } },
   );
 }

@@ -37,7 +37,7 @@ export interface ContainerStart {
 /** Mounts the root file system and returns its host-accessible path. */
 export async function mountRoot({ services, config, ids, namespace }: ContainerStart): Promise<string> {
   if (config.rootfs === undefined) {
-    throw new RyokanError('state', msg`[lxc.noRootfs] The container has no root file system (rootfs).`);
+    throw new RyokanError('state', msg`[lxc.noRootfs] the container has no root file system (rootfs)`);
   }
   const target = namespace.folder('root');
   const value = parseVolume('rootfs', config.rootfs);
@@ -110,7 +110,7 @@ async function mountPoints({ services, config, ids, namespace }: ContainerStart)
 export function requireHostDevice(key: string, path: string): Stats {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats?.isCharacterDevice() || stats?.isBlockDevice()) return stats;
-  throw new RyokanError('not-found', msg`[lxc.noDevice] ${key}: '${path}' is not a device of this node.`, {
+  throw new RyokanError('not-found', msg`[lxc.noDevice] ${key}: '${path}' is not a device of this node`, {
     context: { key },
   });
 }

@@ -115,7 +115,7 @@ export function assertContainerStartable(services: GuestServices, vmid: number, 
   if (file.properties.template === '1') {
     throw new RyokanError(
       'state',
-      msg`[lxc.startTemplate] you can't start a CT if it's a template. Clone CT ${vmid} and start the clone.`,
+      msg`[lxc.startTemplate] you can't start a CT if it's a template. Clone CT ${vmid} and start the clone`,
     );
   }
   assertNoBaseVolume(containerConfigRules, vmid, file.properties);
@@ -232,7 +232,7 @@ async function runLxc(
     const reason = lxcLogErrors(services.paths, vmid, logStart);
     throw new RyokanError(
       'failed',
-      msg`[lxc.exitedAtStart] The container exited right after its start: ${reason || textOf(cause)}`,
+      msg`[lxc.exitedAtStart] the container exited right after its start: ${reason || textOf(cause)}`,
       {
         cause,
         context: { vmid },

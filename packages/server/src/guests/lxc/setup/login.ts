@@ -39,7 +39,7 @@ function hasLogin(files: SetupFiles): boolean {
 async function setRootPassword(files: SetupFiles, password: string): Promise<void> {
   if (/[\n\0]/.test(password))
     throw new ParameterError({
-      password: msg`[lxc.passwordLineBreak] The password must not contain a line break.`,
+      password: msg`[lxc.passwordLineBreak] the password must not contain a line break`,
     });
   const hash = await cryptPassword(password);
   const today = String(Math.floor(Date.now() / 86_400_000));

@@ -77,7 +77,7 @@ export class ContainerTree {
     if (owner === undefined)
       throw new RyokanError(
         'parameter',
-        msg`[lxc.rootNotMapped] The ID map does not include root of the container.`,
+        msg`[lxc.rootNotMapped] the ID map does not include root of the container`,
       );
     this.owner = owner;
   }
@@ -113,7 +113,7 @@ export class ContainerTree {
         const stats = fstatSync(pathFd);
         if (!stats.isFile()) return undefined;
         if (stats.size > maxFileBytes)
-          throw treeError(msg`[lxc.fileTooLarge] '${path}' in the container is too long to be edited.`);
+          throw treeError(msg`[lxc.fileTooLarge] '${path}' in the container is too long to be edited`);
         // This is a regular file, so reopening it for reading has no side effects.
         return readFileSync(`/proc/self/fd/${pathFd}`, 'utf8');
       } finally {
@@ -166,7 +166,7 @@ export class ContainerTree {
     this.at(path, { follow: !replaceLink, make: true }, ({ folder, name }) => {
       const found = statIn(folder, name);
       if (found?.isDirectory())
-        throw treeError(msg`[lxc.fileIsFolder] '${path}' in the container is a folder, not a file.`);
+        throw treeError(msg`[lxc.fileIsFolder] '${path}' in the container is a folder, not a file`);
       const before = found?.isFile() ? found : undefined;
       const temporary = `.ryokan-${randomBytes(8).toString('hex')}`;
       try {
@@ -203,7 +203,7 @@ export class ContainerTree {
   folderOnNode(path: string): string {
     const kind = this.kind(path);
     if (kind !== undefined && kind !== 'folder')
-      throw treeError(msg`[lxc.notFolder] '${path}' in the container is not a folder.`);
+      throw treeError(msg`[lxc.notFolder] '${path}' in the container is not a folder`);
     this.makeFolder(path);
     const found = this.at(path, { follow: true }, ({ folder, name }) => {
       const opened = openIn(folder, name);
@@ -214,8 +214,7 @@ export class ContainerTree {
         closeSync(opened);
       }
     });
-    if (found === undefined)
-      throw treeError(msg`[lxc.fileGone] '${path}' in the container no longer exists.`);
+    if (found === undefined) throw treeError(msg`[lxc.fileGone] '${path}' in the container no longer exists`);
     return found;
   }
 
@@ -224,7 +223,7 @@ export class ContainerTree {
     if (this.readLink(path) === target) return;
     this.at(path, { follow: false, make: true }, ({ folder, name }) => {
       if (statIn(folder, name)?.isDirectory())
-        throw treeError(msg`[lxc.fileIsFolder] '${path}' in the container is a folder, not a file.`);
+        throw treeError(msg`[lxc.fileIsFolder] '${path}' in the container is a folder, not a file`);
       rmSync(inFolder(folder, name), { force: true });
       symlinkSync(target, inFolder(folder, name));
       lchownSync(inFolder(folder, name), this.owner.uid, this.owner.gid);
@@ -261,7 +260,7 @@ export class ContainerTree {
         else if (found?.isDirectory()) walk.enter(name);
         else if (found)
           throw treeError(
-            msg`[lxc.parentNotFolder] The parent of '${path}' in the container is not a folder.`,
+            msg`[lxc.parentNotFolder] the parent of '${path}' in the container is not a folder`,
           );
         else if (make) {
           this.addFolder(walk.folder, name, 0o755);
@@ -323,9 +322,7 @@ class Walk {
 
   follow(target: string): void {
     if (++this.links > maxSymlinks)
-      throw treeError(
-        msg`[lxc.tooManyLinks] '${this.path}' in the container has too many links in its path.`,
-      );
+      throw treeError(msg`[lxc.tooManyLinks] '${this.path}' in the container has too many links in its path`);
     if (target.startsWith('/')) for (const fd of this.folders.splice(1)) closeSync(fd);
     this.rest = [...parts(target), ...this.rest];
   }

@@ -67,8 +67,8 @@ export async function withContainerFrozen(
     throw new RyokanError(
       'failed',
       end === 'late'
-        ? msg`[lxc.freezeTooShort] The volumes of CT ${vmid} are not consistent with each other: the storage took too long, and the container was resumed before all volumes were copied. Try again when the storage is less busy.`
-        : msg`[lxc.freezeLost] The volumes of CT ${vmid} may not be consistent with each other: the process that kept the container frozen was killed. Try again.`,
+        ? msg`[lxc.freezeTooShort] the volumes of CT ${vmid} are not consistent with each other: the storage took too long, and the container was resumed before all volumes were copied. Try again when the storage is less busy`
+        : msg`[lxc.freezeLost] the volumes of CT ${vmid} may not be consistent with each other: the process that kept the container frozen was killed. Try again`,
     );
   }
   task.log(msg`[lxc.frozenFor] the container was frozen for ${Math.round(performance.now() - begin)} ms`);

@@ -95,7 +95,7 @@ export class FreezeHolder {
     if (first === 'ready') return;
     throw new RyokanError(
       'failed',
-      msg`[lxc.fileSystemFreezeFailed] The file systems of the container could not be frozen: ${this.firstErrorLine()}`,
+      msg`[lxc.fileSystemFreezeFailed] the file systems of the container could not be frozen: ${this.firstErrorLine()}`,
     );
   }
 
@@ -110,7 +110,7 @@ export class FreezeHolder {
     if (code === 2)
       throw new RyokanError(
         'failed',
-        msg`[lxc.fileSystemThawFailed] A file system of the container is still frozen: ${this.firstErrorLine()}`,
+        msg`[lxc.fileSystemThawFailed] a file system of the container is still frozen: ${this.firstErrorLine()}`,
       );
     return code === timeoutExitCode ? 'late' : 'in time';
   }

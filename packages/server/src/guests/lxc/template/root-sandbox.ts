@@ -78,7 +78,7 @@ export async function runInRoot(
   > = {},
 ): Promise<RunResult> {
   await access(bubblewrap).catch((cause: unknown) => {
-    const text = msg`[lxc.noBubblewrap] Templates are unpacked in a sandbox, which needs bubblewrap: apt install bubblewrap`;
+    const text = msg`[lxc.noBubblewrap] templates are unpacked in a sandbox, which needs bubblewrap: apt install bubblewrap`;
     throw new RyokanError('unsupported', text, { cause });
   });
   const limitArgs = ['--core=0', '--nofile=1024', ...(sandbox.memory ? [`--as=${sandbox.memory}`] : [])];

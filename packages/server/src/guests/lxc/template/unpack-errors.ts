@@ -50,17 +50,17 @@ export const firstComplaint = (error: ExecError, complaints: readonly string[]):
 export const damagedBackup = (name: string, problem: AnyText): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.notUnpackable] The backup '${name}' cannot be unpacked: ${problem}. Restore another backup, or use --ignore-unpack-errors to restore the remaining files`,
+    msg`[backup.notUnpackable] the backup '${name}' cannot be unpacked: ${problem}. Restore another backup, or use --ignore-unpack-errors to restore the remaining files`,
   );
 
 export const diskTooSmall = (name: string): RyokanError =>
   new RyokanError(
     'no-space',
-    msg`[lxc.diskTooSmall] The container's disk is too small for the template '${name}'. Choose a larger disk.`,
+    msg`[lxc.diskTooSmall] the container's disk is too small for the template '${name}'. Choose a larger disk`,
   );
 
 export const backupTooLarge = (name: string): RyokanError =>
   new RyokanError(
     'no-space',
-    msg`[backup.volumeTooSmall] The files of the backup '${name}' do not fit on the container's volumes. Choose larger ones with --rootfs STORAGE:SIZE or --mpN STORAGE:SIZE,mp=PATH`,
+    msg`[backup.volumeTooSmall] the files of the backup '${name}' do not fit on the container's volumes. Choose larger ones with --rootfs STORAGE:SIZE or --mpN STORAGE:SIZE,mp=PATH`,
   );

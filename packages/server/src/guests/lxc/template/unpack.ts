@@ -129,7 +129,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   const file = await open(archive, 'r').catch((cause: unknown) => {
     throw new RyokanError(
       'failed',
-      msg`[lxc.templateUnreadable] The template '${name}' cannot be opened: ${textOf(cause)}`,
+      msg`[lxc.templateUnreadable] the template '${name}' cannot be opened: ${textOf(cause)}`,
       {
         cause,
       },
@@ -177,7 +177,7 @@ async function initRootDirectory(root: string, ids: readonly IdRange[]): Promise
   if (owner === undefined)
     throw new RyokanError(
       'parameter',
-      msg`[lxc.rootNotMapped] The ID map does not include root of the container.`,
+      msg`[lxc.rootNotMapped] the ID map does not include root of the container`,
     );
   await chown(root, owner.uid, owner.gid);
   await chmod(root, 0o755);
@@ -306,7 +306,7 @@ class Limits {
     this.problem ??= (name) =>
       new RyokanError(
         'no-space',
-        msg`[lxc.templateTooLarge] The template '${name}' does not fit on the container's disk: the disk is full after ${this.entries} files. Choose a larger disk.`,
+        msg`[lxc.templateTooLarge] the template '${name}' does not fit on the container's disk: the disk is full after ${this.entries} files. Choose a larger disk`,
       );
   }
 
@@ -330,7 +330,7 @@ class Limits {
       this.problem ??= (name) =>
         new RyokanError(
           'no-space',
-          msg`[lxc.templateNoSpace] The template '${name}' needs at least ${size}, but the container's disk has only ${readableSize(this.maxBytes)} free. Choose a larger disk.`,
+          msg`[lxc.templateNoSpace] the template '${name}' needs at least ${size}, but the container's disk has only ${readableSize(this.maxBytes)} free. Choose a larger disk`,
         );
     }
   }

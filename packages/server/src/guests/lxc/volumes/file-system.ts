@@ -91,7 +91,7 @@ export async function checkFileSystem(
   if (!fileSystem) {
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.checkUnsupported] ${basename(path)} has no file system that can be checked (ext4, XFS).`,
+      msg`[lxc.checkUnsupported] ${basename(path)} has no file system that can be checked (ext4, XFS)`,
     );
   }
   const options = { signal: task.signal, onLine: (line: string) => task.log(line) };
@@ -102,8 +102,8 @@ export async function checkFileSystem(
     throw new RyokanError(
       'failed',
       code === 2
-        ? msg`[lxc.journalNotEmpty] The journal of the file system contains changes. Start and stop the container, or mount and unmount it, then check again.`
-        : msg`[lxc.xfsRepairFailed] XFS could not be repaired. Make a copy of ${path} before you try anything else.`,
+        ? msg`[lxc.journalNotEmpty] the journal of the file system contains changes. Start and stop the container, or mount and unmount it, then check again`
+        : msg`[lxc.xfsRepairFailed] XFS could not be repaired. Make a copy of ${path} before you try anything else`,
     );
   }
   await prepareOfflineTool(path, task);
@@ -115,7 +115,7 @@ export async function checkFileSystem(
   if (code === 4) {
     throw new RyokanError(
       'failed',
-      msg`[lxc.extDamaged] The file system has errors that need a manual repair. Make a copy, then run: e2fsck ${path}`,
+      msg`[lxc.extDamaged] the file system has errors that need a manual repair. Make a copy, then run: e2fsck ${path}`,
     );
   }
 }

@@ -28,7 +28,7 @@ export async function assertNotMountedByOtherNode(path: string, lxcPath: string)
     if (!mounts.some(({ source }) => devices.includes(source))) continue;
     throw new RyokanError(
       'state',
-      msg`[lxc.imageInUse] Container ${name} of another node (${folder}) is using the image '${path}'. Stop that container first.`,
+      msg`[lxc.imageInUse] container ${name} of another node (${folder}) is using the image '${path}'. Stop that container first`,
     );
   }
 }
@@ -51,7 +51,7 @@ export async function waitForImageUnmount(path: string): Promise<void> {
   if (await waitUntil(async () => !(await isMounted()), polling)) return;
   throw new RyokanError(
     'state',
-    msg`[lxc.imageStillInUse] The image '${path}' is still mounted on this node`,
+    msg`[lxc.imageStillInUse] the image '${path}' is still mounted on this node`,
   );
 }
 

@@ -96,7 +96,7 @@ export async function translateOwners(
     const reason = cause instanceof ExecError ? cause.stderr.trim() : String(cause);
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.idmapFailed] ${key}: the owners of its files cannot be translated by 'idmap' (${reason}). Its file system may not support that; remove the option.`,
+      msg`[lxc.idmapFailed] ${key}: the owners of its files cannot be translated by 'idmap' (${reason}). Its file system may not support that; remove the option`,
       { cause, context: { key } },
     );
   }

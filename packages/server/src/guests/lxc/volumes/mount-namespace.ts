@@ -80,7 +80,7 @@ export class MountNamespace {
     const failed = Promise.race([once(child, 'error'), once(child, 'close')]).then(([reason]: unknown[]) => {
       throw new RyokanError(
         'failed',
-        msg`[lxc.namespaceFailed] The mount namespace of the container could not be created: ${String(reason)}`,
+        msg`[lxc.namespaceFailed] the mount namespace of the container could not be created: ${String(reason)}`,
       );
     });
     failed.catch(() => {});

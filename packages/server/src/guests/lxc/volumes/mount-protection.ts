@@ -108,7 +108,7 @@ export async function clearInterruptedCheck(path: string): Promise<void> {
   if (protection.host !== hostname() || isToolRunning())
     throw new RyokanError(
       'state',
-      msg`[lxc.volumeBeingChecked] Host '${protection.host}' is checking or resizing this file system. Wait until it has finished. If it was interrupted, run: tune2fs -f -E clear_mmp ${path}`,
+      msg`[lxc.volumeBeingChecked] host '${protection.host}' is checking or resizing this file system. Wait until it has finished. If it was interrupted, run: tune2fs -f -E clear_mmp ${path}`,
     );
   await markClean(path);
 }

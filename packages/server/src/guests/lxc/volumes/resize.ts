@@ -49,14 +49,14 @@ export async function resizeTarget(
   assertGuestUnlocked(guest.file.properties, 'lxc');
   const text = guest.file.properties[disk];
   if (!(lxcVolumeKeys as readonly string[]).includes(disk) || text === undefined)
-    throw new RyokanError('parameter', msg`[lxc.noVolume] CT ${vmid} has no volume '${disk}'.`, {
+    throw new RyokanError('parameter', msg`[lxc.noVolume] CT ${vmid} has no volume '${disk}'`, {
       context: { key: 'disk' },
     });
   const value = parseVolume(disk, text);
   if (volumeKind(value) !== 'volume') {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.resizeNotVolume] ${disk} is a directory or device of the node and cannot be resized.`,
+      msg`[lxc.resizeNotVolume] ${disk} is a directory or device of the node and cannot be resized`,
     );
   }
   const info = await services.storage.info(value.volume);
@@ -70,7 +70,7 @@ export async function resizeTarget(
   if (wanted < info.size) {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.shrinkUnsupported] ${disk} has ${formatSize(info.size)}; shrinking is not supported.`,
+      msg`[lxc.shrinkUnsupported] ${disk} has ${formatSize(info.size)}; shrinking is not supported`,
     );
   }
   if (!isRunning(services.paths, vmid))
@@ -127,7 +127,7 @@ async function grow(
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[lxc.growFileSystemFailed] The volume was enlarged, but its file system cannot grow while it is in use (${textOf(cause)}): stop the container and set the same size again.`,
+      msg`[lxc.growFileSystemFailed] the volume was enlarged, but its file system cannot grow while it is in use (${textOf(cause)}): stop the container and set the same size again`,
       { cause, context: { vmid } },
     );
   }

@@ -70,6 +70,6 @@ describe.skipIf(process.getuid?.() !== 0)('a sparse image on a storage of 8 MiB'
   });
 
   test('reports files that fit only into the image', async () => {
-    await expect(writeToImage(16)).rejects.toThrow('The files of CT 100 could not be written');
+    await expect(writeToImage(16)).rejects.toThrow('the files of CT 100 could not be written');
   });
 });

@@ -73,7 +73,7 @@ export async function withVolumes<T>(
     await flushVolumes(root).catch((cause: unknown) => {
       throw new RyokanError(
         'failed',
-        msg`[lxc.flushFailed] The files of CT ${owner.vmid} could not be written. Check that its storage works and has free space (${textOf(cause)}).`,
+        msg`[lxc.flushFailed] the files of CT ${owner.vmid} could not be written. Check that its storage works and has free space (${textOf(cause)})`,
         { cause },
       );
     });
@@ -152,7 +152,7 @@ async function mountTarget(tree: ContainerTree, path: string): Promise<string> {
   if (!covered || tree.list(parent).length > 0)
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.mountFolderMissing] The directory for the mount point '${path}' cannot be created, because the volume that contains '${parent}' is mounted read-only. Back up the container once in mode 'stop', which creates it.`,
+      msg`[lxc.mountFolderMissing] the directory for the mount point '${path}' cannot be created, because the volume that contains '${parent}' is mounted read-only. Back up the container once in mode 'stop', which creates it`,
     );
   const options = `size=1m,mode=${covered.mode.toString(8)},uid=${covered.uid},gid=${covered.gid}`;
   await run('mount', ['-t', 'tmpfs', '-o', options, 'tmpfs', tree.folderOnNode(parent)]);
@@ -183,7 +183,7 @@ export async function unmountAll(paths: DataPaths, vmid: number): Promise<void> 
     } catch (cause) {
       throw new RyokanError(
         'failed',
-        msg`[lxc.unmountFailed] '${path}' could not be unmounted. Check whether a program uses it.`,
+        msg`[lxc.unmountFailed] '${path}' could not be unmounted. Check whether a program uses it`,
         {
           cause,
         },

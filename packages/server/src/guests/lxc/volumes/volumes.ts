@@ -69,7 +69,7 @@ function requireBindMountValue(key: string, value: VolumeValue): VolumeValue {
 const noQuota = (key: string, where: string) =>
   new RyokanError(
     'parameter',
-    msg`[lxc.noQuota] ${key}: user quotas are not supported on ${where}. Remove the option 'quota'.`,
+    msg`[lxc.noQuota] ${key}: user quotas are not supported on ${where}. Remove the option 'quota'`,
   );
 
 /** Returns the format and the size in bytes of a new volume. Throws if its storage does not support it. */
@@ -85,7 +85,7 @@ export async function planVolume(
   if (format === undefined) {
     throw new RyokanError(
       'unsupported',
-      msg`[lxc.storageNotMountable] ${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage. A Ceph storage needs the option 'krbd' for containers.`,
+      msg`[lxc.storageNotMountable] ${key}: volumes of the storage '${request.storage}' cannot be mounted on this node. Choose another storage. A Ceph storage needs the option 'krbd' for containers`,
     );
   }
   // Round up to whole MiB to keep the size in the config readable.
@@ -174,19 +174,19 @@ async function checkVolume(
   if (volume.content !== 'rootdir' && volume.content !== 'images') {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.wrongContent] ${key}: '${value.volume}' has the content type '${volume.content}' and cannot be used as a disk of a container.`,
+      msg`[lxc.wrongContent] ${key}: '${value.volume}' has the content type '${volume.content}' and cannot be used as a disk of a container`,
     );
   }
   if (volume.format !== 'raw' && volume.format !== 'subvol') {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.wrongFormat] ${key}: '${value.volume}' is a ${volume.format} image. Containers support raw images and subvolumes only.`,
+      msg`[lxc.wrongFormat] ${key}: '${value.volume}' is a ${volume.format} image. Containers support raw images and subvolumes only`,
     );
   }
   if (volume.vmid === undefined) {
     throw new RyokanError(
       'parameter',
-      msg`[lxc.volumeWithoutOwner] ${key}: '${value.volume}' belongs to no guest.`,
+      msg`[lxc.volumeWithoutOwner] ${key}: '${value.volume}' belongs to no guest`,
     );
   }
   assertAttachable(services, key, volume, vmid);

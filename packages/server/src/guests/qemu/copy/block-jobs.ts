@@ -177,7 +177,7 @@ function requireJob(job: Job | undefined, id: string): Job {
   if (job) return job;
   throw new RyokanError(
     'failed',
-    msg`[qemu.copyJobGone] The block job '${id}' of the copy no longer exists in QEMU. It may have been cancelled from outside.`,
+    msg`[qemu.copyJobGone] the block job '${id}' of the copy no longer exists in QEMU. It may have been cancelled from outside`,
   );
 }
 
@@ -211,8 +211,8 @@ function assertJobHealthy(job: Job, statuses: readonly string[]): void {
 
 function failure(reason: AnyText): RyokanError {
   return /No space left/i.test(String(reason))
-    ? new RyokanError('no-space', msg`[qemu.copyNoSpace] The target storage is full.`)
-    : new RyokanError('failed', msg`[qemu.copyFailed] The disk could not be copied: ${reason}`);
+    ? new RyokanError('no-space', msg`[qemu.copyNoSpace] the target storage is full`)
+    : new RyokanError('failed', msg`[qemu.copyFailed] the disk could not be copied: ${reason}`);
 }
 
 /**

@@ -20,7 +20,7 @@ export function disksOf(properties: ConfigProperties): GuestDisk[] {
     if (!refersToVolume(drive)) {
       throw new RyokanError(
         'unsupported',
-        msg`[qemu.hostDisk] '${key}' is a device or file of the node ('${drive.file}'), not a storage volume. Detach it first.`,
+        msg`[qemu.hostDisk] '${key}' is a device or file of the node ('${drive.file}'), not a storage volume. Detach it first`,
         { context: { key } },
       );
     }

@@ -60,7 +60,7 @@ export async function planMove(services: GuestServices, request: MoveRequest): P
   if (text !== undefined && hostDiskKind(disk, text))
     throw new RyokanError(
       'unsupported',
-      msg`[qemu.moveHostDisk] '${disk}' cannot be moved: it is a device or file of the node, not a volume of a storage.`,
+      msg`[qemu.moveHostDisk] '${disk}' cannot be moved: it is a device or file of the node, not a volume of a storage`,
     );
   if (!drive || !refersToVolume(drive))
     throw new RyokanError('not-found', msg`[qemu.noDisk] disk '${disk}' does not exist`);
@@ -176,7 +176,7 @@ async function targetNodes(
   const drive = configuredDrives(config).find((candidate) => candidate.key === key);
   const volume = await resolveVolume(services, key, volid);
   if (!drive || !volume)
-    throw new RyokanError('state', msg`[qemu.noRunningDisk] The running VM has no disk '${key}'.`);
+    throw new RyokanError('state', msg`[qemu.noRunningDisk] the running VM has no disk '${key}'`);
   const { root } = driveNodes(drive, volume, ioUringSupport(qmp.greeting.version.qemu), names);
   // The mirror writes to the target even if the disk is read-only. At the switch, QEMU makes the filter
   // read-only, and the nodes below inherit that unless they set the option themselves.

@@ -75,7 +75,7 @@ export const vmVolumes: VolumeOperations = {
     } catch (cause) {
       throw new RyokanError(
         'parameter',
-        msg`[qemu.reassignOptions] The options of '${disk}' do not fit '${targetDisk}'. Change them first, or move the disk to 'unused0' and attach it there.`,
+        msg`[qemu.reassignOptions] the options of '${disk}' do not fit '${targetDisk}'. Change them first, or move the disk to 'unused0' and attach it there`,
         { cause },
       );
     }

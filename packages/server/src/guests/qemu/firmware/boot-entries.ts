@@ -88,7 +88,7 @@ export async function addBootEntries(
     if (!writes)
       throw new RyokanError(
         'state',
-        msg`[inspect.noEntrySpace] The EFI disk '${volid}' cannot hold a boot entry. Create it again.`,
+        msg`[inspect.noEntrySpace] the EFI disk '${volid}' cannot hold a boot entry. Create it again`,
       );
     for (const { offset, bytes } of writes) await disk.write(offset, bytes);
   });

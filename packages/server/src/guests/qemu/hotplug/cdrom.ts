@@ -52,7 +52,7 @@ export async function changeMedium(
   if (!volume && !drive.empty)
     throw new RyokanError(
       'parameter',
-      msg`[qemu.noDisc] ${key}: '${drive.options.file}' cannot be inserted into a CD-ROM drive.`,
+      msg`[qemu.noDisc] ${key}: '${drive.options.file}' cannot be inserted into a CD-ROM drive`,
     );
   const newNode = volume && (await openDisc(qmp, drive, volume));
   const cdrom = { qmp, key, log: (line: AnyText) => live.context.log(line) };
@@ -98,7 +98,7 @@ export async function exchangeDisc(
   if (!device)
     throw new RyokanError(
       'state',
-      msg`[qemu.noCdromYet] The running VM has no CD-ROM drive '${key}' yet. Restart the VM to add it.`,
+      msg`[qemu.noCdromYet] the running VM has no CD-ROM drive '${key}' yet. Restart the VM to add it`,
     );
   const before = device.inserted?.['node-name'];
   await openTray(cdrom);

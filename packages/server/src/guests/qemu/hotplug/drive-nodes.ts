@@ -33,7 +33,7 @@ export async function releaseVolume(qmp: QmpClient, key: string): Promise<void> 
   if (names.length > 0) {
     throw new RyokanError(
       'state',
-      msg`[qemu.volumeInUse] QEMU still uses the volume of '${key}' (${names.join(', ')}). Try again later, or shut down the VM.`,
+      msg`[qemu.volumeInUse] QEMU still uses the volume of '${key}' (${names.join(', ')}). Try again later, or shut down the VM`,
       {
         context: { key },
       },

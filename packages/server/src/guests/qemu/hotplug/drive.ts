@@ -73,7 +73,7 @@ function describedDrive(
   const guest = live.describe({ key, value: text }, resources);
   const drive = configuredDrives(guest.config).find((candidate) => candidate.key === key);
   if (!drive)
-    throw new RyokanError('parameter', msg`[qemu.notDrive] '${key}: ${text}' is not a valid drive.`, {
+    throw new RyokanError('parameter', msg`[qemu.notDrive] '${key}: ${text}' is not a valid drive`, {
       context: { key },
     });
   return { guest, drive };

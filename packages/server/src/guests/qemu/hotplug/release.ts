@@ -43,10 +43,10 @@ export async function releaseDevice(
   if (outcome === 'gone' || !(await deviceIds(qmp)).has(id)) return;
   const why =
     outcome === 'refused'
-      ? msg`[qemu.unplugRefused] the guest refused to release the device. Check whether it is in use there.`
+      ? msg`[qemu.unplugRefused] the guest refused to release the device. Check whether it is in use there`
       : running
-        ? msg`[qemu.unplugTimeout] the guest did not release the device within ${timeout / 1000} s. Check that its operating system is running and does not use the device.`
-        : msg`[qemu.unplugPaused] the guest is paused and cannot release the device. Resume it first.`;
+        ? msg`[qemu.unplugTimeout] the guest did not release the device within ${timeout / 1000} s. Check that its operating system is running and does not use the device`
+        : msg`[qemu.unplugPaused] the guest is paused and cannot release the device. Resume it first`;
   throw new RyokanError('state', msg`[qemu.unplugFailed] '${id}' cannot be unplugged now: ${why}`, {
     context: { device: id },
   });

@@ -91,7 +91,7 @@ export class FleecingTargets {
     const all = new Set(this.images.map((volid) => parseVolumeId(volid).storage));
     const storages = [...(this.lowStorages.size > 0 ? this.lowStorages : all)].join("', '");
     if (this.isOnOwnStorage)
-      return msg`[replication.sourceFull] Storage '${storages}' on node '${this.services.settings.node}' could not hold what the guest overwrote during the run. Free up space there`;
+      return msg`[replication.sourceFull] storage '${storages}' on node '${this.services.settings.node}' could not hold what the guest overwrote during the run. Free up space there`;
     return msg`[backup.momentLost] the temporary image on storage '${storages}' could not hold what the guest overwrites. Choose another storage for it: --fleecing storage=NAME`;
   }
 

@@ -76,7 +76,7 @@ export async function loadState(
   } catch (cause) {
     throw new RyokanError(
       'failed',
-      msg`[qemu.loadStateFailed] The VM state '${state.volid}' could not be loaded: ${textOf(cause)}`,
+      msg`[qemu.loadStateFailed] the VM state '${state.volid}' could not be loaded: ${textOf(cause)}`,
       { cause, context: { vmid } },
     );
   } finally {
@@ -99,7 +99,7 @@ async function waitForStateLoaded(qmp: QmpClient, signal: AbortSignal): Promise<
     if (status === 'completed' || status === 'failed') changed.cancel();
     if (status === 'completed') return;
     if (status === 'failed')
-      throw new RyokanError('failed', error ?? msg`[qemu.noReason] QEMU reported no reason.`);
+      throw new RyokanError('failed', error ?? msg`[qemu.noReason] QEMU reported no reason`);
     await changed.happened;
   }
 }

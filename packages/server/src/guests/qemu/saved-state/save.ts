@@ -66,7 +66,7 @@ export async function runningHardware(
   if (cpu === undefined)
     throw new RyokanError(
       'failed',
-      msg`[qemu.noCpuOption] QEMU process ${pid} was started without the option '-cpu'.`,
+      msg`[qemu.noCpuOption] QEMU process ${pid} was started without the option '-cpu'`,
     );
   return {
     runningmachine: runningMachineType(config, type),
@@ -195,7 +195,7 @@ function throwSaveFailed(error: unknown): never {
   if (!(error instanceof RyokanError)) throw error;
   throw new RyokanError(
     'failed',
-    msg`[qemu.saveStateFailed] The VM state could not be saved: ${textOf(error)}`,
+    msg`[qemu.saveStateFailed] the VM state could not be saved: ${textOf(error)}`,
     { cause: error },
   );
 }
@@ -207,7 +207,7 @@ function explainMigrateError(error: unknown): unknown {
   if (!(error instanceof QmpError) || error.command !== 'migrate') return error;
   return new RyokanError(
     'unsupported',
-    msg`[qemu.stateNotSavable] The VM state cannot be saved (${error.message}). Take the snapshot without memory, or remove the device.`,
+    msg`[qemu.stateNotSavable] the VM state cannot be saved (${error.message}). Take the snapshot without memory, or remove the device`,
     { cause: error },
   );
 }

@@ -97,7 +97,7 @@ export class StateReceiver {
         resolve(socket);
       });
       this.#server.once('close', () =>
-        reject(new RyokanError('failed', msg`[qemu.saveStateAborted] Saving the VM state was aborted.`)),
+        reject(new RyokanError('failed', msg`[qemu.saveStateAborted] saving the VM state was aborted`)),
       );
     });
   }
@@ -106,14 +106,14 @@ export class StateReceiver {
 const tooLarge = (capacityBytes: number) =>
   new RyokanError(
     'no-space',
-    msg`[qemu.stateTooLarge] The VM state is larger than its volume (${readableSize(capacityBytes)}).`,
+    msg`[qemu.stateTooLarge] the VM state is larger than its volume (${readableSize(capacityBytes)})`,
   );
 
 function writeError(error: unknown): unknown {
   return (error as NodeJS.ErrnoException).code === 'ENOSPC'
     ? new RyokanError(
         'no-space',
-        msg`[qemu.stateStorageFull] The storage for the VM state is full. Free up space, or set 'vmstatestorage' to another storage.`,
+        msg`[qemu.stateStorageFull] the storage for the VM state is full. Free up space, or set 'vmstatestorage' to another storage`,
         {
           cause: error,
         },

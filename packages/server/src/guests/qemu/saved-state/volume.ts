@@ -45,7 +45,7 @@ export async function stateStorage(
   if (best) return best.storage;
   throw new RyokanError(
     'unsupported',
-    msg`[qemu.noStateStorage] No storage of this VM can hold its state. Set 'vmstatestorage' to a storage with the content type 'images'.`,
+    msg`[qemu.noStateStorage] no storage of this VM can hold its state. Set 'vmstatestorage' to a storage with the content type 'images'`,
   );
 }
 
@@ -67,7 +67,7 @@ async function stateStorageProblem(services: GuestServices, storage: string): Pr
     if (capabilities.localPath && capabilities.imageFormats.includes('raw')) return undefined;
     return new RyokanError(
       'unsupported',
-      msg`[qemu.unfitStateStorage] Storage '${storage}' does not support VM states. Select another storage.`,
+      msg`[qemu.unfitStateStorage] storage '${storage}' does not support VM states. Select another storage`,
     );
   } catch (error) {
     return error as Error;

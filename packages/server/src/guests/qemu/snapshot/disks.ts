@@ -55,7 +55,7 @@ export async function layerProblem(
   const version = await qemuVersion(join(paths.run, 'qemu-version'));
   if (!parseDrive(key, text).iothread || Number.parseInt(version, 10) >= minReopenQemuVersion)
     return undefined;
-  return msg`[qemu.snapshotIothread] '${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${minReopenQemuVersion}.0 does). Shut down the VM, or remove 'iothread' from the disk.`;
+  return msg`[qemu.snapshotIothread] '${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${minReopenQemuVersion}.0 does). Shut down the VM, or remove 'iothread' from the disk`;
 }
 
 /** Implements the API's feature check for `snapshot`. */

@@ -57,7 +57,7 @@ async function layerAt(qmp: QmpClient, key: string, depth: number): Promise<Bloc
   if (layer) return layer;
   throw new RyokanError(
     'failed',
-    msg`[qemu.snapshotsDiffer] The running VM does not have the same snapshots of '${key}' open as the storage has. Shut down the VM and try again.`,
+    msg`[qemu.snapshotsDiffer] the running VM does not have the same snapshots of '${key}' open as the storage has. Shut down the VM and try again`,
   );
 }
 
@@ -214,7 +214,7 @@ async function assertStreamable(qmp: QmpClient, node: string, key: string): Prom
   if (!found?.image?.['format-specific']?.data?.['extended-l2']) return;
   throw new RyokanError(
     'unsupported',
-    msg`[qemu.mergeRunning] '${key}' is a linked clone, whose snapshots QEMU ${major}.${minor} cannot merge while the VM is running (QEMU ${minSubclusterStreamVersion.join('.')} can). Shut down the VM first.`,
+    msg`[qemu.mergeRunning] '${key}' is a linked clone, whose snapshots QEMU ${major}.${minor} cannot merge while the VM is running (QEMU ${minSubclusterStreamVersion.join('.')} can). Shut down the VM first`,
   );
 }
 

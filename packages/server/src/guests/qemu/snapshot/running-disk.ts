@@ -29,7 +29,7 @@ export async function runningDisk(
   const volume = await resolveVolume(services, key, file.properties[key] ?? volid);
   const volumePath = volume?.source.filename;
   if (!volume || typeof volumePath !== 'string') {
-    throw new RyokanError('state', msg`[qemu.diskNotOpen] '${key}' is not an image file of the running VM.`);
+    throw new RyokanError('state', msg`[qemu.diskNotOpen] '${key}' is not an image file of the running VM`);
   }
   return {
     qmp,

@@ -56,7 +56,7 @@ async function mounted<T>(
     if (!status?.active || status.total === 0 || status.available >= minFreeBytes) throw cause;
     throw new RyokanError(
       'no-space',
-      msg`[assistant.storageFull] ${key}: the storage '${storage}' is full. Free up space, and resume the import.`,
+      msg`[assistant.storageFull] ${key}: the storage '${storage}' is full. Free up space, and resume the import`,
       { cause },
     );
   }

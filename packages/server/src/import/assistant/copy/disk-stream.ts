@@ -34,7 +34,7 @@ interface Part {
 export const invalidData = (): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[assistant.invalidData] The source sent data that does not match the size of the disk.`,
+    msg`[assistant.invalidData] the source sent data that does not match the size of the disk`,
   );
 
 const isLength = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
@@ -51,7 +51,7 @@ async function* rangeOf(reader: DiskReader, range: ByteRange): AsyncGenerator<Bu
   if (left > 0)
     throw new RyokanError(
       'unavailable',
-      msg`[assistant.truncated] The source stopped sending before the end of the disk.`,
+      msg`[assistant.truncated] the source stopped sending before the end of the disk`,
     );
 }
 

@@ -31,7 +31,7 @@ export class CopyMismatch extends RyokanError {
   constructor(key: string) {
     super(
       'failed',
-      msg`[assistant.stillDiffers] ${key}: the copy still differs from the source. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import.`,
+      msg`[assistant.stillDiffers] ${key}: the copy still differs from the source. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import`,
     );
   }
 }

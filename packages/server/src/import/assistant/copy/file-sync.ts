@@ -84,7 +84,7 @@ async function readServerOptions(bytes: ByteReader): Promise<string[]> {
 export const filesTooLarge = (key: string, cause: unknown): RyokanError =>
   new RyokanError(
     'no-space',
-    msg`[assistant.filesTooLarge] ${key}: the files do not fit on the new volume. Enlarge the volume at the source or free up space here, and resume the import.`,
+    msg`[assistant.filesTooLarge] ${key}: the files do not fit on the new volume. Enlarge the volume at the source or free up space here, and resume the import`,
     { cause },
   );
 

@@ -43,7 +43,7 @@ export async function withDisk<T>(
     if (!Number.isSafeInteger(reader.size) || reader.size <= 0 || reader.size > size + maxRoundingBytes)
       throw new RyokanError(
         'failed',
-        msg`[assistant.wrongSize] ${key}: the disk has ${reader.size} bytes, but the source lists it with ${size}. Correct its size at the source.`,
+        msg`[assistant.wrongSize] ${key}: the disk has ${reader.size} bytes, but the source lists it with ${size}. Correct its size at the source`,
       );
     return await work(reader);
   } finally {
@@ -140,7 +140,7 @@ export const readBack = (
 export const mismatchError = (key: string): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[assistant.mismatch] ${key}: the copy differs from the source and was discarded. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import.`,
+    msg`[assistant.mismatch] ${key}: the copy differs from the source and was discarded. Check that nothing writes to the disk at the source and that the storage here is healthy, and resume the import`,
   );
 
 /** Creates the EFI, TPM and cloud-init drives that have no data to copy. */

@@ -91,7 +91,7 @@ export async function takeRestorePoint(
   if (volume !== undefined && volume !== before) return { backup: volume };
   throw new RyokanError(
     'failed',
-    msg`[application.noBackup] CT ${vmid} was not backed up, so its image was not updated. See the task log.`,
+    msg`[application.noBackup] CT ${vmid} was not backed up, so its image was not updated. See the task log`,
   );
 }
 

@@ -63,12 +63,12 @@ export function assertUpdatable(services: GuestServices, vmid: number): string {
   if (root === undefined || properties.template === '1')
     throw new RyokanError(
       'unsupported',
-      msg`[application.rootNotReplaceable] The image of CT ${vmid} cannot be updated, because it is a template or its root is not a storage volume.`,
+      msg`[application.rootNotReplaceable] the image of CT ${vmid} cannot be updated, because it is a template or its root is not a storage volume`,
     );
   if (readRecord(services.paths, vmid))
     throw new RyokanError(
       'locked',
-      msg`[application.updateInProgress] An image update of CT ${vmid} has not ended yet. Wait for its task.`,
+      msg`[application.updateInProgress] an image update of CT ${vmid} has not ended yet. Wait for its task`,
     );
   return root;
 }
@@ -279,7 +279,7 @@ async function returnToPrevious(
     if (cause instanceof RyokanError && ['unavailable', 'locked'].includes(cause.code)) throw cause;
     // Repeating this unattended could discard data that the user has since let the new program write.
     removeRecord(services.paths, vmid);
-    const text = msg`[application.notGoneBack] The update of CT ${vmid} failed (${failure}), and so did going back: ${textOf(cause)}. Its previous state is in '${snapshot ?? backup}'. Roll back to it or restore it.`;
+    const text = msg`[application.notGoneBack] the update of CT ${vmid} failed (${failure}), and so did going back: ${textOf(cause)}. Its previous state is in '${snapshot ?? backup}'. Roll back to it or restore it`;
     if (record.wasRunning) recordFailedUpdate(services, vmid);
     throw new RyokanError('failed', text, { cause });
   }

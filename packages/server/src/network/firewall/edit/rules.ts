@@ -181,14 +181,14 @@ function assertValidRule(rule: Rule, { owner }: RuleList, names: FirewallNameSco
 function ownerProblems({ type, action, iface }: Rule, owner: RuleList['owner']): Record<string, AnyText> {
   const problems: Record<string, AnyText> = {};
   if (!types[owner].includes(type)) {
-    problems.type = msg`[firewall.ruleTypeNotAllowed] Rules of the type '${type}' are not possible here. Allowed: ${types[owner].join(', ')}`;
+    problems.type = msg`[firewall.ruleTypeNotAllowed] rules of the type '${type}' are not possible here. Allowed: ${types[owner].join(', ')}`;
   }
   if (type === 'forward' && action === 'REJECT')
-    problems.action = msg`[firewall.forwardReject] Forwarded packets cannot be rejected. Use DROP.`;
+    problems.action = msg`[firewall.forwardReject] forwarded packets cannot be rejected. Use DROP`;
   if (iface !== undefined && owner === 'vnet')
-    problems.iface = msg`[sdnIpam.ruleInterface] Rules of a VNet have no interface. Specify a source or destination.`;
+    problems.iface = msg`[sdnIpam.ruleInterface] rules of a VNet have no interface. Specify a source or destination`;
   if (iface !== undefined && owner === 'group')
-    problems.iface = msg`[firewall.groupRuleInterface] Rules of a security group have no interface. Set it on the rule that inserts the group.`;
+    problems.iface = msg`[firewall.groupRuleInterface] rules of a security group have no interface. Set it on the rule that inserts the group`;
   if (iface !== undefined && owner === 'guest' && !/^net\d+$/.test(iface)) {
     problems.iface = msg`[firewall.notNetworkDevice] '${iface}' is not a network device of the guest. Use net0, net1, …`;
   }

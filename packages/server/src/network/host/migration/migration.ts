@@ -55,12 +55,12 @@ export async function draftMigration(): Promise<void> {
   if (manager === undefined)
     throw new RyokanError(
       'state',
-      msg`[network.nothingToMigrate] The network of this node is managed by ifupdown2 already.`,
+      msg`[network.nothingToMigrate] the network of this node is managed by ifupdown2 already`,
     );
   if (!hasProgram('ifreload'))
     throw new RyokanError(
       'unsupported',
-      msg`[network.migrationNeedsIfupdown2] The package ifupdown2 is not installed. Run 'apt install ifupdown2' on the node first.`,
+      msg`[network.migrationNeedsIfupdown2] the package ifupdown2 is not installed. Run 'apt install ifupdown2' on the node first`,
     );
   const read = async <T>(...args: string[]): Promise<T[]> => {
     const { stdout } = await run('ip', args);
@@ -90,7 +90,7 @@ export async function draftReverseMigration(): Promise<void> {
   if (!migration || otherManager() !== undefined)
     throw new RyokanError(
       'state',
-      msg`[network.nothingToReturnTo] This node was not migrated from another network manager.`,
+      msg`[network.nothingToReturnTo] this node was not migrated from another network manager`,
     );
   await writeMigration({ ...migration, returning: true });
   await writeSystemFile(draftPath(), migration.before ?? configurationOf('', [], []));

@@ -60,10 +60,10 @@ export function assertDraftApplicable(host: TrialHost, { mayReload }: { mayReloa
   if (activeTrial(host))
     throw new RyokanError(
       'locked',
-      msg`[network.trialRuns] Another network change is on trial. Confirm or revert it first.`,
+      msg`[network.trialRuns] another network change is on trial. Confirm or revert it first`,
     );
   if (!mayReload && readNetworkFiles().draft === undefined)
-    throw new RyokanError('state', msg`[network.noChanges] There are no pending network changes to apply.`);
+    throw new RyokanError('state', msg`[network.noChanges] there are no pending network changes to apply`);
 }
 
 export interface TrialRequest {
@@ -164,12 +164,12 @@ export async function confirmNetworkTrial(
   if (trial?.sdn)
     throw new RyokanError(
       'state',
-      msg`[sdnNode.confirmsItself] An SDN change is on trial. It is confirmed automatically once all nodes have loaded it.`,
+      msg`[sdnNode.confirmsItself] an SDN change is on trial. It is confirmed automatically once all nodes have loaded it`,
     );
   if (trial?.phase === 'applying')
     throw new RyokanError(
       'state',
-      msg`[network.stillLoading] The new network configuration is still being loaded. Confirm it after that.`,
+      msg`[network.stillLoading] the new network configuration is still being loaded. Confirm it after that`,
     );
   if (trial) await assertNewConnection(host, connectedAt, trial.loadedAt);
   await decideNetworkTrial(host, 'keep');
@@ -183,7 +183,7 @@ export async function decideNetworkTrial(host: TrialHost, decision: TrialDecisio
   const folder = trialFolder(host);
   const before = activeTrial(host);
   if (!before)
-    throw new RyokanError('state', msg`[network.noTrial] No network change is on trial on this node.`);
+    throw new RyokanError('state', msg`[network.noTrial] no network change is on trial on this node`);
   writeTrialDecision(folder, decision);
   const isCarriedOut = () => {
     const state = readTrial(folder);
@@ -199,14 +199,14 @@ export async function decideNetworkTrial(host: TrialHost, decision: TrialDecisio
       throw new RyokanError(
         'state',
         missing.length > 0
-          ? msg`[network.notKept] The change was not kept, because these no longer respond: ${missing.join(', ')}`
-          : msg`[network.alreadyReverted] The change has been reverted already.`,
+          ? msg`[network.notKept] the change was not kept, because these no longer respond: ${missing.join(', ')}`
+          : msg`[network.alreadyReverted] the change has been reverted already`,
       );
     }
     return false;
   };
   if (await waitForChange(folder, isCarriedOut, { intervalMs: 100, timeoutMs: decisionTimeoutMs })) return;
-  throw new RyokanError('failed', msg`[network.noAnswer] The trial of the network change did not respond.`);
+  throw new RyokanError('failed', msg`[network.noAnswer] the trial of the network change did not respond`);
 }
 
 /** Time allowed for the trial process to start. If it is not running after that, it is presumed killed. */

@@ -209,7 +209,7 @@ function asNextRunning(store: ConfigStore, pending: PendingConfig): RunningConfi
   if (errors.length > 0)
     throw new RyokanError(
       'state',
-      msg`[sdnConfig.notApplied] Correct the SDN configuration before you apply it: ${joinTexts(errors.slice(0, 5), '; ')}`,
+      msg`[sdnConfig.notApplied] correct the SDN configuration before you apply it: ${joinTexts(errors.slice(0, 5), '; ')}`,
     );
   const { ipams: _ipams, dns: _dns, ...config } = pending;
   return { ...config, version: readRunningOrPending(store).version + 1 };
@@ -221,7 +221,7 @@ export const commitRunning = (store: ConfigStore, config: RunningConfig, edit: S
     if (readRunningOrPending(store).version >= config.version)
       throw new RyokanError(
         'conflict',
-        msg`[sdnConfig.appliedMeanwhile] Another task has applied the SDN configuration in the meantime. Apply it again`,
+        msg`[sdnConfig.appliedMeanwhile] another task has applied the SDN configuration in the meantime. Apply it again`,
       );
     return [{ path: runningPath, text: formatRunningConfig(config) }];
   });

@@ -87,12 +87,12 @@ export class Frr {
     if (!isFrrInstalled())
       throw new RyokanError(
         'state',
-        msg`[sdnRouting.frrMissing] Controllers and fabrics need FRR. Install the packages 'frr' and 'frr-pythontools', then run 'systemctl disable --now frr'.`,
+        msg`[sdnRouting.frrMissing] controllers and fabrics need FRR. Install the packages 'frr' and 'frr-pythontools', then run 'systemctl disable --now frr'`,
       );
     if (!readPidFile(this.pidFile('zebra')) && (await isSystemFrrRunning()))
       throw new RyokanError(
         'state',
-        msg`[sdnRouting.frrRunning] FRR already runs on this node, and two instances would remove each other's routes. Move your own settings to /etc/frr/frr.conf.local, then run 'systemctl disable --now frr'.`,
+        msg`[sdnRouting.frrRunning] FRR already runs on this node, and two instances would remove each other's routes. Move your own settings to /etc/frr/frr.conf.local, then run 'systemctl disable --now frr'`,
       );
     const file = join(this.paths.run, `frr-check-${randomUUID()}.conf`);
     try {
@@ -108,7 +108,7 @@ export class Frr {
     if (!readPidFile(this.pidFile('zebra')))
       throw new RyokanError(
         'state',
-        msg`[sdnRouting.frrStopped] FRR is not running on this node. Apply the SDN configuration, and check the node's health.`,
+        msg`[sdnRouting.frrStopped] FRR is not running on this node. Apply the SDN configuration, and check the node's health`,
       );
     return (await this.vtysh(['--command', `show ${subject}`])).stdout;
   }
@@ -181,7 +181,7 @@ export class Frr {
     if (!(await started.waitUntilReady(() => existsSync(socket), { timeoutMs: responseTimeoutMs })))
       throw new RyokanError(
         'failed',
-        msg`[sdnRouting.notStarted] The FRR service '${daemon}' did not start. See ${log}.`,
+        msg`[sdnRouting.notStarted] the FRR service '${daemon}' did not start. See ${log}`,
       );
   }
 

@@ -82,4 +82,4 @@ export class FrameProbe {
 }
 
 export const probeFailed = (): RyokanError =>
-  new RyokanError('state', msg`[sdnNode.probeFailed] The probe of the VNets is not running on this node.`);
+  new RyokanError('state', msg`[sdnNode.probeFailed] the probe of the VNets is not running on this node`);

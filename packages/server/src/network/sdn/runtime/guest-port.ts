@@ -28,7 +28,7 @@ export async function waitForVnet(host: VnetHost, bridge: string, vmid: number):
   if (!isOnNode(zone, settings.node))
     throw new RyokanError(
       'not-found',
-      msg`[sdnNode.notOnNode] VNet '${bridge}' is not available on this node. Add the node to zone '${zone.id}', or choose another network.`,
+      msg`[sdnNode.notOnNode] VNet '${bridge}' is not available on this node. Add the node to zone '${zone.id}', or choose another network`,
       { context: { bridge } },
     );
   if (interfaceExists(bridge)) return;

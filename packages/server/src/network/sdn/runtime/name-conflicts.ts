@@ -76,5 +76,5 @@ export async function nameConflictOf(
   const conflicts = await recordNameConflicts(host);
   if (conflicts.some((conflict) => conflict.bridge === bridge && conflict.vmids.includes(vmid)))
     return undefined;
-  return msg`[sdnNode.hostBridge] VNet '${bridge}' is not available on this node, which has its own interface with that name. Rename that interface, or run the guest on another node.`;
+  return msg`[sdnNode.hostBridge] VNet '${bridge}' is not available on this node, which has its own interface with that name. Rename that interface, or run the guest on another node`;
 }

@@ -91,7 +91,7 @@ export class SdnTrial {
     if (broken.length > 0)
       throw new RyokanError(
         'failed',
-        msg`[sdnNode.notCreated] These interfaces did not come up: ${listOf(broken)}. ${errors || failure}`,
+        msg`[sdnNode.notCreated] these interfaces did not come up: ${listOf(broken)}. ${errors || failure}`,
       );
   }
 

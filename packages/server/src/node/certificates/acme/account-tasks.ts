@@ -35,7 +35,7 @@ export async function registerAccount(
   if (termsOfService !== undefined && !tos)
     throw new RyokanError(
       'parameter',
-      msg`[certificate.termsRequired] The certificate authority has terms of service: ${termsOfService}. To accept them, pass that URL as tos_url`,
+      msg`[certificate.termsRequired] the certificate authority has terms of service: ${termsOfService}. To accept them, pass that URL as tos_url`,
     );
   const key = createKey();
   const binding = kid === undefined || hmacKey === undefined ? undefined : { kid, hmacKey };

@@ -41,7 +41,7 @@ export function requireOrderPlan({
 export function requireWebCertificate(pki: string): WebCertificate {
   const web = readWebCertificate(pki);
   if (web) return web;
-  throw new RyokanError('state', msg`[certificate.none] The node has no custom certificate. Order one first`);
+  throw new RyokanError('state', msg`[certificate.none] the node has no custom certificate. Order one first`);
 }
 
 export function assertRenewable(pki: string, force: boolean | undefined): void {
@@ -50,7 +50,7 @@ export function assertRenewable(pki: string, force: boolean | undefined): void {
   if (source !== 'acme')
     throw new RyokanError(
       'state',
-      msg`[certificate.uploaded] The current certificate was uploaded. Use the force option to replace it with one from ACME`,
+      msg`[certificate.uploaded] the current certificate was uploaded. Use the force option to replace it with one from ACME`,
     );
   if (
     !expiresWithin(leaf, manualRenewalMs) &&
@@ -58,7 +58,7 @@ export function assertRenewable(pki: string, force: boolean | undefined): void {
   )
     throw new RyokanError(
       'state',
-      msg`[certificate.notDue] The certificate does not expire in the next 30 days. Use the force option to renew it anyway`,
+      msg`[certificate.notDue] the certificate does not expire in the next 30 days. Use the force option to renew it anyway`,
     );
 }
 
@@ -78,7 +78,7 @@ function changeCertificate(
       if (readWebCertificateText(paths.pki) !== before)
         throw new RyokanError(
           'conflict',
-          msg`[certificate.changedMeanwhile] The custom certificate was changed during this task, and is kept`,
+          msg`[certificate.changedMeanwhile] the custom certificate was changed during this task, and is kept`,
         );
       await replaceWebCertificate(paths.pki, next);
     });

@@ -71,7 +71,7 @@ export async function withAcmeClient<T>(
     return await Promise.race([work(client), rejectOnAbort(signal), rejectOnAbort(rateLimit.signal)]);
   } catch (cause) {
     if (cause instanceof RyokanError || signal.aborted) throw cause;
-    throw new RyokanError('failed', msg`[certificate.refused] The ACME request failed: ${textOf(cause)}`, {
+    throw new RyokanError('failed', msg`[certificate.refused] the ACME request failed: ${textOf(cause)}`, {
       cause,
     });
   }

@@ -35,7 +35,7 @@ export async function acmeRequest(
     const host = URL.canParse(url) ? new URL(url).host : url;
     throw new RyokanError(
       'failed',
-      msg`[certificate.unreachable] Cannot reach the ACME server ${host}: ${textOf(cause)}`,
+      msg`[certificate.unreachable] cannot reach the ACME server ${host}: ${textOf(cause)}`,
       { cause },
     );
   }
@@ -61,7 +61,7 @@ export async function readDirectoryMeta(
   if (typeof parsed?.newOrder !== 'string')
     throw new RyokanError(
       'failed',
-      msg`[certificate.notDirectory] The URL is not an ACME directory (HTTP status ${status}). Check the URL`,
+      msg`[certificate.notDirectory] the URL is not an ACME directory (HTTP status ${status}). Check the URL`,
     );
   const meta: Record<string, unknown> = { ...Object(parsed.meta) };
   const { termsOfService, website, caaIdentities, externalAccountRequired } = meta;

@@ -25,7 +25,7 @@ export function requireProviderScripts(api: string): [library: string, provider:
   if (!/^\w+$/.test(api) || !existsSync(provider))
     throw new RyokanError(
       'unsupported',
-      msg`[certificate.noProvider] The installed acme.sh has no DNS provider '${api}'. Check the name, or update acme.sh`,
+      msg`[certificate.noProvider] the installed acme.sh has no DNS provider '${api}'. Check the name, or update acme.sh`,
     );
   return [library, provider];
 }

@@ -20,7 +20,7 @@ export async function serveHttpChallenges(responses: ReadonlyMap<string, string>
   } catch (cause) {
     throw new RyokanError(
       'state',
-      msg`[certificate.portInUse] Cannot listen on port 80 for the HTTP challenge: ${textOf(cause)}. Stop the program that uses the port, or use a DNS plugin`,
+      msg`[certificate.portInUse] cannot listen on port 80 for the HTTP challenge: ${textOf(cause)}. Stop the program that uses the port, or use a DNS plugin`,
       { cause },
     );
   }

@@ -42,7 +42,7 @@ function parseOption<T extends TObject>(fields: T, options: Options, key: string
   } catch (error) {
     throw new RyokanError(
       'parameter',
-      msg`[certificate.invalidOption] The node option '${key}' is invalid: ${textOf(error)}`,
+      msg`[certificate.invalidOption] the node option '${key}' is invalid: ${textOf(error)}`,
     );
   }
 }
@@ -62,7 +62,7 @@ function domainsOf(options: Options): Domain<string>[] {
   if (repeated)
     throw new RyokanError(
       'parameter',
-      msg`[certificate.duplicateDomain] The ACME domain '${repeated.domain}' is listed more than once`,
+      msg`[certificate.duplicateDomain] the ACME domain '${repeated.domain}' is listed more than once`,
     );
   return domains;
 }
@@ -103,7 +103,7 @@ export function planOrder(store: Documents, node: string): OrderPlan {
   if (domains.length === 0)
     throw new RyokanError(
       'state',
-      msg`[certificate.noDomains] Node '${node}' has no ACME domains. Add one with 'pvenode config set --acmedomain0 DOMAIN'`,
+      msg`[certificate.noDomains] node '${node}' has no ACME domains. Add one with 'pvenode config set --acmedomain0 DOMAIN'`,
     );
   return { account: accountOfNode(store, node), domains };
 }

@@ -61,7 +61,7 @@ async function validateDomain(
   if (!entry || !challenge)
     throw new RyokanError(
       'failed',
-      msg`[certificate.noChallenge] The ACME server does not offer the challenge ${type} for ${domain}`,
+      msg`[certificate.noChallenge] the ACME server does not offer the challenge ${type} for ${domain}`,
     );
   const value = await client.getChallengeKeyAuthorization(challenge);
   const record = { name: `_acme-challenge.${entry.alias ?? domain}`, value };
@@ -82,7 +82,7 @@ async function validateDomain(
       : msg`[certificate.httpAdvice] Check that the domain resolves to this node and that all firewalls allow port 80`;
     throw new RyokanError(
       'failed',
-      msg`[certificate.validationFailed] Failed to validate ${domain}: ${textOf(cause)}. ${advice}`,
+      msg`[certificate.validationFailed] failed to validate ${domain}: ${textOf(cause)}. ${advice}`,
       { cause },
     );
   } finally {

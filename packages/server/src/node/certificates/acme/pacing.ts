@@ -20,7 +20,7 @@ export class RetryLaterError extends RyokanError {
   ) {
     super(
       'failed',
-      msg`[certificate.retryLater] The ACME server asks to try again after ${new Date(retryAt).toISOString()}: ${detail}`,
+      msg`[certificate.retryLater] the ACME server asks to try again after ${new Date(retryAt).toISOString()}: ${detail}`,
     );
   }
 }

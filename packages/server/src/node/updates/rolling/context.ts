@@ -1,7 +1,7 @@
 /** What the steps of a cluster update work with. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type AnyText, capitalized, msg } from '@ryokan/api/text.ts';
 import { pollSeconds } from '../../../cluster/rpc/cluster-client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntilClear } from '../../../tasks/wait-until-clear.ts';
@@ -17,7 +17,8 @@ export interface RunContext extends Planner {
   readonly task: Pick<TaskContext, 'log' | 'warn' | 'progress' | 'signal'>;
 }
 
-export const onNode = (node: string, text: AnyText) => msg`[updates.onNode] Node '${node}': ${text}`;
+export const errorOnNode = (node: string, text: AnyText) => msg`[updates.onNode] node '${node}': ${text}`;
+export const onNode = (node: string, text: AnyText) => capitalized(errorOnNode(node, text));
 
 /** Logs a warning and adds it to the record, which outlives the task. */
 export function warnIn(run: UpdateRun, task: Pick<TaskContext, 'warn'>, text: AnyText): void {
@@ -26,12 +27,13 @@ export function warnIn(run: UpdateRun, task: Pick<TaskContext, 'warn'>, text: An
   task.warn(text);
 }
 
-export const onGuest = (vmid: number, text: AnyText) => msg`[guest.bulkFailed] Guest ${vmid}: ${text}`;
+const errorOnGuest = (vmid: number, text: AnyText) => msg`[guest.bulkFailed] guest ${vmid}: ${text}`;
+export const onGuest = (vmid: number, text: AnyText) => capitalized(errorOnGuest(vmid, text));
 
 /** Adds the guest to the error of `work`. */
 export const forGuest = (vmid: number, work: Promise<void>): Promise<void> =>
   work.catch((error: unknown) => {
-    throw new RyokanError('failed', onGuest(vmid, textOf(error)), { cause: error });
+    throw new RyokanError('failed', errorOnGuest(vmid, textOf(error)), { cause: error });
   });
 
 /**

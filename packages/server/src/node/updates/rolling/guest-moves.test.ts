@@ -87,7 +87,7 @@ it('starts and brings back an HA guest that was shut down after HA had moved it'
 
 it('fails if a guest has returned but does not start', async () => {
   const { returnGuests } = await drainedNode({ node: 'a', state: 'error' });
-  await expect(returnGuests()).rejects.toThrow('Guest 100');
+  await expect(returnGuests()).rejects.toThrow('guest 100');
 });
 
 it('leaves a guest that the user has stopped on the other node', async () => {

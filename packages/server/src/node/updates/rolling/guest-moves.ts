@@ -81,7 +81,7 @@ async function settledPlacement({ client, store, run }: RunContext, node: string
 }
 
 const stillRunning = (vmids: readonly number[]) =>
-  msg`[updates.stillRunning] These guests still run on the node: ${vmids.join(', ')}`;
+  msg`[updates.stillRunning] these guests still run on the node: ${vmids.join(', ')}`;
 
 /** Maintenance mode moves the HA guests, and keeps HA from placing others on the node. */
 async function enterMaintenance(context: RunContext, progress: NodeProgress): Promise<void> {

@@ -40,7 +40,7 @@ export function requireCluster(store: ConfigStore): Members {
   if (members && Object.keys(members.nodes).length > 1) return members;
   throw new RyokanError(
     'state',
-    msg`[updates.noCluster] A cluster update needs at least two nodes. Run 'pvenode updates install' instead`,
+    msg`[updates.noCluster] a cluster update needs at least two nodes. Run 'pvenode updates install' instead`,
   );
 }
 
@@ -80,14 +80,14 @@ export async function quorumObstacle(
     isVoting: (other: string) => online.some(({ name, vote }) => name === other && vote),
   };
   if (keepsQuorumWithout(cluster, node, 'shutdown', presence)) return undefined;
-  return msg`[updates.quorumNeeded] The cluster would lose its quorum while node '${node}' reboots. Start the other nodes, or add a witness`;
+  return msg`[updates.quorumNeeded] the cluster would lose its quorum while node '${node}' reboots. Start the other nodes, or add a witness`;
 }
 
 export const planUpdate = (planner: Planner, options: RunOptions): Promise<NodePlan[]> =>
   Promise.all(
     nodesInOrder(planner.store, planner.self, options.nodes).map((node) =>
       planNode(planner, node, options).catch((error: unknown) => {
-        const reason = msg`[updates.nodeUnknown] Failed to query the node, which may be offline or run an older release: ${textOf(error)}`;
+        const reason = msg`[updates.nodeUnknown] failed to query the node, which may be offline or run an older release: ${textOf(error)}`;
         return { node, skip: false, moves: [], blockers: [reason] };
       }),
     ),

@@ -79,7 +79,7 @@ export interface UpdateRun {
 
 const runDocument = catalog.clusterUpdate.as<UpdateRun>(
   () =>
-    msg`[updates.recordDamaged] The record of the cluster update is damaged. Run 'ryokan cluster update cancel'`,
+    msg`[updates.recordDamaged] the record of the cluster update is damaged. Run 'ryokan cluster update cancel'`,
 );
 
 export const nowSeconds = (): number => Math.floor(Date.now() / 1000);
@@ -103,14 +103,14 @@ export async function changeRun(
 
 export function requireUnfinished(run: UpdateRun | undefined): UpdateRun {
   if (isUnfinished(run)) return run;
-  throw new RyokanError('state', msg`[updates.noRun] There is no unfinished cluster update`);
+  throw new RyokanError('state', msg`[updates.noRun] there is no unfinished cluster update`);
 }
 
 export function assertNoUnfinishedRun(run: UpdateRun | undefined): void {
   if (!isUnfinished(run)) return;
   throw new RyokanError(
     'state',
-    msg`[updates.runExists] Another cluster update is unfinished. See 'ryokan cluster update status', then resume or cancel it`,
+    msg`[updates.runExists] another cluster update is unfinished. See 'ryokan cluster update status', then resume or cancel it`,
   );
 }
 

@@ -203,9 +203,9 @@ it('moves the guests after the installation if a package then asks for a reboot'
 it('stops at a failed installation, and repeats it with refreshed lists when resumed', async () => {
   const cluster = new FakeCluster();
   cluster.onChange = (change) => change === 'b install' && 'postinst failed';
-  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow("Node 'b': postinst failed");
+  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow("node 'b': postinst failed");
   expect(readRun(cluster.store)).toMatchObject({ state: 'failed', nodes: [{ step: 'install' }] });
-  await expect(cluster.start()).rejects.toThrow('Another cluster update is unfinished');
+  await expect(cluster.start()).rejects.toThrow('another cluster update is unfinished');
   cluster.onChange = () => undefined;
   cluster.changes.length = 0;
   await cluster.resume();
@@ -376,7 +376,7 @@ async function failedWithLostNode(): Promise<FakeCluster> {
 
 it('brings the guests back when resumed, although a later node is offline', async () => {
   const cluster = await failedWithLostNode();
-  await expect(cluster.resume()).rejects.toThrow("Node 'a'");
+  await expect(cluster.resume()).rejects.toThrow("node 'a'");
   expect(guestOwner(cluster.store, 100)?.node).toBe('b');
   expect(cluster.changes).not.toContain('c install');
 });

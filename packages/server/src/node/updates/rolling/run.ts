@@ -22,7 +22,7 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import type { Services } from '../../services.ts';
 import { keptBack, stillInstalling, updatesChanged } from '../install.ts';
 import { listsOutdated } from '../refresh.ts';
-import { onNode, type RunContext, waitInRun, warnIn } from './context.ts';
+import { errorOnNode, onNode, type RunContext, waitInRun, warnIn } from './context.ts';
 import { warnOfPendingUpdates } from './final-check.ts';
 import { withLocalEnd, writeLocalEnd } from './local-end.ts';
 import { planDigest, planUpdate } from './plan.ts';
@@ -201,7 +201,7 @@ function contextOf(
     if (isOwnedBy(stored, task)) return;
     throw new RyokanError(
       'state',
-      msg`[updates.takenOver] The cluster update was canceled, or another task has resumed it`,
+      msg`[updates.takenOver] the cluster update was canceled, or another task has resumed it`,
     );
   };
   const pause = async () => {
@@ -246,7 +246,7 @@ function contextOf(
 
 const forNode = <T>(node: string, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => {
-    throw new RyokanError('failed', onNode(node, textOf(error)), { cause: error });
+    throw new RyokanError('failed', errorOnNode(node, textOf(error)), { cause: error });
   });
 
 /** Downloads on all nodes first, so that a missing package is noticed before any guest moves. */

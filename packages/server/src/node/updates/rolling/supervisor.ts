@@ -42,7 +42,7 @@ export async function assertResumable(
   )
     throw new RyokanError(
       'state',
-      msg`[updates.stillRuns] The cluster update is still running on node '${coordinator}'`,
+      msg`[updates.stillRuns] the cluster update is still running on node '${coordinator}'`,
     );
 }
 
@@ -70,9 +70,9 @@ export async function superviseOnce(services: Services): Promise<void> {
 
 function resumeRefusal({ store, membership }: Services, run: UpdateRun): AnyText | undefined {
   if (!membership.members || wasRestoredAfter(store, run.updated))
-    return msg`[updates.recordOutdated] The configuration was restored, or the node left the cluster, during the update`;
+    return msg`[updates.recordOutdated] the configuration was restored, or the node left the cluster, during the update`;
   if (run.takeovers >= maxTakeovers)
-    return msg`[updates.diesRepeatedly] The task of the update was interrupted repeatedly`;
+    return msg`[updates.diesRepeatedly] the task of the update was interrupted repeatedly`;
   return undefined;
 }
 

@@ -152,8 +152,8 @@ export function serverError({ server }: BackupServer, cause: unknown): RyokanErr
   return new RyokanError(
     isMissing ? 'not-found' : 'failed',
     cause instanceof BackupServerHttpError && cause.status === 401
-      ? msg`[storage.backupServerLogin] The backup server ${server} does not accept the login. Check the user name, which needs a realm, and the password`
-      : msg`[storage.backupServer] The backup server ${server} answered: ${textOf(cause)}`,
+      ? msg`[storage.backupServerLogin] the backup server ${server} does not accept the login. Check the user name, which needs a realm, and the password`
+      : msg`[storage.backupServer] the backup server ${server} answered: ${textOf(cause)}`,
     { cause },
   );
 }

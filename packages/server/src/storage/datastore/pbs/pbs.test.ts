@@ -422,7 +422,7 @@ test.each(['::ffff:127.0.0.1', '[::ffff:127.0.0.1]'])('backs up to the IPv6 addr
 test('names an unknown namespace, and works once it has been created', async () => {
   const store = datastore({ namespace: 'office' });
   for (const call of [() => store.status(), () => store.list(), () => store.begin(request)])
-    await expect(call()).rejects.toThrow("The namespace 'office' does not exist");
+    await expect(call()).rejects.toThrow("the namespace 'office' does not exist");
   server.namespaces.add('office');
   await store.status();
   await backUp(store, ['one']);

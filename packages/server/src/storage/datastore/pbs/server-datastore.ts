@@ -217,7 +217,7 @@ export class ServerDatastore implements Datastore {
     const { store, namespace = '' } = this.options;
     throw new RyokanError(
       'state',
-      msg`[storage.backupServerNamespace] The namespace '${namespace}' does not exist in the datastore '${store}' of the backup server ${this.api.target.server}. Create it on the server, or correct the option 'namespace'`,
+      msg`[storage.backupServerNamespace] the namespace '${namespace}' does not exist in the datastore '${store}' of the backup server ${this.api.target.server}. Create it on the server, or correct the option 'namespace'`,
     );
   }
 

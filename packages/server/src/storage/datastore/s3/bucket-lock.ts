@@ -152,5 +152,5 @@ export class BucketLock {
 const lockLapsed = () =>
   new RyokanError(
     'locked',
-    msg`[storage.bucketLockLapsed] The lock in the bucket could not be renewed. Check the connection to the service`,
+    msg`[storage.bucketLockLapsed] the lock in the bucket could not be renewed. Check the connection to the service`,
   );

@@ -179,7 +179,7 @@ export class S3Client implements ObjectStore {
 
   private failure(reason: string | Text, cause?: unknown, context: Record<string, string> = {}): RyokanError {
     const { bucket } = this.target;
-    return new RyokanError('failed', msg`[storage.bucket] The bucket '${bucket}' cannot be used: ${reason}`, {
+    return new RyokanError('failed', msg`[storage.bucket] the bucket '${bucket}' cannot be used: ${reason}`, {
       cause,
       context,
     });

@@ -33,13 +33,13 @@ import { chunkKey, startedMarkerFile } from './layout.ts';
 export const discardedBackup = (name: string): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.discarded] The backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
+    msg`[backup.discarded] the backup '${name}' was discarded, because it had stopped writing to the storage for too long. Run the backup again`,
   );
 
 export const nameTaken = (name: string): RyokanError =>
   new RyokanError(
     'failed',
-    msg`[backup.nameTakenByOtherSite] Another site has started a backup with the name '${name}' at the same moment. Upgrade that site, and run the backup again`,
+    msg`[backup.nameTakenByOtherSite] another site has started a backup with the name '${name}' at the same moment. Upgrade that site, and run the backup again`,
   );
 
 export class NewBucketBackup implements NewBackup {

@@ -197,5 +197,5 @@ test('fails a backup whose name a node has taken without the lock', async () => 
   const backup = await writeBackup(siteOn(bucket), ['one']);
   onTestFinished(() => backup.close());
   await bucket.put(`${backup.name}/.begun`, Buffer.alloc(0));
-  await expect(backup.finish()).rejects.toThrow(/Another site/);
+  await expect(backup.finish()).rejects.toThrow(/another site/);
 });

@@ -106,7 +106,7 @@ test("does not pass on a 401, which would end the user's session, or control cha
   respond = (response) => response.writeHead(401).end();
   await expect(query()).rejects.toMatchObject({ code: 'state' });
   respond = (response) => response.writeHead(500).end(JSON.stringify({ message: 'a\u001b[2J\nTASK OK' }));
-  await expect(query()).rejects.toThrow("Site 'hq' reports: a [2J TASK OK");
+  await expect(query()).rejects.toThrow("site 'hq' reports: a [2J TASK OK");
 });
 
 test('rejects a listing in which a name is a path', async () => {

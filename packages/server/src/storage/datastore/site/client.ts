@@ -147,7 +147,7 @@ export class SiteClient {
   invalidResponse(reason: string): RyokanError {
     return new RyokanError(
       'failed',
-      msg`[site.invalidResponse] Site '${this.site}' sent an invalid response (${reason}). Check its address, and update both sites`,
+      msg`[site.invalidResponse] site '${this.site}' sent an invalid response (${reason}). Check its address, and update both sites`,
     );
   }
 
@@ -155,13 +155,13 @@ export class SiteClient {
     if (cause instanceof CertificateError)
       return new RyokanError(
         'state',
-        msg`[site.wrongCertificate] The server at the address of site '${this.site}' was rejected: ${cause.message}. Check the address. If the site was reinstalled, add it again`,
+        msg`[site.wrongCertificate] the server at the address of site '${this.site}' was rejected: ${cause.message}. Check the address. If the site was reinstalled, add it again`,
         { cause },
       );
     const reason = explainConnectionError(signal?.aborted ? signal.reason : cause);
     return new RyokanError(
       'unavailable',
-      msg`[site.unreachable] Site '${this.site}' cannot be reached: ${reason}`,
+      msg`[site.unreachable] site '${this.site}' cannot be reached: ${reason}`,
       { cause },
     );
   }
@@ -171,13 +171,13 @@ export class SiteClient {
     if (status === 401)
       return new RyokanError(
         'state',
-        msg`[site.tokenRejected] Site '${this.site}' rejects the token or pairing code. It may be revoked, used or expired. Get a new one there`,
+        msg`[site.tokenRejected] site '${this.site}' rejects the token or pairing code. It may be revoked, used or expired. Get a new one there`,
       );
     const reason = printable(messageIn(body) ?? `HTTP ${status}`, 500).trim();
     const isTemporary = status === 429 || status === 502 || status === 503 || status >= 590;
     return new RyokanError(
       isTemporary ? 'unavailable' : 'failed',
-      msg`[site.refused] Site '${this.site}' reports: ${reason}`,
+      msg`[site.refused] site '${this.site}' reports: ${reason}`,
     );
   }
 }

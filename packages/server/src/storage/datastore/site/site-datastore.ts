@@ -124,7 +124,7 @@ export class SiteDatastore implements Datastore {
   private async refuse(): Promise<never> {
     throw new RyokanError(
       'unsupported',
-      msg`[site.readOnly] The backups of site '${this.client.site}' can only be read from here. Use another storage`,
+      msg`[site.readOnly] the backups of site '${this.client.site}' can only be read from here. Use another storage`,
     );
   }
 }

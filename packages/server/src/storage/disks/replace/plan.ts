@@ -52,7 +52,7 @@ export const memberOn = ({ members }: DiskArray, disk: string): Member | undefin
 const unknownMember = (id: string) =>
   new RyokanError(
     'not-found',
-    msg`[disk.noMember] The node has no array member '${id}'. 'pvenode disk members' lists the members.`,
+    msg`[disk.noMember] the node has no array member '${id}'. 'pvenode disk members' lists the members`,
   );
 
 export async function requireArrayOf(member: string): Promise<DiskArray> {
@@ -102,13 +102,13 @@ function assertReplaceable(array: DiskArray, old: Member): void {
   if (!isLost(old) && !hasData(old))
     throw new RyokanError(
       'state',
-      msg`[disk.memberWithoutData] '${id}' is a spare or is being rebuilt. Select another member.`,
+      msg`[disk.memberWithoutData] '${id}' is a spare or is being rebuilt. Select another member`,
     );
   // md would give the new disk the vacant place.
   if (array.type === 'md' && hasData(old) && array.members.some(isLost))
     throw new RyokanError(
       'state',
-      msg`[disk.lostMemberFirst] '${id}' still works. Replace the failed or missing member of its array first.`,
+      msg`[disk.lostMemberFirst] '${id}' still works. Replace the failed or missing member of its array first`,
     );
 }
 
@@ -119,7 +119,7 @@ function assertSectorsFit({ members }: DiskArray, target: Device, devices: reado
   if (target['log-sec'] <= largest) return;
   throw new RyokanError(
     'state',
-    msg`[disk.sectorsTooLarge] ${target.path} has sectors of ${target['log-sec']} bytes. Use a disk with sectors of ${largest} bytes, like the other members.`,
+    msg`[disk.sectorsTooLarge] ${target.path} has sectors of ${target['log-sec']} bytes. Use a disk with sectors of ${largest} bytes, like the other members`,
   );
 }
 
@@ -133,7 +133,7 @@ function requireLayout({ members }: DiskArray, path: string, devices: readonly D
   if (!layout)
     throw new RyokanError(
       'state',
-      msg`[disk.noLayout] No working disk of the system mirror has the partitions that the installer creates. Partition and add the new disk by hand.`,
+      msg`[disk.noLayout] no working disk of the system mirror has the partitions that the installer creates. Partition and add the new disk by hand`,
     );
   const neededBytes =
     tableBytes +
@@ -141,7 +141,7 @@ function requireLayout({ members }: DiskArray, path: string, devices: readonly D
   if ((devices.find((disk) => disk.path === path)?.size ?? 0) < neededBytes)
     throw new RyokanError(
       'state',
-      msg`[disk.tooSmallForMirror] ${path} cannot hold the system. Use a whole disk of at least ${neededBytes} bytes.`,
+      msg`[disk.tooSmallForMirror] ${path} cannot hold the system. Use a whole disk of at least ${neededBytes} bytes`,
     );
   return layout;
 }

@@ -62,7 +62,7 @@ function waitForRebuild({ member: id, disk }: ReplaceRequest, task: ReplaceTask)
     if (member?.state === 'failed' || idleChecks > maxIdleChecks)
       throw new RyokanError(
         'state',
-        msg`[disk.rebuildFailed] The rebuild of ${arrayLabel(array)} on ${disk} has stopped before it was complete. Keep the old disk, and look for disk errors with 'journalctl -k'.`,
+        msg`[disk.rebuildFailed] the rebuild of ${arrayLabel(array)} on ${disk} has stopped before it was complete. Keep the old disk, and look for disk errors with 'journalctl -k'`,
       );
     if (progress !== undefined)
       task.progress(progress * 0.9, msg`[disk.rebuilding] copying the data to ${disk}`);

@@ -65,7 +65,7 @@ export async function makeBootable(array: DiskArray, device: string, task: Repla
   if (!disk || !esp)
     throw new RyokanError(
       'state',
-      msg`[disk.noEsp] The disk of ${device} has no EFI system partition. Replace it with an empty disk.`,
+      msg`[disk.noEsp] the disk of ${device} has no EFI system partition. Replace it with an empty disk`,
     );
   const uuid = await installEfiLoader(esp);
   if (partitionOfType(disk, biosBootType)) await run('grub-install', ['--target=i386-pc', disk.path]);

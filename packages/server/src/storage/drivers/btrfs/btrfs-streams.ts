@@ -71,6 +71,6 @@ async function assertWithinQuota(path: string, size: number): Promise<void> {
   if (size === 0 || ((await usageOf(path))?.used ?? 0) <= size) return;
   throw new RyokanError(
     'failed',
-    msg`[replication.overQuota] The received snapshot exceeds the size of its volume`,
+    msg`[replication.overQuota] the received snapshot exceeds the size of its volume`,
   );
 }

@@ -92,7 +92,7 @@ export class BtrfsVolumes {
     if (await limitSubvolume(image.subvolume, size)) return;
     throw new RyokanError(
       'unsupported',
-      msg`[storage.noQuota] The size of '${image.name}' cannot be limited, as quotas are not enabled on its btrfs file system.`,
+      msg`[storage.noQuota] the size of '${image.name}' cannot be limited, as quotas are not enabled on its btrfs file system`,
     );
   }
 

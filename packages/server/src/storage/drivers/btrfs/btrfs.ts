@@ -97,7 +97,7 @@ class BtrfsDriver implements StorageDriver {
     if (!(await isBtrfs(await nearestExistingPath(root)))) {
       throw new RyokanError(
         'state',
-        msg`[storage.notBtrfs] storage '${this.storage}': ${root} is not on a btrfs file system. Mount one there, or use the storage type 'dir'.`,
+        msg`[storage.notBtrfs] storage '${this.storage}': ${root} is not on a btrfs file system. Mount one there, or use the storage type 'dir'`,
       );
     }
     await this.files.activate();
@@ -255,7 +255,7 @@ class BtrfsDriver implements StorageDriver {
     if ((await this.volumes.snapshots(image)).length === 0) return;
     throw new RyokanError(
       'state',
-      msg`[storage.hasSnapshots] '${image.name}' has snapshots. Remove them first.`,
+      msg`[storage.hasSnapshots] '${image.name}' has snapshots. Remove them first`,
     );
   }
 }

@@ -33,7 +33,7 @@ export async function removeLeftover(layout: DirLayout, name: string): Promise<v
   if (await hasMounts(await realpath(path).catch(() => path)))
     throw new RyokanError(
       'state',
-      msg`[storage.leftoverMounted] A file system is mounted in '${path}'. Unmount it first`,
+      msg`[storage.leftoverMounted] a file system is mounted in '${path}'. Unmount it first`,
     );
   await ((await isSubvolume(path)) ? deleteSubvolume(path) : removeWithSubvolumes(path));
   // This fails, as intended, if the directory still holds images.

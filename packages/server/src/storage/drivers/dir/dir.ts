@@ -464,7 +464,7 @@ class DirDriver implements StorageDriver {
    */
   private async assertNoLayers(name: string, path: string): Promise<void> {
     if ((await this.snapshots.companions({ name, path })).length === 0) return;
-    throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first.`);
+    throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first`);
   }
 
   private assertRootMounted(): Promise<void> {

@@ -21,7 +21,7 @@ export async function assertMergeFits(merge: Merge): Promise<void> {
 export function mergeRefusal(path: string, needed: number, available: number): RyokanError {
   return new RyokanError(
     'no-space',
-    msg`[storage.mergeNoSpace] Removing the snapshot temporarily needs ${readableSize(needed)} for '${path}', but only ${readableSize(available)} are free. Free some space, then remove the snapshot again`,
+    msg`[storage.mergeNoSpace] removing the snapshot temporarily needs ${readableSize(needed)} for '${path}', but only ${readableSize(available)} are free. Free some space, then remove the snapshot again`,
     { context: { snapshotState: 'intact' } },
   );
 }

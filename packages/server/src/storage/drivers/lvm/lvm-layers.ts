@@ -237,7 +237,7 @@ export class VolumeLayers implements LayerStore {
     if (!(await this.group.volumes()).some((row) => row.lv_name === name && isForeign(row))) return;
     throw new RyokanError(
       'state',
-      msg`[storage.swapNameTaken] The name of the logical volume '${name}' is needed for a snapshot operation. Rename the volume with lvrename.`,
+      msg`[storage.swapNameTaken] the name of the logical volume '${name}' is needed for a snapshot operation. Rename the volume with lvrename`,
     );
   }
 

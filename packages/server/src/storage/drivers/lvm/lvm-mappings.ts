@@ -173,7 +173,7 @@ async function removeMapping(device: string): Promise<void> {
     if (!(await readMappings()).has(device)) return;
     throw new RyokanError(
       'state',
-      msg`[storage.staleMapping] Another node has removed or renamed the volume behind /dev/mapper/${device}, but this node cannot remove the device (${textOf(cause)}). Stop the program that uses it.`,
+      msg`[storage.staleMapping] another node has removed or renamed the volume behind /dev/mapper/${device}, but this node cannot remove the device (${textOf(cause)}). Stop the program that uses it`,
       { cause },
     );
   }

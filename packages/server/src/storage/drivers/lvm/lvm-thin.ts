@@ -65,7 +65,7 @@ class ThinPool extends VolumeGroup {
     if (!pool?.lv_attr.startsWith('t')) {
       throw new RyokanError(
         'state',
-        msg`[storage.noThinPool] The volume group '${this.group}' has no thin pool '${this.pool}'.`,
+        msg`[storage.noThinPool] the volume group '${this.group}' has no thin pool '${this.pool}'`,
       );
     }
     const total = Number(pool.lv_size);

@@ -142,11 +142,11 @@ function assertNoLoginOptions(properties: Properties): void {
   const option = userOptions(properties).find((text) => /^(secret|conf|name|key|ceph\.|modules)/i.test(text));
   if (option !== undefined)
     throw new ParameterError({
-      options: msg`[storage.cephLoginOption] The mount option '${option.replace(/=.*/, '')}' is not allowed. Use the properties username and keyring.`,
+      options: msg`[storage.cephLoginOption] the mount option '${option.replace(/=.*/, '')}' is not allowed. Use the properties username and keyring`,
     });
   if (!/^\w[\w.@+-]*$/.test(properties.username ?? 'admin'))
     throw new ParameterError({
-      username: msg`[storage.cephUserName] This is not a valid name for a Ceph user.`,
+      username: msg`[storage.cephUserName] this is not a valid name for a Ceph user`,
     });
 }
 

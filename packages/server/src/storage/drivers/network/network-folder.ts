@@ -156,7 +156,7 @@ class NetworkFolder implements StorageDriver {
     if (error instanceof RyokanError || (code !== 'EPERM' && code !== 'EACCES')) return error;
     return new RyokanError(
       'state',
-      msg`[storage.serverRefuses] storage '${this.config.storage}': the server denies access to its files. An NFS export needs the options rw and no_root_squash.`,
+      msg`[storage.serverRefuses] storage '${this.config.storage}': the server denies access to its files. An NFS export needs the options rw and no_root_squash`,
       { cause: error },
     );
   }

@@ -158,7 +158,7 @@ function assertNoCredentialOptions(options: readonly string[]): void {
   if (login === undefined) return;
   throw new RyokanError(
     'parameter',
-    msg`[storage.loginOption] The mount option '${login.replace(/=.*/, '')}' is not allowed. Use the properties username, password and domain.`,
+    msg`[storage.loginOption] the mount option '${login.replace(/=.*/, '')}' is not allowed. Use the properties username, password and domain`,
   );
 }
 

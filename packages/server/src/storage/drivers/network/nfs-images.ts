@@ -178,7 +178,7 @@ class NfsImages implements StorageDriver {
     parse(name);
     throw new RyokanError(
       'unsupported',
-      msg`[storage.noLocalPath] Volumes of a storage of type '${'nfs'}' have no path on the node.`,
+      msg`[storage.noLocalPath] volumes of a storage of type '${'nfs'}' have no path on the node`,
     );
   }
 
