@@ -4,7 +4,7 @@ export const access = {
   'access.deletePoolFailed': 'プールを削除できません: {0}',
   'access.baseDnMissing':
     'レルム「{0}」: ディレクトリからルートを取得できないため、base_dn を設定してください。',
-  'access.beyondOwnRights': '{0} には、自分では付与できない権限があります',
+  'access.beyondOwnRights': '{0} には、自分では付与できない権限があります。',
   'access.bindPasswordMissing': 'レルム「{0}」: bind_dn のパスワードが設定されていません。',
   'access.builtinRealm': 'レルム「{0}」はすでに存在します。種類が pam と pve のレルムは 1 つずつです。',
   'access.builtinRole':
@@ -133,9 +133,9 @@ export const access = {
   'access.userMissing': 'ユーザー「{0}」は存在しません。',
   'access.withoutSession':
     'この呼び出しにはセッションがありません。API トークンか、ノードのコマンドラインから実行されています。',
-  'access.wouldGrant': 'この変更によって {0} が付与されますが、この権限は自分では付与できません',
+  'access.wouldGrant': 'この変更によって {0} が付与されますが、この権限は自分では付与できません。',
   'access.wouldRevoke':
-    'この変更によって Permissions.Modify が取り消されますが、この権限を自分では持っていません',
+    'この変更によって Permissions.Modify が取り消されますが、この権限を自分では持っていません。',
   'access.youLack': '「{0}」がありません',
   'access.notAclPath': '「{0}」はアクセス権を設定できるパスではありません。',
   'access.permissionCheckFailed': 'この操作を実行する権限がありません。',
@@ -182,11 +182,11 @@ export const access = {
     '{0}: レコード {1} が置き換えられています。設定に保存されたチェックサムと一致しません。',
   'access.auditCut':
     'ログはレコード {0} で終わっていますが、以前はレコード {1} までありました。末尾が削除されています。',
-  'access.authenticationFailure': '認証に失敗しました',
+  'access.authenticationFailure': '認証に失敗しました。',
   'access.keyFileDamaged':
     '鍵ファイル {0} を読み込めません ({1})。削除してノードを再起動してください。その後、全ユーザーが再度ログインする必要があります。',
-  'access.invalidGroup': '「{0}」は有効なグループ名ではありません',
-  'access.invalidUserName': '有効なユーザー名を入力してください',
+  'access.invalidGroup': '「{0}」は有効なグループ名ではありません。',
+  'access.invalidUserName': '有効なユーザー名を入力してください。',
   'access.invalidChallenge': '二要素認証の有効期限が切れました。もう一度ログインしてください。',
   'access.tfaDamaged':
     'priv/tfa.cfg が破損しています ({0})。root@pam はコマンドラインを引き続き使用できます。ファイルを修復するか、削除して二要素認証なしで始めてください。',
@@ -225,14 +225,14 @@ export const access = {
   'access.directoryOther': '{0}: {1}',
   'access.directoryFailed':
     'ディレクトリから正常な応答がないため、レルム「{0}」は現在パスワードを確認できません。管理者はノードのログで原因を確認できます。',
-  'access.providerRedirects': 'プロバイダがリダイレクトを返しましたが、リダイレクトには従いません',
-  'access.providerTooLong': '応答が {0} バイトを超えています',
+  'access.providerRedirects': 'プロバイダがリダイレクトを返しましたが、リダイレクトには従いません。',
+  'access.providerTooLong': '応答が {0} バイトを超えています。',
   'access.providerRefuses': '接続が拒否されました。プロバイダが実行中か確認してください。',
   'access.providerUnknownHost': '名前を解決できません。名前とノードの DNS サーバを確認してください。',
   'access.providerUntrusted': '証明書が信頼されていません ({0})。capath に CA 証明書を設定してください。',
   'access.ofProvider': 'レルム「{0}」: {1}//{2}: {3}',
   'access.discoveryFailed': 'ディスカバリに失敗しました。issuer-url を確認してください。',
-  'access.providerLoginRefused': 'ログインは受け付けられませんでした',
+  'access.providerLoginRefused': 'ログインは受け付けられませんでした。',
   'access.providerReports': '認証に失敗しました (OpenID プロバイダの応答: {0})',
   'access.providerFailed': 'レルム「{0}」: {1} ({2})',
   'access.tokenExpired': 'トークンの有効期限が切れています',

@@ -11,7 +11,7 @@ export const adopt = {
   'adopt.cephMirrored':
     'Ceph のイメージ「{0}」は {1} が開いています。ミラーリングなのかゲストなのかは判別できません。',
   'adopt.checking': 'ディスクを確認しています',
-  'adopt.databaseInUse': '書き込みが続いています。ホストがまだ動作している可能性があります',
+  'adopt.databaseInUse': '書き込みが続いています。ホストがまだ動作している可能性があります。',
   'adopt.diskInUse': '「{0}」は使用中です。旧ホストでゲストを停止し、そのホストの電源を切ってください。',
   'adopt.firewall':
     'ファイアウォールのルールを引き継ぎます。データセンターのファイアウォールが有効な場合にのみ適用されます。',
@@ -19,7 +19,7 @@ export const adopt = {
     '「{0}」が参照している「{1}」は、同じストレージのイメージではありません。qemu-img info で確認してください。',
   'adopt.hostRunning':
     '旧ホスト「{0}」は {1} でまだ動作しており、これらのゲストを起動するおそれがあります。電源を切るか、引き継ぎの代わりにそのホストからインポートしてください。',
-  'adopt.invalidDatabase': '破損しているか、形式が異なります',
+  'adopt.invalidDatabase': '破損しているか、形式が異なります。',
   'adopt.invalidLine': '設定の {0} 行目: {1}',
   'adopt.invalidValue': '値「{0}」はこの環境では無効です。',
   'adopt.jobDisabled':
@@ -40,13 +40,13 @@ export const adopt = {
   'adopt.noRoot': 'ルートディスクのないコンテナは引き継げません。',
   'adopt.noWal':
     'データベースと同じフォルダに config.db-wal がありません。旧ホストにある場合は一緒にコピーしてください。コピーしないと直近の変更が反映されません。',
-  'adopt.notAddable': 'フォルダ、ZFS プール、ボリュームグループのいずれでもありません',
-  'adopt.notProxmox': '設定をインポートできるのは Proxmox VE からだけです',
+  'adopt.notAddable': 'フォルダ、ZFS プール、ボリュームグループのいずれでもありません。',
+  'adopt.notProxmox': '設定をインポートできるのは Proxmox VE からだけです。',
   'adopt.notRenamable':
     '「{0}」はほかのゲストが使用している可能性があるため、名前を変更できません。このゲストの VMID は変更できません。',
   'adopt.notWatched': 'ほかのホストが「{0}」に書き込んでいるかどうかを確認できません',
   'adopt.otherPool': 'ゲストはプール「{0}」に属しています。',
-  'adopt.pathOrSource': 'path と source のどちらか一方を指定してください',
+  'adopt.pathOrSource': 'path と source のどちらか一方を指定してください。',
   'adopt.pendingRemoval': '保留中の削除を取り消します。',
   'adopt.present': 'ゲスト {0} は VMID {1} としてすでに存在します',
   'adopt.privileged': '特権コンテナです。内容を信頼できる場合にのみ起動してください。',

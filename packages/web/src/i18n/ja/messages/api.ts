@@ -19,12 +19,12 @@ export const api = {
   'api.gatewayFailed':
     'ゲートウェイがこのリクエストを処理できませんでした。エラーはノードのログを確認してください。',
   'api.bodyTimeout': 'リクエストの本文を受信し終える前にタイムアウトしました。',
-  'api.verbNotAvailable': 'メソッド「{0}」は使用できません',
+  'api.verbNotAvailable': 'メソッド「{0}」は使用できません。',
   'api.notWithToken': '「{0}」は API トークンでは使用できません。ログインしてください。',
-  'api.notImplemented': 'メソッド「{0}」は実装されていません',
+  'api.notImplemented': 'メソッド「{0}」は実装されていません。',
   'api.notImplementedButHint': 'メソッド「{0}」は実装されていません: {1}',
   'api.chunked': 'chunked 転送エンコーディングには対応していません',
   'api.unexpectedContent': 'メソッド「{0}」に本文は指定できません',
   'api.tooLarge': 'リクエストのデータが大きすぎます',
-  'api.notAStream': 'このメソッドは WebSocket ではありません',
+  'api.notAStream': 'このメソッドは WebSocket ではありません。',
 };

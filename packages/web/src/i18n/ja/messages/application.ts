@@ -20,7 +20,7 @@ export const application = {
     '新しいイメージでは「{0}」がルートディレクトリへのリンクになっています。先にマウントポイントを追加してください。',
   'application.upToDate': 'CT {0} のイメージは、そのタグの最新のものです',
   'application.imageRequired':
-    'レジストリのイメージとテンプレート (ostemplate) のどちらか一方を指定してください',
+    'レジストリのイメージとテンプレート (ostemplate) のどちらか一方を指定してください。',
   'application.notInBackup':
     '{0} はバックアップに含まれません。更新を取り消しても、新しいプログラムによる変更は残ります',
   'application.noBackup':

@@ -9,7 +9,7 @@ export const approval = {
   'approval.guestFolderClosed':
     '{0} はゲストに公開できません。{1} の下で、ストレージが使用していないフォルダを選択するか、root@pam で設定してください。',
   'approval.neighborChanged':
-    'フックスクリプト「{0}」は実行されませんでした。スクリプトが使うファイル ({1}) が見つからないか、root@pam の承認後に変更されています。内容を確認してから、root@pam でスクリプトを設定し直してください',
+    'フックスクリプト「{0}」は実行されませんでした。スクリプトが使うファイル ({1}) が見つからないか、root@pam の承認後に変更されています。内容を確認してから、root@pam でスクリプトを設定し直してください。',
   'approval.hookscriptChanged':
     'フックスクリプト「{0}」は、root@pam の承認後に変更されたため実行しませんでした。内容を確認し、ノードの root で承認してください: {1} set {2} --hookscript {3}',
   'approval.hookscriptUnknown':

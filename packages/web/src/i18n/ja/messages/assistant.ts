@@ -1,9 +1,9 @@
 /** Japanese messages of the import assistant. */
 export const assistant = {
-  'assistant.noEntry': 'インポート「{0}」はこのノードに存在しません',
+  'assistant.noEntry': 'インポート「{0}」はこのノードに存在しません。',
   'assistant.unknownType':
     'このノードは種類「{0}」のインポート元に対応していません。ノードを更新してください。',
-  'assistant.noSource': 'インポート元「{0}」は存在しません',
+  'assistant.noSource': 'インポート元「{0}」は存在しません。',
   'assistant.isStorage':
     'インポート元「{0}」はストレージです。ストレージの設定で変更または削除してください。',
   'assistant.sourceInUse':
@@ -50,7 +50,7 @@ export const assistant = {
   'assistant.invalidValue': 'インポート元の値はこのノードでは使用できません。',
   'assistant.blocked': '「{0}」はインポートできません: {1}',
   'assistant.vmidTaken': 'VMID {0} は使用できません。別の VMID を選択してください。',
-  'assistant.noGuest': 'ゲスト「{0}」はインポート元に存在しません',
+  'assistant.noGuest': 'ゲスト「{0}」はインポート元に存在しません。',
   'assistant.fitnessUnknown': 'このノードでゲストを実行できるか確認できませんでした: {0}',
   'assistant.firewallOff':
     'データセンターのファイアウォールを有効にするまで、ゲストのルールは適用されません。',

@@ -4,10 +4,10 @@ export const cephSetup = {
   'ceph.labWithoutPackages':
     'ラボはホストの Ceph パッケージを使います。ホストに Ceph をインストールしてから、ラボを作り直してください',
   'ceph.noPackages':
-    'このノードのリポジトリには Ceph がありません。Debian の main リポジトリを有効にしてください',
+    'このノードのリポジトリには Ceph がありません。Debian の main リポジトリを有効にしてください。',
   'ceph.otherRelease':
-    'このノードにある、またはインストールされる Ceph は {0} で、リリース「{1}」ではありません。そのリリースのリポジトリを /etc/apt/sources.list.d に追加してください。インストール済みの Ceph は、ノードのアップデートで更新されます',
-  'ceph.probeNotOnLink': 'このノードは、このアドレスのネットワークに接続されていません',
+    'このノードにある、またはインストールされる Ceph は {0} で、リリース「{1}」ではありません。そのリリースのリポジトリを /etc/apt/sources.list.d に追加してください。インストール済みの Ceph は、ノードのアップデートで更新されます。',
+  'ceph.probeNotOnLink': 'このノードは、このアドレスのネットワークに接続されていません。',
   'ceph.purgeDaemons': '先に {0} を破棄してください',
   'ceph.purgeForeignDaemon': '{0} は別の Ceph クラスタのものなので、そのまま残します',
   'ceph.purgeNodeLeft':
@@ -35,7 +35,7 @@ export const cephSetup = {
   'ceph.setupCreatesOsd': '{0} に OSD を作成しています',
   'ceph.setupCreatesPool': 'プールとストレージ「{0}」を作成しています',
   'ceph.setupDiskChanged':
-    'ノード「{1}」の {0} は、選択したときとは別のディスクです。セットアップをやり直して、ディスクを選び直してください',
+    'ノード「{1}」の {0} は、選択したときとは別のディスクです。セットアップをやり直して、ディスクを選び直してください。',
   'ceph.setupDisksOk': 'ディスクに 3 つのコピーを配置できます',
   'ceph.setupSameDisk':
     '次のパスは、ディスクアレイの同じ LUN を指しています: {0}。OSD ごとに別のディスクを選んでください',
@@ -44,7 +44,7 @@ export const cephSetup = {
   'ceph.setupDisksUnusable':
     '次のディスクは、存在しない、使用中、ローカルではない、または 5 GiB 以下です: {0}。セットアップで使えるのは空のディスクだけです',
   'ceph.setupDone':
-    'Ceph はすでにセットアップされています。モニタ、OSD、プールは、Ceph のページまたは「pveceph」で追加してください',
+    'Ceph はすでにセットアップされています。モニタ、OSD、プールは、Ceph のページまたは「pveceph」で追加してください。',
   'ceph.setupFinished': 'Ceph の準備ができました。ゲストでストレージ「{0}」を使えます',
   'ceph.setupInitializes': 'ネットワーク {0} の設定を書き込んでいます',
   'ceph.setupInstalls': 'パッケージをインストールしています',
@@ -58,32 +58,33 @@ export const cephSetup = {
   'ceph.setupMixedDisks':
     'プールにハードディスクと SSD が混在し、ハードディスクと同じ速度になります。どちらか一方を選んでください',
   'ceph.setupMixedFamilies':
-    'Ceph の 2 つのネットワークは、IPv4 か IPv6 のどちらかにそろえる必要があります。別のネットワークを選んでください',
+    'Ceph の 2 つのネットワークは、IPv4 か IPv6 のどちらかにそろえる必要があります。別のネットワークを選んでください。',
   'ceph.setupMtuDiffers': '{0} の MTU が一致しません ({1})。すべてのノードに同じ MTU を設定してください',
   'ceph.setupMtuOk': 'ノード間で最大サイズのパケットが届きます',
   'ceph.setupNameTaken': 'ストレージ「{0}」はすでに存在します。別の名前を選んでください',
   'ceph.setupNeedsDisks':
-    '「pve1:/dev/sdb,pve2:/dev/sdb」のようにディスクを指定するか、「all」を指定してください',
+    '「pve1:/dev/sdb,pve2:/dev/sdb」のようにディスクを指定するか、「all」を指定してください。',
   'ceph.setupNetworkFixed':
-    'Ceph はすでに {0} で動作しています。変更するには、「pveceph purge」で Ceph を削除してください',
+    'Ceph はすでに {0} で動作しています。変更するには、「pveceph purge」で Ceph を削除してください。',
   'ceph.setupNetworkOk': '各ノードに、このネットワークのアドレスが 1 つずつあります',
   'ceph.setupNoAddress':
     '次のノードには {0} のアドレスがありません: {1}。アドレスを設定するか、別のネットワークを選んでください',
   'ceph.setupNodesOk': 'すべてのノードがオンラインで、Ceph を実行できます',
   'ceph.setupNotClean':
-    '{0} 分たっても Ceph の準備ができませんでした。「pveceph status」を確認し、ノード間で TCP ポート 6800〜7568 に接続できるか確かめてください',
+    '{0} 分たっても Ceph の準備ができませんでした。「pveceph status」を確認し、ノード間で TCP ポート 6800〜7568 に接続できるか確かめてください。',
   'ceph.setupNotProbed':
     '{0} の次の経路は、API のポートが応答しないためテストできませんでした: {1}。ファイアウォールが原因のこともあります。配線と MTU をご自身で確認してください',
-  'ceph.setupNothingToResume': '未完了の Ceph のセットアップはありません',
+  'ceph.setupNothingToResume': '未完了の Ceph のセットアップはありません。',
   'ceph.setupOlderNode':
     'このノードの Ryokan は Ceph を管理できないリリースです。先にノードをアップデートしてください',
   'ceph.setupOnNode': 'ノード「{0}」: {1}',
-  'ceph.setupRecordDamaged': 'Ceph のセットアップの記録が壊れています。/etc/pve/{0} を削除してください',
+  'ceph.setupRecordDamaged': 'Ceph のセットアップの記録が壊れています。/etc/pve/{0} を削除してください。',
   'ceph.setupReleasesDiffer':
     'ノードによって Ceph のリリースが異なります ({0})。すべてのノードに同じリリースをインストールしてください',
-  'ceph.setupResumeAlone': '別の選択で続けるには、このオプションを付けずにセットアップをやり直してください',
+  'ceph.setupResumeAlone': '別の選択で続けるには、このオプションを付けずにセットアップをやり直してください。',
   'ceph.setupResumeHint': '原因を取り除いてから、「pveceph setup --resume」で続けてください',
-  'ceph.setupRunning': 'Ceph のセットアップを実行中です。タスクが終わるまで待つか、タスクを停止してください',
+  'ceph.setupRunning':
+    'Ceph のセットアップを実行中です。タスクが終わるまで待つか、タスクを停止してください。',
   'ceph.setupSeveralAddresses':
     '次のノードには {0} のアドレスが複数あります: {1}。より小さいネットワークを選んでください',
   'ceph.setupSharedLink':
@@ -122,5 +123,5 @@ export const cephSetup = {
     'ノード 1 台の故障: ストレージは使い続けられ、Ceph がほかのノードに 3 つ目のコピーを復元します。',
   'ceph.survivesTwoNodes':
     'ノード 2 台の同時故障: コピーは 1 つ残りますが、2 つ目のコピーが使えるようになるまでゲストは一時停止します。',
-  'updates.packagesFailed': 'apt は {0} をインストールできませんでした。タスクのログを確認してください',
+  'updates.packagesFailed': 'apt は {0} をインストールできませんでした。タスクのログを確認してください。',
 };

@@ -64,7 +64,7 @@ export const certificate = {
   'certificate.noPlugin': 'ACME プラグイン「{0}」は存在しません。',
   'certificate.noProvider':
     'インストールされている acme.sh には DNS プロバイダ「{0}」がありません。名前を確認するか、acme.sh を更新してください。',
-  'certificate.noSavedFiles': 'ファイルが存在しません',
+  'certificate.noSavedFiles': 'ファイルが存在しません。',
   'certificate.none': 'このノードにはカスタム証明書がありません。先に証明書を取得してください。',
   'certificate.notDeactivated': 'アカウントを無効化できませんでした: {0}',
   'certificate.notDirectory':

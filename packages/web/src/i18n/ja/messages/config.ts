@@ -69,7 +69,7 @@ export const config = {
   'config.notJsonObject': 'ファイルは有効な JSON オブジェクトである必要があります',
   'config.notRecord': '「{0}」の形式で書いてください',
   'config.notOption': '「オプション: 値」の形式ではありません',
-  'config.notUtf8': 'ファイルは UTF-8 のテキストとして保存してください',
+  'config.notUtf8': 'ファイルは UTF-8 のテキストとして保存してください。',
   'config.problemInLine': '{0} 行目: {1}',
   'config.moreProblems': 'ほか {0} 件',
   'config.fileHasProblems': '設定ファイル「{0}」に反映されない行があります。修正するか削除してください: {1}',
@@ -95,19 +95,19 @@ export const config = {
   'config.duplicateSection': 'セクション [{0}] が重複しています',
   'config.invalidSection': '「[{0}]」はセクション名として正しくありません',
   'config.notKeyValue': '「{0}」は「キー: 値」の形式ではありません',
-  'config.notBackup': '{0} は config.db のバックアップではありません',
-  'config.databaseClosed': 'データベース「{0}」は閉じられています',
+  'config.notBackup': '{0} は config.db のバックアップではありません。',
+  'config.databaseClosed': 'データベース「{0}」は閉じられています。',
   'config.notSqlite':
     '「{0}」は SQLite データベースではありません。正しいファイルを復元するか、このファイルを移動してください。',
   'config.databaseDamaged': 'データベース「{0}」が破損しています。バックアップからリストアしてください。',
-  'config.databaseLocked': 'データベース「{0}」は別のプロセスがロックしています',
+  'config.databaseLocked': 'データベース「{0}」は別のプロセスがロックしています。',
   'config.databaseNotOpened': 'データベース「{0}」を開けません: {1}',
   'config.newestBackup':
     '最新のバックアップは {0} のものです。ryokan restore-config --data {1} で復元できます。',
   'config.noBackup':
     '{0} にバックアップがありません。別の場所にある config.db のコピーを復元するか、新しいノードには別の --data フォルダを指定してください。',
   'config.lost': '{0}。上書きを防ぐため、ノードは起動しません。{1}',
-  'config.isNotSqlite': '{0} は破損しています: SQLite データベースではありません',
+  'config.isNotSqlite': '{0} は破損しています: SQLite データベースではありません。',
   'config.isEmpty': 'は空です',
   'config.isMissing': 'がありません',
   'config.lostBut': '{0} {1}。一方で、{2}',
@@ -115,7 +115,7 @@ export const config = {
   'config.hasRun': 'このフォルダではノードが実行されたことがあります',
   'config.hasDisks': 'ゲストのディスクイメージがあります',
   'config.damagedBecause': '{0} は破損しています ({1})',
-  'config.databaseIsDamaged': '{0} は破損しています',
+  'config.databaseIsDamaged': '{0} は破損しています。',
   'config.recordHasProblems':
     'レコード「{0}」が破損しているため、操作が拒否されたり、古いバックアップの削除が停止したりすることがあります: {1}',
 };

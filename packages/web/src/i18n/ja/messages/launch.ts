@@ -27,7 +27,7 @@ export const launch = {
   'launch.identityReset': '{0}: マシン ID、SSH ホスト鍵、cloud-init の状態をリセットしました',
   'launch.fileSystemNotReset': '{0}: ファイルシステムはリセットされていません: {1}',
   'launch.formatUnsupported': '変更できるのは ext2 から ext4、XFS、btrfs だけですが、これは {0} です',
-  'launch.applianceCrashed': 'ディスクをマウントする補助 VM が異常終了しました',
+  'launch.applianceCrashed': 'ディスクをマウントする補助 VM が異常終了しました。',
   'launch.identityKept':
     'Linux システムを変更できなかったため、識別情報はリセットされていません。このイメージから作成したゲストはすべて同じマシン ID を持ち、cloud-init がなければ SSH ホスト鍵も同じになります。クローンの中で「cloud-init clean --machine-id」や Sysprep などでリセットしてから、そのクローンをテンプレートに変換してください',
   'launch.saved': 'テンプレート {0} として保存しました。「ryokan launch {1} NAME」で起動できます',
@@ -82,7 +82,7 @@ export const launch = {
   'launch.waitingForBackup': 'テンプレート {0} のバックアップの完了を待っています',
   'launch.cloneKept': '作成途中のゲスト {0} を削除できませんでした: {1}',
   'launch.loginWhileRunning':
-    '実行中の CT {0} には SSH 鍵を追加できません。シャットダウンしてから、もう一度実行してください',
+    '実行中の CT {0} には SSH 鍵を追加できません。シャットダウンしてから、もう一度実行してください。',
   'launch.keysNotSet':
     'テンプレートが対応していないか権限がないため、SSH 鍵は追加されません。テンプレートのログイン情報を使用してください。',
   'imageBuild.tiny': 'apt ミラーからイメージ tiny をビルドしています',

@@ -1,10 +1,10 @@
 /** Japanese messages about logs and the timeline. */
 export const logs = {
-  'logs.badCursor': 'このログのカーソルではありません',
-  'logs.badRange': '「until」より後の時刻は指定できません',
-  'logs.badTime': '日時が正しくありません',
-  'logs.conflict': '「{0}」と同時には指定できません',
-  'logs.tooManyBuckets': '期間の分割数が {0} を超えます',
+  'logs.badCursor': 'このログのカーソルではありません。',
+  'logs.badRange': '「until」より後の時刻は指定できません。',
+  'logs.badTime': '日時が正しくありません。',
+  'logs.conflict': '「{0}」と同時には指定できません。',
+  'logs.tooManyBuckets': '期間の分割数が {0} を超えます。',
   'logs.tooSlow':
     'システムログの読み取りに時間がかかりすぎました。期間を短くするか、ユニットを指定してください。',
   'logs.unreadable': 'システムログを読み取れませんでした: {0}',

@@ -26,7 +26,7 @@ export const lxc = {
   'lxc.journalNotEmpty':
     'ファイルシステムのジャーナルに未反映の変更があります。コンテナを起動して停止するか、マウントしてアンマウントしてから、もう一度検査してください。',
   'lxc.rootNotVolume':
-    'rootfs: 「{0}」はストレージのボリュームではないため、ファイルを展開できません。--rootfs STORAGE:SIZE を指定してください',
+    'rootfs: 「{0}」はストレージのボリュームではないため、ファイルを展開できません。--rootfs STORAGE:SIZE を指定してください。',
   'lxc.rootUnchanged':
     'rootfs: 「{0}」はストレージのボリュームではないため、そのまま使用します。ファイル、パスワード、SSH 鍵は書き込まれません',
   'lxc.xfsRepairFailed': 'XFS を修復できませんでした。ほかの操作をする前に {0} のコピーを取ってください。',
@@ -45,7 +45,7 @@ export const lxc = {
     '「{0}」はコンテナ内で変更されているため、そのまま使用します。生成し直すには、このファイルを削除してください',
   'lxc.fileReplaced': '設定の変更を「{0}」に反映しました。コンテナ内で変更された内容は「{1}」に保存しました',
   'lxc.hookFailed':
-    '起動できませんでした: {0}。lxc.hook.* のコマンドには、Proxmox VE と同じく引数「VMID lxc HOOK」が渡されます。コマンドがこの引数を受け付けない場合は、「pct edit {1}」で「lxc.hook.version: 1」の行を追加してください',
+    '起動できませんでした: {0}。lxc.hook.* のコマンドには、Proxmox VE と同じく引数「VMID lxc HOOK」が渡されます。コマンドがこの引数を受け付けない場合は、「pct edit {1}」で「lxc.hook.version: 1」の行を追加してください。',
   'lxc.setupNotWritten': 'コンテナ内のファイルの一部を更新できませんでした ({0})。以前の設定のまま起動します',
   'lxc.mountPointTaken': 'コンテナの「{0}」にはすでに別のものがマウントされています。',
   'lxc.mountPointBusy':
@@ -201,7 +201,7 @@ export const lxc = {
   'lxc.backupAsTemplate': '「{0}」はバックアップです。pct restore でリストアしてください。',
   'lxc.restoreKeepsLogin':
     'パスワードと SSH 鍵は設定しません。リストアではバックアップ内のものが使われます。',
-  'lxc.forceWithoutRestore': 'コンテナを置き換えられるのはバックアップだけです',
+  'lxc.forceWithoutRestore': 'コンテナを置き換えられるのはバックアップだけです。',
   'lxc.monitorKilled':
     'コンテナの LXC モニタプロセスが {0} に強制終了され、コンテナも停止しました。もう一度起動してください。',
   'lxc.trimmed': '{0}: {1}',

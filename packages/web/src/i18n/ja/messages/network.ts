@@ -4,12 +4,12 @@ export const network = {
   'network.proxyLogin':
     'HTTP プロキシがステータス 407 を返しました。データセンターのオプション http_proxy のユーザー名とパスワードを確認してください。',
   'network.noRoute': '{0} には、直接 ({1}) でもプロキシ経由 ({2}) でも接続できません',
-  'network.proxyStatus': 'HTTP プロキシがステータス {0} を返しました',
-  'network.requestClosed': 'サーバが接続を閉じました',
-  'network.requestInvalidUrl': 'アドレスが有効な HTTP または HTTPS の URL ではありません',
-  'network.requestRefused': 'サーバが接続を拒否しました',
-  'network.requestTimeout': 'サーバが {0} 秒以内に応答しませんでした',
-  'network.requestUnknownHost': 'サーバの名前を解決できません',
+  'network.proxyStatus': 'HTTP プロキシがステータス {0} を返しました。',
+  'network.requestClosed': 'サーバが接続を閉じました。',
+  'network.requestInvalidUrl': 'アドレスが有効な HTTP または HTTPS の URL ではありません。',
+  'network.requestRefused': 'サーバが接続を拒否しました。',
+  'network.requestTimeout': 'サーバが {0} 秒以内に応答しませんでした。',
+  'network.requestUnknownHost': 'サーバの名前を解決できません。',
   'network.requestUntrusted': 'サーバの証明書を検証できません ({0})',
   'network.vmidTooLong':
     'VMID {0} は長すぎるため、ネットワークデバイス net{1} を作成できません。「{2}」は 15 文字を超えています。',
@@ -54,10 +54,10 @@ export const network = {
   'network.dhcpFailed': '{0} の DHCP サーバを起動できませんでした: {1}',
   'network.ifaceExists': 'インターフェースはすでに存在します。',
   'network.ifaceMissing': 'インターフェースは存在しません。',
-  'network.nameTooLong': 'ネットワークインターフェースの名前は {0} 文字以内で指定してください',
-  'network.vlanNoDevice': 'VLAN が使うインターフェースを指定してください',
-  'network.vlanIdInName': '名前「{0}」は VLAN ID {1} を表します。VLAN {2} には別の名前を使用してください',
-  'network.vlanNoId': 'VLAN ID を指定してください',
+  'network.nameTooLong': 'ネットワークインターフェースの名前は {0} 文字以内で指定してください。',
+  'network.vlanNoDevice': 'VLAN が使うインターフェースを指定してください。',
+  'network.vlanIdInName': '名前「{0}」は VLAN ID {1} を表します。VLAN {2} には別の名前を使用してください。',
+  'network.vlanNoId': 'VLAN ID を指定してください。',
   'network.badVlanId': '{0}: {1} は VLAN ID ではありません。1 から 4094 までを指定してください。',
   'network.noOpenVSwitch':
     "{0} には Open vSwitch が必要ですが、インストールされていません。ノードで 'apt install openvswitch-switch' を実行してください。",
@@ -184,5 +184,5 @@ export const network = {
   'network.connectNoResponse':
     'SSH はまだ応答していません。ゲストが起動中か、SSH サーバがない可能性があります。',
   'network.connectNotReachable':
-    'ゲスト {0} のアドレスを確認できないため、SSH で接続できません。ゲストが起動していることを確認してください',
+    'ゲスト {0} のアドレスを確認できないため、SSH で接続できません。ゲストが起動していることを確認してください。',
 };

@@ -1,7 +1,7 @@
 /** Japanese messages about notifications. */
 export const notification = {
   'notification.badRule': '「{0}」は有効なルールではありません。例: {1}',
-  'notification.exists': '「{0}」はすでに存在します',
+  'notification.exists': '「{0}」はすでに存在します。',
   'notification.installMailSystem':
     'postfix パッケージなど、ローカル配送ができるメールシステムをインストールしてください。',
   'notification.keepLocalMail':
@@ -12,23 +12,23 @@ export const notification = {
   'notification.noSystemMail':
     'マッチャーに system-mail が指定されていますが、デーモンのメールが root のメールボックスに届かない状態です。',
   'notification.notSent': '「{0}」によるメールを送信できませんでした: {1}',
-  'notification.badBase64': '値が有効な base64 ではありません',
+  'notification.badBase64': '値が有効な base64 ではありません。',
   'notification.badExpression': '式が正しくありません。例: {0}',
-  'notification.badPair': '値は name=NAME,value=BASE64 の形式で指定してください',
-  'notification.badTag': 'テンプレートの「{0}」に誤りがあります',
-  'notification.badUrl': '値が有効な HTTP または HTTPS の URL ではありません',
+  'notification.badPair': '値は name=NAME,value=BASE64 の形式で指定してください。',
+  'notification.badTag': 'テンプレートの「{0}」に誤りがあります。',
+  'notification.badUrl': '値が有効な HTTP または HTTPS の URL ではありません。',
   'notification.expressionAndRules':
-    '式と「{0}」は同時に指定できません。どちらかのオプションを削除してください',
+    '式と「{0}」は同時に指定できません。どちらかのオプションを削除してください。',
   'notification.historyUnavailable': 'ノード「{0}」の履歴を読み取れません: {1}',
-  'notification.httpStatus': 'サーバがステータス {0} を返しました',
+  'notification.httpStatus': 'サーバがステータス {0} を返しました。',
   'notification.invalidTarget': 'ターゲット「{0}」の設定に誤りがあります: {1}',
   'notification.matcherTargetMissing': 'マッチャーが、存在しないターゲット「{0}」を指定しています',
-  'notification.noFailedDelivery': '失敗した配信「{0}」は、このノードに存在しません',
+  'notification.noFailedDelivery': '失敗した配信「{0}」は、このノードに存在しません。',
   'notification.noSendmail':
-    'ターゲット「{0}」に必要なプログラム {1} が、このノードにインストールされていません',
-  'notification.noSuchTarget': 'ターゲット「{0}」は存在しません。先に作成してください',
+    'ターゲット「{0}」に必要なプログラム {1} が、このノードにインストールされていません。',
+  'notification.noSuchTarget': 'ターゲット「{0}」は存在しません。先に作成してください。',
   'notification.noTarget': '有効なターゲットを持つマッチャーがないため、通知は送信されません。',
-  'notification.noToken': 'トークンが必要です',
+  'notification.noToken': 'トークンが必要です。',
   'notification.oauthNoCode':
     'アドレスに認可コードが含まれていません。ログインしてアクセスを許可し、アドレス全体をコピーしてください。',
   'notification.oauthNoLogin':
@@ -51,9 +51,9 @@ export const notification = {
   'notification.requestFailed': '「{0}」に通知できませんでした: {1}',
   'notification.secretForNewServer':
     '保存済みのシークレットは、新しいアドレスや安全性の低い接続には送信されません。次の値を再入力してください: {0}',
-  'notification.secretTwice': 'シークレット「{0}」が重複しています',
-  'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません',
-  'notification.targetDisabled': 'ターゲット「{0}」は無効になっています',
+  'notification.secretTwice': 'シークレット「{0}」が重複しています。',
+  'notification.secretUnknown': 'シークレット「{0}」には、まだ値がありません。',
+  'notification.targetDisabled': 'ターゲット「{0}」は無効になっています。',
   'notification.targetInUse': 'ターゲット「{0}」は使用中です。先に次のマッチャーから外してください: {1}',
   'notification.templateInvalid': 'テンプレート「{0}」は反映されていません。',
   'notification.templateName':
@@ -71,7 +71,7 @@ export const notification = {
   'notification.targetRemedy':
     '「設定 → 通知」でメールサーバか Webhook を追加し、動作しないターゲットは修正するか無効にしてください。',
   'notification.targetUnusable': 'ターゲット「{0}」に通知を送信できません。',
-  'notification.templateTooLarge': 'テンプレートの出力が大きすぎます',
+  'notification.templateTooLarge': 'テンプレートの出力が大きすぎます。',
   'notification.undelivered':
     '「{0}」への通知が {1} 件配信されていません。「設定 → 通知」の履歴を確認してください。',
   'notification.undeliveredRemedy':
@@ -84,7 +84,7 @@ export const notification = {
     'マッチャー「{0}」が、存在しないフィールドまたは種類を条件にしています。',
   'notification.unknownEventType': '種類が「{0}」の通知はありません。使用できる種類: {1}',
   'notification.unknownField': 'フィールド「{0}」を持つ通知はありません。使用できるフィールド: {1}',
-  'notification.unknownType': 'ターゲット「{0}」の種類「{1}」には、このバージョンは対応していません',
+  'notification.unknownType': 'ターゲット「{0}」の種類「{1}」には、このバージョンは対応していません。',
   'notification.unreadable': '{0} を読み取れません: {1}',
   'notification.unreadableFinding': '送信待ちの通知、または配信履歴を読み取れません。',
   'notification.unreadableRemedy': 'ファイルの内容を確認してから削除してください。',

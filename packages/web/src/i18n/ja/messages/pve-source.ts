@@ -2,7 +2,7 @@
 export const pveSource = {
   'pveSource.instanceUnread':
     'インスタンス ID を読み取れないため、cloud-init が SSH ホスト鍵を再生成することがあります。原因: {0}',
-  'pveSource.noInstanceId': 'cloud-init ドライブにインスタンス ID がありません',
+  'pveSource.noInstanceId': 'cloud-init ドライブにインスタンス ID がありません。',
   'pveSource.enlarged': '圧縮なしでもファイルが収まるよう、ボリュームを {0} GiB にします。',
   'pveSource.firewallCopied':
     'データセンターの次のセキュリティグループ、エイリアス、IP セットは、ゲスト自身のファイアウォールに取り込まれます: {0}',
@@ -25,18 +25,18 @@ export const pveSource = {
     'ゲスト {0} がインポート元で起動または変更されたため、コピーの整合性を保てません。インポートを再開してコピーし直してください。',
   'pveSource.invalidResponse': 'インポート元から不正な応答が返されました: {0}',
   'pveSource.keyRequired':
-    'ディスクは root として SSH で読み取るため、ユーザーが root@pam 以外の場合は必須です',
+    'ディスクは root として SSH で読み取るため、ユーザーが root@pam 以外の場合は必須です。',
   'pveSource.locked':
     'ゲストはインポート元でロックされています ({0})。タスクの完了を待つか、インポート元でロックを解除してください。',
   'pveSource.loginRejected':
     '{0} が {1} のログインを拒否しました。ユーザー名とパスワードを確認して、接続し直してください。',
   'pveSource.missing': '「{0}」はインポート元に存在しません。',
-  'pveSource.noAddress': '{0} にこのノードのアドレスが登録されていません',
+  'pveSource.noAddress': '{0} にこのノードのアドレスが登録されていません。',
   'pveSource.noGuest': 'ゲスト「{0}」がインポート元に存在しないか、ユーザーに VM.Audit 権限がありません。',
   'pveSource.noLiveView':
     'インポート元で一時スナップショットを利用できないボリュームがあるため、リハーサルはこのゲストの停止中にのみ実行できます。',
   'pveSource.notRunning': 'コンテナ {0} はインポート元で実行されていません。',
-  'pveSource.noSsh': 'ポート {0} で SSH サーバが応答しません',
+  'pveSource.noSsh': 'ポート {0} で SSH サーバが応答しません。',
   'pveSource.notStarted':
     'ゲスト {0} がインポート元で起動していません。インポート元のタスクを確認してください。',
   'pveSource.otherOwner':
@@ -49,14 +49,14 @@ export const pveSource = {
     'コンテナがファイル「{0}」を読み取れないため、コピーできません。このファイルの所有者はインポート元のホストのユーザーです。インポート元でファイルを削除するか、所有者をコンテナのユーザーに変更してください。',
   'pveSource.readFailed': 'インポート元から読み取れません: {0}',
   'pveSource.requestFailed': 'インポート元で {0} が失敗しました: {1}',
-  'pveSource.required': 'Proxmox VE では必須です',
+  'pveSource.required': 'Proxmox VE では必須です。',
   'pveSource.snapshots': 'スナップショットはインポート元に残ります: {0}',
   'pveSource.sshRejected':
     'root での SSH ログインが拒否されました ({0})。パスワードまたは SSH 鍵を確認して、接続し直してください。',
-  'pveSource.tooManyRules': 'ファイアウォールのルールが {0} 件を超えています',
+  'pveSource.tooManyRules': 'ファイアウォールのルールが {0} 件を超えています。',
   'pveSource.twoFactor':
     '{0} は二要素認証を使用しています。ユーザー名に API トークンの ID、パスワードにそのシークレットを入力し、SSH 鍵を追加してください。',
-  'pveSource.unexpectedOutput': 'SSH の出力が想定と異なります',
+  'pveSource.unexpectedOutput': 'SSH の出力が想定と異なります。',
   'pveSource.unreachable': '{0} への接続に失敗しました: {1}',
   'pveSource.unused':
     '未使用のボリューム「{0}」はインポート元に残ります。インポートするには、先にインポート元でゲストに接続してください。',

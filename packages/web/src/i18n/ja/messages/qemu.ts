@@ -12,7 +12,7 @@ export const qemu = {
   'qemu.cdromVolume':
     '{0}: CD-ROM ドライブには、新しいボリュームではなく既存の ISO イメージを指定してください。',
   'qemu.cloneTpmRunning': 'VM {0} の実行中は TPM ステートをクローンできません。先に停止してください。',
-  'qemu.copyEndedEarly': 'ブロックジョブが途中で終了しました',
+  'qemu.copyEndedEarly': 'ブロックジョブが途中で終了しました。',
   'qemu.copyFailed': 'ディスクをコピーできませんでした: {0}',
   'qemu.copyJobGone':
     'コピーのブロックジョブ「{0}」が QEMU にありません。外部からキャンセルされた可能性があります。',
@@ -136,7 +136,7 @@ export const qemu = {
     '{0}: マイグレーションにはまだ対応していません。このオプションを付けずに起動してください。',
   'qemu.invalidKeys': '「{0}」はキーの組み合わせではありません。例: ctrl-alt-delete',
   'qemu.createdNotStarted': 'VM {0} を作成しましたが、起動できませんでした: {1}',
-  'qemu.isNotRunning': 'VM {0} は実行されていません',
+  'qemu.isNotRunning': 'VM {0} は実行されていません。',
   'qemu.killing': 'QEMU が時間内に終了しなかったため、強制終了します',
   'qemu.resumingToShutDown': 'ゲストは一時停止中です。シャットダウンできるように再開します。',
   'qemu.bootOrderEmpty': 'boot: ブート順序が空のため、ファームウェアがブートデバイスを選択します',
@@ -149,16 +149,16 @@ export const qemu = {
   'qemu.hugepagesTaken': 'ノードで {1} MiB のヒュージページを {0} 個追加で割り当てました',
   'qemu.copyingSource': '{0}: 「{1}」をコピーしています ({2})',
   'qemu.stoppingInstead': '{0} 強制停止します',
-  'qemu.agentNotRunning': 'QEMU ゲストエージェントが動作していません',
+  'qemu.agentNotRunning': 'QEMU ゲストエージェントが動作していません。',
   'qemu.agentSilent':
-    'QEMU ゲストエージェントが動作していません: {0} ミリ秒以内に応答がありませんでした。処理中か、停止している可能性があります',
+    'QEMU ゲストエージェントが動作していません: {0} ミリ秒以内に応答がありませんでした。処理中か、停止している可能性があります。',
   'qemu.agentAsked': 'ゲストエージェントにシャットダウンを要求しました',
   'qemu.powerButton': '{0} ACPI でシャットダウンを要求します',
-  'qemu.tpmEncrypted': '「{0}」は暗号化されています。raw 形式か qcow2 形式を使用してください',
+  'qemu.tpmEncrypted': '「{0}」は暗号化されています。raw 形式か qcow2 形式を使用してください。',
   'qemu.tpmNeedsFuse':
-    '「{0}」には /dev/fuse が必要ですが、このノードにはありません。カーネルモジュール fuse を読み込むか、TPM ステートをローカルストレージに raw 形式で移動してください',
+    '「{0}」には /dev/fuse が必要ですが、このノードにはありません。カーネルモジュール fuse を読み込むか、TPM ステートをローカルストレージに raw 形式で移動してください。',
   'qemu.tpmNotAdopted':
-    'マイグレーション後にボリュームを開けなかったため、TPM への変更が保存されません: {0}。ストレージを確認してから、VM をシャットダウンして起動し直してください',
+    'マイグレーション後にボリュームを開けなかったため、TPM への変更が保存されません: {0}。ストレージを確認してから、VM をシャットダウンして起動し直してください。',
   'qemu.tpmNew': 'tpmstate0: 新しい TPM ステートを専用の鍵で初期化しています',
   'qemu.savingMemory': 'メモリを保存中',
   'qemu.pausedFor': 'ゲストは {0} ミリ秒間一時停止していました',
@@ -241,7 +241,7 @@ export const qemu = {
   'qemu.memoryVolumeCreated': 'メモリ用のボリューム「{0}」を作成しました',
   'qemu.memoryVolumeRemoved': 'メモリを保存したボリューム「{0}」を削除しました',
   'qemu.memoryOfOtherVm':
-    'メモリの保存データ「{2}」は VM {1} も必要としているため、VM {0} を再開できません。代わりにディスクから起動するには「{3}」を実行してください',
+    'メモリの保存データ「{2}」は VM {1} も必要としているため、VM {0} を再開できません。代わりにディスクから起動するには「{3}」を実行してください。',
   'qemu.memoryVolumeKept': '不要になったメモリの保存データ「{0}」を削除できませんでした: {1}',
   'qemu.hotplugNoMemory': 'このゲストのオプション hotplug に「memory」が含まれていません',
   'qemu.hotplugNoDisk': 'このゲストのオプション hotplug に「disk」が含まれていません',
@@ -256,7 +256,7 @@ export const qemu = {
     'SCSI コントローラ「{0}」はホットプラグに対応していません。VirtIO SCSI は対応しています。',
   'qemu.isaNotPluggable': '{0} は ISA デバイスのため、ホットプラグできません',
   'qemu.notFrozen': 'ゲストエージェントはファイルシステムを凍結できませんでした: {0}',
-  'qemu.thawPending': '{0} 凍結されたままのファイルシステムは、応答が戻ったときに解除されます',
+  'qemu.thawPending': '{0} 凍結されたままのファイルシステムは、応答が戻ったときに解除されます。',
   'qemu.memoryNotPluggable':
     'ゲストは削除できないメモリ {0} MiB で起動されていますが、{1} MiB にするには {2} MiB が必要です。1024 MiB 以上では 512 MiB 単位で変更できます。',
   'qemu.balloonFixed': 'バルーンデバイスは、ゲストの停止中にだけ追加または削除できます',
@@ -269,24 +269,24 @@ export const qemu = {
   'qemu.diskNotInGuest':
     '実行中のゲストにディスク「{0}」がありません。最近追加した場合は、ゲストの再起動後に使用できるようになります。',
   'qemu.invalidOption': '「{0}: {1}」は無効な値です: {2}',
-  'qemu.cpuModelMissing': 'CPU モデル「{0}」は存在しません',
+  'qemu.cpuModelMissing': 'CPU モデル「{0}」は存在しません。',
   'qemu.cpuModelInvalid': '{1} の CPU モデル「{0}」は無効です: {2}',
   'qemu.importImageAsDisk':
     '{0}: 「{1}」はインポート用のイメージのため、変更できません。import-from={2} で新しいディスクを作成してください。',
-  'qemu.contentNotDisk': '{0}: 「{1}」のコンテンツは「{2}」のため、ディスクとして使用できません',
-  'qemu.notDisk': '「{0}: {1}」はディスクではありません',
+  'qemu.contentNotDisk': '{0}: 「{1}」のコンテンツは「{2}」のため、ディスクとして使用できません。',
+  'qemu.notDisk': '「{0}: {1}」はディスクではありません。',
   'qemu.deviceNotOpened': 'ゲストに「{0}」へのアクセスを許可できませんでした: {1}',
   'qemu.mappingUnusable': '{0}: マッピング「{1}」は使用できません: {2}',
   'qemu.pciUnusable': '{0}: {1} は使用できません: {2}',
-  'qemu.noSuchNodeDevice': '「{0}」はこのノードに存在しません',
-  'qemu.notFileOrDevice': '「{0}」はファイルでもブロックデバイスでもありません',
+  'qemu.noSuchNodeDevice': '「{0}」はこのノードに存在しません。',
+  'qemu.notFileOrDevice': '「{0}」はファイルでもブロックデバイスでもありません。',
   'qemu.hugepagesNotDivisible':
     'hugepages: {0} MiB はページサイズ {1} MiB の倍数ではありません。memory または hugepages を変更してください。',
-  'qemu.notImportable': '{0}: 「{1}」はインポートできるディスクイメージではありません',
-  'qemu.noSuchMember': '「{0}」にディスク「{1}」は含まれていません',
-  'qemu.importFormatAlone': '{0}: import-format は import-from と一緒に指定してください',
+  'qemu.notImportable': '{0}: 「{1}」はインポートできるディスクイメージではありません。',
+  'qemu.noSuchMember': '「{0}」にディスク「{1}」は含まれていません。',
+  'qemu.importFormatAlone': '{0}: import-format は import-from と一緒に指定してください。',
   'qemu.importFormatFixed':
-    '{0}: 「{1}」は {2} としてのみ読み取れます。import-format を省略するか、先に内容をファイルにコピーしてください',
+    '{0}: 「{1}」は {2} としてのみ読み取れます。import-format を省略するか、先に内容をファイルにコピーしてください。',
   'qemu.importFlatSnapshot':
     '「{0}」には、スナップショットファイル「{1}」にある新しいデータが含まれていません。最新のデータが必要な場合は、VMware でスナップショットを削除してから、ディスクのコピーとインポートをやり直してください',
   'qemu.importDeviceInUse':
@@ -295,15 +295,15 @@ export const qemu = {
     'ボリューム「{0}」は存在しません。このストレージにある VM {1} のボリューム: {2}',
   'qemu.uefiController':
     'UEFI ファームウェアには SCSI コントローラ「{0}」のドライバがないため、{1} からは起動できません。「scsihw」を virtio-scsi-single にするか、ディスクを SATA に接続してください',
-  'qemu.importFileMissing': '{0}: ファイル「{1}」は存在しません',
+  'qemu.importFileMissing': '{0}: ファイル「{1}」は存在しません。',
   'qemu.notKilled':
     'VM {1} の QEMU プロセス {0} を強制終了できません。ストレージが応答しているか確認してください。',
-  'qemu.connectionEnded': '{0} を待っている間に QEMU との接続が切れました: ゲストは停止しています',
-  'qemu.noSuchDisk': 'ディスク「{0}」は存在しません',
+  'qemu.connectionEnded': '{0} を待っている間に QEMU との接続が切れました: ゲストは停止しています。',
+  'qemu.noSuchDisk': 'ディスク「{0}」は存在しません。',
   'qemu.shutdownFailed': 'シャットダウンできませんでした: {0}',
   'qemu.shutdownTimeout':
     'ゲストは {0} 秒以内にシャットダウンしませんでした。強制停止するか、コンソールを確認してください。',
-  'qemu.volumeUnusable': '{0}: {1} ボリュームを復元するか、設定から「{2}」を削除してください',
+  'qemu.volumeUnusable': '{0}: {1} ボリュームを復元するか、設定から「{2}」を削除してください。',
   'qemu.notRun': '{0} を実行できませんでした: {1}',
   'qemu.cloudInitTooLarge':
     'cloud-init のファイルが大きすぎます: 合計 {0} バイト、上限は 3 MiB です。cicustom のスニペットを小さくしてください。',
@@ -312,8 +312,8 @@ export const qemu = {
   'qemu.cloudInitNotWritten': 'cloud-init イメージ「{0}」を書き込めませんでした: {1}',
   'qemu.noCloudInitDrive':
     'VM {0} に cloud-init ドライブがありません。追加してください (例: ide2=local:cloudinit)',
-  'qemu.noVolume': '「{0}」にボリュームがありません',
-  'qemu.snippetMissing': 'cicustom: スニペット「{0}」({1}) は存在しません',
+  'qemu.noVolume': '「{0}」にボリュームがありません。',
+  'qemu.snippetMissing': 'cicustom: スニペット「{0}」({1}) は存在しません。',
   'qemu.guestPanicked':
     'ゲストの OS がクラッシュしました (カーネルパニック)。コンソールを確認してからリセットしてください。',
   'qemu.internalError':
@@ -330,7 +330,7 @@ export const qemu = {
     'QEMU が応答しません: プロセス {0} がビジー状態かハングしています。ノードの負荷とゲストのログを確認するか、ゲストを強制停止してください。',
   'qemu.runsSilently': 'VM {0} は実行中ですが、{1}',
   'qemu.noHugepagesOfSize':
-    'hugepages: このノードの CPU またはカーネルは {0} MiB のヒュージページに対応していません',
+    'hugepages: このノードの CPU またはカーネルは {0} MiB のヒュージページに対応していません。',
   'qemu.diskNoSpace':
     'ディスク {0}: 空き容量がありません{1}。ゲストは一時停止中で、データは失われていません。空き容量を増やすと自動的に再開します。',
   'qemu.diskStorageLost': '{0} に失敗しました ({1})。ストレージ「{2}」が利用できません。',
@@ -352,9 +352,9 @@ export const qemu = {
   'qemu.endedAtOnce': 'QEMU がすぐに終了しました',
   'qemu.stillBusy': 'VM {0} を待っています。QEMU が {1} 秒間ビジー状態です。ストレージが遅い可能性があります',
   'qemu.stillStarting': 'QEMU がメモリとデバイスを準備しています ({0} 秒経過)',
-  'qemu.notResumedElsewhere': 'VM {0} は現在ノード「{1}」に属しています',
+  'qemu.notResumedElsewhere': 'VM {0} は現在ノード「{1}」に属しています。',
   'qemu.frozenByHa':
-    'VM {0} は HA により凍結されています。ノードがクラスタに再接続してから、もう一度実行してください',
+    'VM {0} は HA により凍結されています。ノードがクラスタに再接続してから、もう一度実行してください。',
   'qemu.noAnswerAtStart': 'QEMU が {0} 秒以内に応答しませんでした',
   'qemu.startFailed': '起動できませんでした: {0}',
   'qemu.startFailedSaying': '起動できませんでした: {0}: {1}',
@@ -377,10 +377,10 @@ export const qemu = {
   'qemu.diskOf': '{0}: ディスク',
   'qemu.deviceUnusable': '「{0}」は使用できません: {1}',
   'qemu.hardwareRefused': 'QEMU がオプション cpu、kvm、machine のいずれかを受け付けません: {0}',
-  'qemu.noRenderDevice': 'virtio-gl には GPU が必要ですが、/dev/dri に GPU がありません',
+  'qemu.noRenderDevice': 'virtio-gl には GPU が必要ですが、/dev/dri に GPU がありません。',
   'qemu.noVirtiofsd': '「{0}」がありません。Debian パッケージ virtiofsd をインストールしてください。',
   'qemu.helperNotStarted': '{0} が起動しませんでした: {1}',
   'qemu.startsWithEmptyDrive':
     'このノードでは「{2}」を利用できないため、VM {0} はドライブ {1} が空の状態で起動します: {3}',
-  'qemu.discStorageInactive': 'ストレージ「{0}」はアクティブではありません',
+  'qemu.discStorageInactive': 'ストレージ「{0}」はアクティブではありません。',
 };

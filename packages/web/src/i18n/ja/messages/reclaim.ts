@@ -1,7 +1,7 @@
 /** Japanese messages about reclaimable space. */
 export const reclaim = {
   'reclaim.adoptWithoutRetention':
-    'このノードのストレージ「{1}」には、ゲスト {0} に適用される保持ポリシーがありません。先にバックアップジョブで設定するか、バックアップを削除してください',
+    'このノードのストレージ「{1}」には、ゲスト {0} に適用される保持ポリシーがありません。先にバックアップジョブで設定するか、バックアップを削除してください。',
   'reclaim.backupsLeft':
     '置き換えられたゲストのバックアップは保持ポリシーの対象外になりました。「pvesm reclaimable」で確認して削除するか、「pvesm adopt-backups STORAGE {0}」で引き継いでください',
   'reclaim.busyGuest': 'ゲスト {0} はロックされているか、タスクを実行中です。',
@@ -58,5 +58,5 @@ export const reclaim = {
   'reclaim.unknownGuest':
     'このクラスタには、このゲストの記録がありません。別のホストのバックアップである可能性があります。',
   'reclaim.unknownOrigin':
-    '「{0}」は出所が不明で、別のホストのものである可能性があるため、削除しませんでした。不要であることを確認してから、--unknown-origin 1 を付けて再実行してください',
+    '「{0}」は出所が不明で、別のホストのものである可能性があるため、削除しませんでした。不要であることを確認してから、--unknown-origin 1 を付けて再実行してください。',
 } as const;

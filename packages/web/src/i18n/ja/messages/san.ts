@@ -12,7 +12,7 @@ export const san = {
   'san.degraded': 'LUN {0} で使用できるパスは {2} 本中 {1} 本です。',
   'san.duplicateName': 'ノード {0} のイニシエータ名が重複しています。',
   'san.duplicateNameRemedy': '{0} でノードごとに異なる名前を設定し、ノードを再起動してください。',
-  'san.entryExists': 'マルチパスのエントリ「{0}」はすでに存在します',
+  'san.entryExists': 'マルチパスのエントリ「{0}」はすでに存在します。',
   'san.eraseNeedsRoot': 'LUN を消去できるのは root@pam だけです。',
   'san.foreignFile': '{0} は Ryokan が作成したファイルではありません。ファイル名を変更してください。',
   'san.groupNotSeen':
@@ -33,7 +33,7 @@ export const san = {
     '「multipathd {0}」が失敗しました ({1})。「systemctl status multipathd」を確認してください。',
   'san.nameTaken': '「{0}」は別の LUN のエイリアスまたは WWID です。',
   'san.noController': 'コントローラ「{0}」は存在しないか、別の接続のものです。',
-  'san.noEntry': 'マルチパスのエントリ「{0}」は存在しません',
+  'san.noEntry': 'マルチパスのエントリ「{0}」は存在しません。',
   'san.noFailover': 'LUN {0} にはマルチパスデバイスがないため、別のパスに切り替えられません。',
   'san.noFailoverRemedy':
     'multipath-tools をインストールし、WWID をマルチパスの設定に追加してください。LUN が使用中の場合は、その後ノードを再起動してください。',

@@ -33,7 +33,7 @@ export const sdnConfig = {
   'sdnConfig.jumpBack': '「{0}」の値には、後続のエントリの位置を指定してください',
   'sdnConfig.callLoop': 'ルートマップの呼び出しが循環します',
   'sdnConfig.reservedName':
-    'インターフェース名「{0}」は Linux で予約されています。別の名前を指定してください',
+    'インターフェース名「{0}」は Linux で予約されています。別の名前を指定してください。',
   'sdnConfig.nameTaken':
     'ノード「{0}」にはすでにインターフェース「{1}」があります。別の名前を指定してください',
   'sdnConfig.hostVlan':
@@ -44,30 +44,30 @@ export const sdnConfig = {
     'ゲスト {0} がこのネットワークを使えなくなります。先に別のネットワークに接続してください',
   'sdnConfig.unknownType': '種類「{0}」には対応していません',
   'sdnConfig.otherType': '種類「{0}」にはオプション「{1}」がありません',
-  'sdnConfig.noPrivateNetwork': 'プライベートネットワーク「{0}」は存在しません',
-  'sdnConfig.ambiguousLabel': 'ラベルが「{0}」のネットワークが複数あります。ID を指定してください',
-  'sdnConfig.labelTaken': '「{0}」という名前のプライベートネットワークはすでに存在します',
-  'sdnConfig.nameRequired': 'ネットワークの名前を指定してください',
-  'sdnConfig.privateSubnet': 'プレフィックス長が 8〜29 の未使用の IPv4 サブネットを指定してください',
+  'sdnConfig.noPrivateNetwork': 'プライベートネットワーク「{0}」は存在しません。',
+  'sdnConfig.ambiguousLabel': 'ラベルが「{0}」のネットワークが複数あります。ID を指定してください。',
+  'sdnConfig.labelTaken': '「{0}」という名前のプライベートネットワークはすでに存在します。',
+  'sdnConfig.nameRequired': 'ネットワークの名前を指定してください。',
+  'sdnConfig.privateSubnet': 'プレフィックス長が 8〜29 の未使用の IPv4 サブネットを指定してください。',
   'sdnConfig.runningDamaged':
     '/etc/pve/sdn/.running-config が破損しています。「ryokan sdn apply」を実行して作成し直してください',
   'sdnConfig.oneGateway':
     '「anycast-gateway」を設定したゾーンに置けるゲートウェイは、IPv4 と IPv6 で 1 つずつです。ゾーンを追加するか、サブネット間をルーティングする場合は EVPN を使用してください',
-  'sdnConfig.exists': 'SDN の {0}「{1}」はすでに存在します',
+  'sdnConfig.exists': 'SDN の {0}「{1}」はすでに存在します。',
   'sdnConfig.cannotDelete':
-    '「{0}」を削除できません。不明なオプションであるか、同じリクエストで値が指定されています',
-  'sdnConfig.builtInIpam': '組み込みの IPAM は削除できません',
-  'sdnConfig.inUse': '{0}「{1}」は {2}「{3}」で使われています。先にそちらを変更または削除してください',
+    '「{0}」を削除できません。不明なオプションであるか、同じリクエストで値が指定されています。',
+  'sdnConfig.builtInIpam': '組み込みの IPAM は削除できません。',
+  'sdnConfig.inUse': '{0}「{1}」は {2}「{3}」で使われています。先にそちらを変更または削除してください。',
   'sdnConfig.locked':
-    "SDN の設定はロックされています。正しいトークンを指定するか、'pvesh delete /cluster/sdn/lock --force 1' でロックを解除してください",
-  'sdnConfig.hasPending': '保留中の変更があります。適用または破棄するか、allow-pending を指定してください',
+    "SDN の設定はロックされています。正しいトークンを指定するか、'pvesh delete /cluster/sdn/lock --force 1' でロックを解除してください。",
+  'sdnConfig.hasPending': '保留中の変更があります。適用または破棄するか、allow-pending を指定してください。',
   'sdnConfig.badLine': '/etc/pve/{1} の {0} 行目はどのセクションにも属していません',
   'sdnConfig.notApplied': '適用する前に SDN の設定を修正してください: {0}',
-  'sdnConfig.appliedMeanwhile': '別のタスクが先に SDN の設定を適用しました。もう一度適用してください',
-  'sdnConfig.noEntry': 'プレフィックスリストにエントリ {0} は存在しません',
+  'sdnConfig.appliedMeanwhile': '別のタスクが先に SDN の設定を適用しました。もう一度適用してください。',
+  'sdnConfig.noEntry': 'プレフィックスリストにエントリ {0} は存在しません。',
   'sdnConfig.fixedProtocol':
-    'ファブリック「{0}」は {1} を使っています。別のプロトコルを使うには、新しいファブリックを作成してください',
-  'sdnConfig.notInPool': 'ネットワーク「{0}」はプール「{1}」に含まれていません',
+    'ファブリック「{0}」は {1} を使っています。別のプロトコルを使うには、新しいファブリックを作成してください。',
+  'sdnConfig.notInPool': 'ネットワーク「{0}」はプール「{1}」に含まれていません。',
   'sdnConfig.joinBlocked':
     'ゲスト {0} が使っている VNet「{1}」は、参加後のこのノードには存在しません。クラスタ側で作成して適用するか、ゲストをシャットダウンしてください',
   'sdnConfig.joinReplaces':

@@ -86,5 +86,5 @@ export const sdnNode = {
   'sdnNode.devicesDown': '存在しない、停止している、または切断されている SDN のインターフェースがあります。',
   'sdnNode.servicesFailed': 'VNet のパケットルール、DHCP、またはルーティングを構成できませんでした。',
   'sdnNode.outdated': 'ノードに現在の SDN の設定を適用できませんでした。',
-  'sdnNode.noZone': 'ゾーン「{0}」はこのノードに存在しません',
+  'sdnNode.noZone': 'ゾーン「{0}」はこのノードに存在しません。',
 };

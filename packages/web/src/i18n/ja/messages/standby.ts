@@ -62,7 +62,7 @@ export const standby = {
   'standby.notPaired':
     'メインサイトはこのサイトとペアリングされていません。これらのゲストがメインサイトで実行されていないことを確認してください',
   'standby.notReceived': '「{0}」を受信できませんでした: {1}',
-  'standby.notRemovable': '「{0}」はスタンバイジョブの省略可能な設定ではありません',
+  'standby.notRemovable': '「{0}」はスタンバイジョブの省略可能な設定ではありません。',
   'standby.olderNodes':
     '古いバージョンのノードはスタンバイを起動してしまう可能性があります。先にすべてのノードを更新してください。',
   'standby.omitted':
@@ -79,7 +79,7 @@ export const standby = {
   'standby.pointRemoved': 'リカバリポイント「{0}」を削除しました',
   'standby.pointsNeedDatastore':
     'リカバリポイントには重複排除バックアップ用のストレージが必要です。「{0}」で「deduplicate」を設定するか、別のストレージを選択してください。',
-  'standby.pointsOnSource': '取得元は読み取り専用のため、リカバリポイントには別のストレージが必要です',
+  'standby.pointsOnSource': '取得元は読み取り専用のため、リカバリポイントには別のストレージが必要です。',
   'standby.privileged':
     'このコンテナは特権コンテナであるため、メインサイトがこれを通じてこのノードを乗っ取る可能性があります。そのサイトを信頼できる場合は、「ryokan standby set {0} --allow-privileged 1」を実行してください。',
   'standby.privilegedNeedsRoot': 'スタンバイジョブで特権コンテナを対象にできるのは root@pam だけです。',
@@ -89,7 +89,7 @@ export const standby = {
     '次のゲストはフェイルオーバーしていませんが、サイト「{0}」でロックされている可能性があります: {1}。フェイルオーバーを再実行するか、そのサイトで「ryokan standby unlock VMID」を実行してください',
   'standby.runsTwice': 'サイト「{0}」で次のゲストがまだ実行されています: {1}。そのサイトで停止してください',
   'standby.siteSilent': 'サイト「{0}」が応答しません ({1})。フェイルオーバーは、サイトの復旧後に通知されます',
-  'standby.sourceEmpty': 'ストレージ「{0}」に、選択したゲストの重複排除バックアップがありません',
+  'standby.sourceEmpty': 'ストレージ「{0}」に、選択したゲストの重複排除バックアップがありません。',
   'standby.sourceLacks': 'ストレージ「{0}」に、次のゲストの重複排除バックアップがありません: {1}',
   'standby.sourceUnreadable': 'ストレージ「{0}」の一覧を取得できません: {1}',
   'standby.staying': 'サイト「{0}」の次のゲストは、そのサイトで実行を続けます: {1}',

@@ -1,7 +1,7 @@
 /** Japanese messages about storages and volumes. */
 export const storage = {
   'storage.backupServerNamespace':
-    'バックアップサーバ {2} のデータストア「{1}」に名前空間「{0}」がありません。サーバで作成するか、オプション「namespace」を修正してください',
+    'バックアップサーバ {2} のデータストア「{1}」に名前空間「{0}」がありません。サーバで作成するか、オプション「namespace」を修正してください。',
   'storage.noSuchStorage': 'このストレージは存在しません。',
   'storage.baseImage': '「{0}」はベースイメージなので変更できません。',
   'storage.baseInUse': 'ベースボリューム「{0}」は、リンククローン「{1}」が使用中です。',
@@ -9,9 +9,9 @@ export const storage = {
   'storage.binarySnippet': '「{0}」は UTF-8 のテキストファイルではありません。',
   'storage.btrfsVolumeName': '「{0}」は btrfs のボリューム名として正しくありません。',
   'storage.cephKeyRejected':
-    'ストレージ「{0}」はオフラインです。Ceph がユーザー「{1}」の鍵を受け付けません。username と keyring を確認してください。Ceph 19.2.6、20.2.4 以降のクラスタでは、暗号方式 aes を許可する必要もあります',
+    'ストレージ「{0}」はオフラインです。Ceph がユーザー「{1}」の鍵を受け付けません。username と keyring を確認してください。Ceph 19.2.6、20.2.4 以降のクラスタでは、暗号方式 aes を許可する必要もあります。',
   'storage.cephKeyType':
-    'ストレージ「{0}」はオフラインです。ユーザー「{1}」の鍵は受け付けられず、その種類は aes ではありません。aes256k の鍵を使うには、このノードに Ceph 19.2.6 または 20.2.4 以降が必要で、カーネルのクライアントには Linux 7.0 以降が必要です。用意できない場合は、クラスタで暗号方式 aes を許可し、aes の鍵を発行してください',
+    'ストレージ「{0}」はオフラインです。ユーザー「{1}」の鍵は受け付けられず、その種類は aes ではありません。aes256k の鍵を使うには、このノードに Ceph 19.2.6 または 20.2.4 以降が必要で、カーネルのクライアントには Linux 7.0 以降が必要です。用意できない場合は、クラスタで暗号方式 aes を許可し、aes の鍵を発行してください。',
   'storage.cephLoginOption':
     'マウントオプション「{0}」は使えません。username と keyring を指定してください。',
   'storage.cephSilent': 'ストレージ「{0}」はオフラインです。Ceph クラスタが応答しません。',
@@ -43,7 +43,7 @@ export const storage = {
   'storage.exported': '「{0}」をエクスポートしました',
   'storage.fileExists': 'ボリューム「{0}」はすでにあります。先に削除するか、別の名前を指定してください。',
   'storage.fileName': '「{0}」は、コンテンツ「{1}」のファイル名として使用できません。',
-  'storage.fileNameLength': 'ファイル名は 1 文字以上 255 文字以内で入力してください',
+  'storage.fileNameLength': 'ファイル名は 1 文字以上 255 文字以内で入力してください。',
   'storage.fillLimit':
     'ストレージ「{0}」の使用率は {1} % です。{2} % を超えているため、新しいボリュームを作成できません。空きを増やすか、オプション fill-limit を上げてください。',
   'storage.keptSetAside': '退避されています',
@@ -56,7 +56,7 @@ export const storage = {
   'storage.folderLink': '{0} は、シンボリックリンクでストレージの外を指しています。',
   'storage.foreignReferences': '受信したイメージが壊れているか、ほかのファイルを参照しています。',
   'storage.isBase':
-    '別のストレージのベースとして使用されているため、削除できません。先に「{0}」を削除してください',
+    '別のストレージのベースとして使用されているため、削除できません。先に「{0}」を削除してください。',
   'storage.baseType': 'ストレージ「{0}」のタイプは iscsi でも nvmeof でもありません。',
   'storage.foreignContent':
     'タイプ「{0}」のストレージには、コンテンツタイプ「{1}」を保存できません (対応: {2})。',
@@ -77,12 +77,12 @@ export const storage = {
   'storage.imported': '「{0}」をインポートしました',
   'storage.impossibleSize': 'ディスクのサイズ {0} は大きすぎます。',
   'storage.invalidUrl': '「{0}」は正しい URL ではありません。',
-  'storage.invalidVolumeId': '「{0}」は有効なボリューム ID ではありません',
-  'storage.invalidVolumeName': '「{0}」は有効なボリューム名ではありません',
+  'storage.invalidVolumeId': '「{0}」は有効なボリューム ID ではありません。',
+  'storage.invalidVolumeName': '「{0}」は有効なボリューム名ではありません。',
   'storage.leftoverInUse':
-    '「{0}」は 1 時間以内に変更されているため、ほかのノードのタスクが使用している可能性があります。しばらくしてから再試行してください',
+    '「{0}」は 1 時間以内に変更されているため、ほかのノードのタスクが使用している可能性があります。しばらくしてから再試行してください。',
   'storage.leftoverMounted':
-    '「{0}」内にファイルシステムがマウントされています。先にアンマウントしてください',
+    '「{0}」内にファイルシステムがマウントされています。先にアンマウントしてください。',
   'storage.leftoverRecent':
     '途中で停止したタスクが残したか、ほかのノードのタスクが使用中です。1 時間以内に変更されています',
   'storage.leftoverReplaced':
@@ -95,7 +95,7 @@ export const storage = {
   'storage.longSnippet': '「{0}」のサイズは {1} バイトです。編集できるスニペットは {2} バイトまでです。',
   'storage.longText': 'テキストは {0} バイトあり、上限の {1} バイトを超えています。',
   'storage.keyFileMissing':
-    'ストレージ「{0}」にはオプション「{1}」が設定されていますが、鍵ファイル「{2}」がありません。鍵を設定し直すか、オプションを削除してください',
+    'ストレージ「{0}」にはオプション「{1}」が設定されていますが、鍵ファイル「{2}」がありません。鍵を設定し直すか、オプションを削除してください。',
   'storage.masterWithoutKey': '「master-pubkey」は「encryption-key」と一緒にのみ使用できます。',
   'storage.missing': 'ストレージ「{0}」は存在しません。',
   'storage.mountFailed': 'ストレージ「{0}」はオフラインです。「{1}」をマウントできません ({2})。',
@@ -104,16 +104,16 @@ export const storage = {
     '「{0}」は入れ子の btrfs サブボリュームです。その中のファイルはスナップショットやリンククローンに含まれず、ロールバックすると削除されます。通常のディレクトリに置き換えるか、コンテナを停止してフルクローンを作成してください。',
   'storage.newerSnapshots':
     '「{1}」には「{0}」より新しいスナップショットがあるため、ロールバックできません。「{2}」までの新しいものを先に削除してください。',
-  'storage.needsDeduplicate': '重複排除バックアップにのみ適用されます。「deduplicate」も設定してください',
+  'storage.needsDeduplicate': '重複排除バックアップにのみ適用されます。「deduplicate」も設定してください。',
   'storage.noAnswer': 'ストレージ「{0}」が応答しません。ディスクとサーバを確認してください。',
   'storage.mountSilent': '「{0}」のファイルシステムが応答しません。サーバを確認してください。',
-  'storage.noAnswerYet': 'サーバがまだ応答していません',
+  'storage.noAnswerYet': 'サーバがまだ応答していません。',
   'storage.noBtrfsTools':
     'btrfs コマンドがインストールされていません。ノードで apt install btrfs-progs を実行してください。',
   'storage.cephFsOtherCluster':
-    'ストレージ「{0}」には別の Ceph クラスタがマウントされたままです。ストレージを無効にし、アンマウントされてから新しい設定で有効にしてください',
+    'ストレージ「{0}」には別の Ceph クラスタがマウントされたままです。ストレージを無効にし、アンマウントされてから新しい設定で有効にしてください。',
   'storage.cephFsSuspended':
-    'ストレージ「{0}」はオフラインです。クラスタをシャットダウンしています。このノードを使い続ける場合は「pvenode leave-ha none」を実行してください',
+    'ストレージ「{0}」はオフラインです。クラスタをシャットダウンしています。このノードを使い続ける場合は「pvenode leave-ha none」を実行してください。',
   'storage.noCeph':
     'ストレージ「{0}」: このノードに /etc/ceph/ceph.conf がありません。クラスタ自身の Ceph の場合は、このノードで pveceph install を実行してください。外部の Ceph の場合は monhost を指定してください。',
   'storage.nfsInUserSpace':
@@ -184,7 +184,7 @@ export const storage = {
     'ボリューム「{0}」は、{1} {2} とは種類の異なるゲストのものです。別のゲストを選択してください。',
   'storage.recovered': '「{0}」を未使用ディスクとして {1} {2} に追加しました',
   'storage.renameUnfinished':
-    'ストレージ「{2}」で「{0}」から「{1}」への名前の変更が途中で停止し、スナップショットを移動できません: {3}。ストレージを修復するか、名前が変更されたボリュームを削除してください',
+    'ストレージ「{2}」で「{0}」から「{1}」への名前の変更が途中で停止し、スナップショットを移動できません: {3}。ストレージを修復するか、名前が変更されたボリュームを削除してください。',
   'storage.requiredOption': '必須オプション「{0}」は削除できません。',
   'storage.resized': '{0} の新しいサイズ: {1}',
   'storage.sameSize': '{0} はすでにこのサイズです',
@@ -257,22 +257,23 @@ export const storage = {
   'storage.wrongExtension': '拡張子が正しくありません: 「{0}」は「{1}」には使用できません ({2})',
   'storage.wrongTarget': '「{0}」には、コンテンツ「{1}」を保存できません。',
   'storage.deduplicatedNotCopied':
-    '「{0}」は重複排除されたバックアップのため、ファイルとしてコピーまたはエクスポートできません。別のストレージへのコピーには「vzdump copy」を使用してください',
+    '「{0}」は重複排除されたバックアップのため、ファイルとしてコピーまたはエクスポートできません。別のストレージへのコピーには「vzdump copy」を使用してください。',
   'storage.copyLosesSnapshots':
-    '「{0}」には、コピーに含まれないスナップショットがあります: {1}。「delete」を指定せずにコピーし、スナップショットが不要になってから削除してください',
+    '「{0}」には、コピーに含まれないスナップショットがあります: {1}。「delete」を指定せずにコピーし、スナップショットが不要になってから削除してください。',
   'storage.downloadFailed': '{0} をダウンロードできませんでした: {1}',
   'storage.serverUntrusted': 'サーバの証明書を検証できません ({0})',
   'storage.serverUnknown': 'サーバの名前を解決できません',
   'storage.connectionRefused': 'サーバが接続を拒否しました',
   'storage.connectionClosed': 'サーバが接続を切断しました',
-  'storage.immutable': 'バックアップ「{0}」は変更不可のため、{1} まで削除できません',
-  'storage.bucketHostName': '「{0}」は有効なホスト名ではありません。「virtual-hosted」を無効にしてください',
-  'storage.bucketListIncomplete': 'オブジェクトの一覧が不完全です',
-  'storage.bucketLockLapsed': 'バケット内のロックを更新できませんでした。サービスへの接続を確認してください',
+  'storage.immutable': 'バックアップ「{0}」は変更不可のため、{1} まで削除できません。',
+  'storage.bucketHostName': '「{0}」は有効なホスト名ではありません。「virtual-hosted」を無効にしてください。',
+  'storage.bucketListIncomplete': 'オブジェクトの一覧が不完全です。',
+  'storage.bucketLockLapsed':
+    'バケット内のロックを更新できませんでした。サービスへの接続を確認してください。',
   'storage.bucket': 'バケット「{0}」を使用できません: {1}',
   'storage.backupServer': 'バックアップサーバ {0} の応答: {1}',
   'storage.backupServerLogin':
     'バックアップサーバ {0} にログインできません。レルム付きのユーザー名とパスワードを確認してください。',
-  'storage.onlyBackupsHere': 'ストレージ「{0}」にはバックアップだけを保存できます',
+  'storage.onlyBackupsHere': 'ストレージ「{0}」にはバックアップだけを保存できます。',
   'storage.serverTimeout': 'サーバが応答しません',
 };

@@ -9,7 +9,7 @@ export const task = {
     'ボリューム「{0}」には、割り当て直しが途中で終わった「{1}」のデータが入っていますが、元の名前はすでに使われています。',
   'task.tooMany': 'すでに {0} 件のタスクが実行中です。いくつかのタスクが終了するまで待ってください。',
   'task.unknown': 'このタスクはありません。',
-  'task.vmidReused': 'VMID {0} は現在、別のゲストのものです',
+  'task.vmidReused': 'VMID {0} は現在、別のゲストのものです。',
   'task.volumeSetAside': 'ボリューム「{0}」は退避されているため残しました。',
   'task.warning': '警告: {0}',
   'task.error': 'エラー: {0}',
