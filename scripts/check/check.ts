@@ -14,7 +14,7 @@ import { staleGenerated } from '../generate/generated-files.ts';
 import { checkDeviations } from './deviations.ts';
 import { checkGlossaryTerms } from './glossary.ts';
 import { checkManual } from './manual.ts';
-import { untranslated } from './messages.ts';
+import { checkMessages } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
 import { structureProblems } from './structure.ts';
 
@@ -34,7 +34,7 @@ const checks: Readonly<Record<string, Check>> = {
     existsSync(inProject('packages/web/src')) ? types('packages/web/tsconfig.json', 'types-web') : undefined,
   'lint and format': () => tool('biome', ['check', '--error-on-warnings', '--max-diagnostics=50']),
   structure: structureProblems,
-  messages: untranslated,
+  messages: checkMessages,
   'terms of the glossary': checkGlossaryTerms,
   'links and translation of the manual': checkManual,
   'generated files': staleGenerated,

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { messagesIn, problemsOf } from './messages.ts';
+import { styleProblems } from './error-style.ts';
+import { errorsIn, messagesIn, problemsOf } from './messages.ts';
 
 const source = `
   throw new RyokanError('not-found', msg\`[a.gone] '\${name}' is gone\`);
@@ -36,5 +37,33 @@ describe('messages in source code', () => {
       "b.ts: 'a.gone' has another text in a.ts; use one text or two IDs",
       "'a.old' is translated, but no message has this ID",
     ]);
+  });
+});
+
+describe('the style of errors', () => {
+  const problemsIn = (code: string, japanese = {}) => styleProblems(errorsIn(code, 'a.ts'), japanese);
+
+  it('rejects an initial capital and a final period in constructors, factories and parameter errors', () => {
+    expect(problemsIn("reject(new Problem('The disk is full.'))")).toEqual([
+      'a.ts: begin this error in lowercase: The disk is full.',
+      'a.ts: omit the final period of this error: The disk is full.',
+    ]);
+    expect(problemsIn(`throw refusal(name(id), msg\`[a.gone] Guest \${f(')')} is gone\`)`)).toHaveLength(1);
+    expect(
+      problemsIn('throw new ParameterError({ a: msg`[a.a] too long.`, b: msg`[a.b] A typo here` })'),
+    ).toHaveLength(2);
+  });
+  it('accepts names, acronyms, inner sentences and the texts of Proxmox VE, and ignores other messages', () => {
+    const code = `
+      throw new Error('Ceph is full. Add an OSD');
+      throw new Error('VM 1 is locked. ' + 'Wait for its task');
+      throw new ParameterError({ storage: 'No such storage.' });
+      task.warn(msg\`[a.full] The disk is full.\`);`;
+    expect(problemsIn(code)).toEqual([]);
+  });
+  it('requires a final 。 after a Japanese sentence, but not after a value', () => {
+    const code = 'throw stateError(msg`[a.full] the disk is full`)';
+    expect(problemsIn(code, { 'a.full': '空きがありません' })).toHaveLength(1);
+    expect(problemsIn(code, { 'a.full': '空きがありません: {0}' })).toEqual([]);
   });
 });

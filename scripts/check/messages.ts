@@ -1,6 +1,6 @@
 /**
  * Checks the messages that have an ID (packages/api/src/text.ts) against their Japanese translations in the
- * Web UI.
+ * Web UI, and the style of errors.
  */
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -8,6 +8,8 @@ import { messages as english } from '../../packages/web/src/i18n/en/messages.ts'
 import { messages as japanese } from '../../packages/web/src/i18n/ja/messages.ts';
 import { filesBelow } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
+import { styleProblems } from './error-style.ts';
+import { isTestCode } from './imports.ts';
 
 export interface SourceMessage {
   readonly id: string;
@@ -18,36 +20,73 @@ export interface SourceMessage {
   readonly path: string;
 }
 
-/** Returns all messages in the product's source code. */
-export const messagesInSource = (): SourceMessage[] =>
+const inSource = (extract: (source: string, path: string) => SourceMessage[]): SourceMessage[] =>
   filesBelow(inProject('packages'), { tests: false })
     .filter(
       (path) => /\.tsx?$/.test(path) && !path.includes('/node_modules/') && !path.endsWith('api/src/text.ts'),
     )
-    .flatMap((path) => messagesIn(readFileSync(path, 'utf8'), relative(projectRoot, path)));
+    .flatMap((path) => extract(readFileSync(path, 'utf8'), relative(projectRoot, path)));
+
+/** Returns all messages in the product's source code. */
+export const messagesInSource = (): SourceMessage[] => inSource(messagesIn);
 
 /**
  * Returns a report of problems, or undefined if every message ID has a single English text and a Japanese
- * translation.
+ * translation, and every error has the common style.
  */
-export async function untranslated(): Promise<string | undefined> {
-  const problems = problemsOf(messagesInSource(), english, japanese);
+export async function checkMessages(): Promise<string | undefined> {
+  const errors = inSource((source, path) =>
+    path.startsWith('packages/web/') || isTestCode(path) ? [] : errorsIn(source, path),
+  );
+  const problems = [...problemsOf(messagesInSource(), english, japanese), ...styleProblems(errors, japanese)];
   return problems.length === 0 ? undefined : problems.join('\n');
 }
 
 /** Returns the messages in a source file, in order. A message that lacks its ID gets an empty one, which is invalid. */
 export function messagesIn(source: string, path: string): SourceMessage[] {
   const found: SourceMessage[] = [];
-  for (const match of source.matchAll(/(?<![\w`])msg`(?:\[([^\]`$]*)\] )?/g))
-    found.push({ id: match[1] ?? '', ...templateAt(source, match.index + match[0].length), path });
+  for (const match of source.matchAll(/(?<![\w`])msg`(?:\[([^\]`$]*)\] )?/g)) {
+    const { text, values } = templateAt(source, match.index + match[0].length);
+    found.push({ id: match[1] ?? '', text, values, path });
+  }
+  return found;
+}
+
+/**
+ * Returns the literals in the arguments of errors that a source file creates or throws. A message that reaches
+ * its error through a variable or function is not found.
+ */
+export function errorsIn(source: string, path: string): SourceMessage[] {
+  const found: SourceMessage[] = [];
+  const token =
+    /\/\/.*|(\+\s*)?(?:(?:msg)?`(?:\[([\w.]+)\] )?|'((?:\\.|[^'\\\n])*)'|"((?:\\.|[^"\\\n])*)")|[()]/g;
+  for (const call of source.matchAll(/\b(?:throw (?:new )?\w+|new \w*(?:Error|Problem))\(/g)) {
+    token.lastIndex = call.index + call[0].length;
+    for (let depth = 1; depth > 0; ) {
+      const match = token.exec(source);
+      if (!match) break;
+      const [whole, continues, id = '', single, double] = match;
+      if (whole === '(' || whole === ')') depth += whole === '(' ? 1 : -1;
+      else if (!whole.startsWith('//')) {
+        const quoted = single ?? double;
+        const { text, values, end } =
+          quoted === undefined
+            ? templateAt(source, token.lastIndex)
+            : { text: quoted, values: [], end: token.lastIndex };
+        token.lastIndex = end;
+        found.push({ id, text: continues ? `…${text}` : text, values, path });
+      }
+    }
+  }
   return found;
 }
 
 /** Parses the template literal whose content begins at `start`, just after the opening backtick. */
-function templateAt(source: string, start: number): Pick<SourceMessage, 'text' | 'values'> {
+function templateAt(source: string, start: number): Pick<SourceMessage, 'text' | 'values'> & { end: number } {
   let text = '';
   const values: string[] = [];
-  for (let at = start; at < source.length && source[at] !== '`'; at++) {
+  let at = start;
+  for (; at < source.length && source[at] !== '`'; at++) {
     if (source[at] === '\\') text += `\\${source[++at]}`;
     else if (source.startsWith('${', at)) {
       const begin = at + 2;
@@ -56,7 +95,7 @@ function templateAt(source: string, start: number): Pick<SourceMessage, 'text' |
       values.push(source.slice(begin, at));
     } else text += source[at];
   }
-  return { text, values };
+  return { text, values, end: at + 1 };
 }
 
 /**
