@@ -134,7 +134,7 @@ test('starts no HA guest on a fenced node whose daemon works', async () => {
   await first.cli(['ha-manager', 'fence', victim.name]);
   await eventually(async () => expect(await service(pinned)).toMatchObject({ state: 'recovery' }));
   const move = first.cli(['ha-manager', 'crm-command', 'migrate', `vm:${shared}`, victim.name]);
-  await expect(move).rejects.toThrow(`An administrator has fenced node '${victim.name}'`);
+  await expect(move).rejects.toThrow(`administrator has fenced node '${victim.name}'`);
   await sleep(6000);
   expect(processes(pinned, local)).toEqual([[], []]);
   expect(readFileSync(join(dataPaths(victim.data).log, 'guard.log'), 'utf8')).toContain(

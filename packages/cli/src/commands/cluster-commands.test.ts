@@ -207,7 +207,7 @@ it('pvecm add asks the user to confirm the fingerprint of an untrusted host', as
     });
   const refused = await add('no');
   expect(refused.code).not.toBe(0);
-  expect(refused.err).toContain('Nothing was changed');
+  expect(refused.err).toContain('nothing was changed');
   expect(daemon.received).toEqual([]);
   await add('yes');
   expect(prompts[1]).toContain('fingerprint is AB:CD.');

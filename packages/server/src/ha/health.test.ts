@@ -129,7 +129,7 @@ test('places the guests with the fewest possible nodes first', async () => {
 test('does not pass the capacity for HA guests while only one node of a cluster is online', async () => {
   const state = stateOf({ resources: 'vm: 100\n' }, { 'vm:100': ['n1', 12] });
   const nodes = state.nodes.map((node) => ({ ...node, online: node.name === 'n1' }));
-  await expect(capacityCheck(() => ({ ...state, nodes })).run()).rejects.toThrow('No other node is online');
+  await expect(capacityCheck(() => ({ ...state, nodes })).run()).rejects.toThrow('no other node is online');
   expect(await capacityCheck(() => ({ ...state, nodes: nodes.slice(0, 1) })).run()).toEqual([]);
   expect(await capacityCheck(() => ({ ...stateOf({}, {}), nodes })).run()).toEqual([]);
 });

@@ -141,7 +141,7 @@ test('restores the disk of an unmounted storage only to a target storage, and ke
   await registerGuest(store, 'qemu', 'pve1', 100, `${config}unused0: ${unused0}\n`, 'test');
   const log = vi.fn();
   await expect(recover(testTask({ log }))).rejects.toThrow('still lack disks: 100');
-  expect(log.mock.calls.join()).toMatch(/it is unknown.*nothing is mounted.*--target-storage/);
+  expect(log.mock.calls.join()).toMatch(/It is unknown.*nothing is mounted.*--target-storage/);
   await recover(testTask(), 'local');
   expect(readGuest(store, 'qemu', 'pve1', 100).file.properties).toMatchObject({
     scsi0: expect.stringMatching(/^local:/),

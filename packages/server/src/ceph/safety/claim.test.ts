@@ -6,9 +6,9 @@ import { claimDaemons } from './claim.ts';
 import type { Hold } from './holds.ts';
 
 it.each([
-  ['refuses at once', ['a'], /^It is not safe/],
-  ['refuses at once', ['a', 'b'], /^It is not safe/],
-  ['waits', ['a', 'b', 'down'], /^Gave up/],
+  ['refuses at once', ['a'], /^it is not safe/],
+  ['refuses at once', ['a', 'b'], /^it is not safe/],
+  ['waits', ['a', 'b', 'down'], /^gave up/],
 ])('%s to restart one of the monitors %j', async (_outcome, names, message) => {
   const monmap = { mons: names.map((name) => ({ name })) };
   fakePrograms({ ceph: { quorum_status: { monmap, quorum_names: names.slice(0, 2) } } });

@@ -58,7 +58,7 @@ test.each([
   ['no quorum without this node', withoutPve2({ unfreezable: { 100: 'reset' } })],
   ['no quorum without this node', withoutPve2({ hasGuestsOnNfs: true })],
   ['no quorum', cluster({ hasQuorum: () => false })],
-  ['No other node', cluster({ nodes: () => [{ name: 'pve3', online: true }] })],
+  ['no other node', cluster({ nodes: () => [{ name: 'pve3', online: true }] })],
   ['earlier release', cluster({}, ['ha-freeze'])],
   ['disarmed', cluster({ managerStatus: () => ({ value: { disarm: {} } }) })],
   ['sends no heartbeats', cluster({ beatOf: () => undefined })],

@@ -101,7 +101,7 @@ test.each([12, 40, 60])('keeps the order of %i disks, and reports each one witho
 test.each([
   ['scsi0:0.fileName', '/vmfs/volumes/other/0.vmdk', 'does not exist'],
   ['scsi0:0.fileName', 'D:\\0.vmdk', 'within the source'],
-  ['scsi0:0.sharing', 'multi-writer', 'Other VMs'],
+  ['scsi0:0.sharing', 'multi-writer', 'other VMs'],
   ['checkpoint.vmState', 'a.vmss', 'suspended'],
 ])('blocks the import of a VM with %s = %s', async (key, value, message) => {
   const { blockers } = await described(scsiDisks(1), vmxText({ [key]: value }));

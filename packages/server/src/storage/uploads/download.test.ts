@@ -71,7 +71,7 @@ describe('download', () => {
     ['/cut.iso', /closed the connection/],
     ['/cut-chunked.iso', /closed the connection/],
     ['/loop', /redirects more than 10 times/],
-    ['/to-file', /Only HTTP and HTTPS are supported, not 'file:'/],
+    ['/to-file', /only HTTP and HTTPS are supported, not 'file:'/],
     ['/huge.iso', /4.00 PiB or more, but only 9.54 MiB are free/],
     ['/endless.iso', /or more, but only/],
     ['/silent.iso', /does not respond/],
