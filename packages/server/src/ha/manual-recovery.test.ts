@@ -1,8 +1,10 @@
 /** A manual recovery names every requested guest that it does not move. */
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
+import { guestDrivers } from '../guests/drivers.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testServices, testTask } from '../node/testing/services.ts';
 import { recoverGuests } from './manual-recovery.ts';
@@ -63,4 +65,23 @@ test('warns about a pending disk that stayed on the failed node, and does not st
   expect(task.warn.mock.calls.map(String)).toEqual([
     expect.stringMatching(/100 .*pending disks.*: sata0\..*qm set 100 --revert sata0/),
   ]);
+});
+
+test.each([
+  ['fences the disks of a stopped guest', false, 1],
+  ['spares the client of a guest that HA has started after the handover', true, 0],
+])('%s', async (_title, isRunning, fences) => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const { store, storage } = bed.services;
+  await registerGuest(store, 'qemu', 'pve2', 100, 'scsi0: ceph:vm-100-disk-0\n', 'test');
+  await store.commit([], [{ path: 'storage.cfg', text: 'rbd: ceph\n\tpool guests\n\tcontent images\n' }]);
+  const seize = vi.fn(async () => {});
+  vi.spyOn(storage, 'summary').mockResolvedValue(partial({ shared: true, active: true }));
+  vi.spyOn(storage, 'driver').mockResolvedValue(partial({ seize }));
+  const running = vi.spyOn(guestDrivers.qemu.lifecycle, 'isRunning').mockReturnValue(isRunning);
+  onTestFinished(() => running.mockRestore());
+  const recovery = { source: 'pve2', only: undefined };
+  expect(await recoverGuests(bed.services, recovery, 'test', testTask())).toEqual([100]);
+  expect(seize).toHaveBeenCalledTimes(fences);
 });

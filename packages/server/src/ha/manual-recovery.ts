@@ -15,10 +15,10 @@ import { EtcdClient } from '../config-store/etcd/client.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
-import { configuredHaGuests } from '../guests/core/ha-start.ts';
+import { configuredHaGuests, confirmOwner } from '../guests/core/ha-start.ts';
 import { type Handover, handOver } from '../guests/core/ownership.ts';
 import { fenceDisks } from '../guests/core/storage-fencing.ts';
-import { guestDrivers } from '../guests/drivers.ts';
+import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
 import { disksToMove } from '../placement/shared-host-paths.ts';
 import { isOnThisNode } from '../placement/storages.ts';
 import { replicaAge } from '../replication/jobs.ts';
@@ -139,8 +139,15 @@ async function recoverGuest(
         [{ kind: 'recovered', sid: `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}` }],
         author,
       );
-    await fenceDisks(services, config, vmid).catch((error: unknown) => context.warn(textOf(error)));
-    await guestLock(services, type, vmid, context, () => promoteReplica(services, vmid, context));
+    await guestLock(services, type, vmid, context, async () => {
+      const confirm = () => confirmOwner(services, type, vmid);
+      // HA may have started the guest already, and its new client must not be locked out.
+      if (!isGuestRunning(services.paths, vmid))
+        await fenceDisks(services, config, vmid, { confirm }).catch((error: unknown) =>
+          context.warn(textOf(error)),
+        );
+      await promoteReplica(services, vmid, context);
+    });
     const { lock, vmstate } = readGuest(store, type, to, vmid).file.properties;
     if (lock !== 'suspended' || vmstate === undefined || (await isOnThisNode(services, vmstate)))
       return missingPending.length === 0;

@@ -124,11 +124,29 @@ export async function fenceBeforeStart(
 ): Promise<void> {
   const isHaGuest = haGuests(services.store).has(vmid);
   if (!isHaGuest && !hasDueFence(services, rules, vmid)) return;
-  await fenceDisks(services, rules, vmid, async () => {
-    if (isHaGuest) await assertGuardAlive(services, rules.type, vmid);
-    // The user's confirmation replaces the claim, as in `claimForStart`.
-    if (isHaGuest || !withoutQuorum) await beginEpoch(services, rules.type, vmid);
+  // The user's confirmation replaces the claim, as in `claimForStart`.
+  if (!isHaGuest && withoutQuorum) return fenceDisks(services, rules, vmid);
+  await fenceDisks(services, rules, vmid, {
+    async claim() {
+      if (isHaGuest) await assertGuardAlive(services, rules.type, vmid);
+      await beginEpoch(services, rules.type, vmid);
+    },
+    confirm: () => confirmOwner(services, rules.type, vmid),
   });
+}
+
+/**
+ * Throws unless a quorum confirms that the guest belongs to this node. A query for the clients of a disk can outlast an
+ * outage and a takeover, and then returns the client of the next owner.
+ */
+export async function confirmOwner(
+  { store, settings }: Pick<GuestServices, 'store' | 'settings'>,
+  type: GuestType,
+  vmid: number,
+): Promise<void> {
+  const claim = { path: claimPath(vmid), revision: epochOf(store, vmid) };
+  readGuest(store, type, settings.node, vmid);
+  await store.commit([claim], []);
 }
 
 export interface GuardedStart {

@@ -45,7 +45,10 @@ beforeEach(async () => {
     storage: createStorageManager({ store, paths, node: 'pve1', log }),
   };
   fenced = [];
-  const seize = async (name: string) => void fenced.push(name);
+  const seize = async (name: string, confirm?: () => Promise<void>) => {
+    await confirm?.();
+    fenced.push(name);
+  };
   vi.spyOn(services.storage, 'driver').mockResolvedValue(partial({ seize }));
   setGuardPhase('alive');
   await write('vmlist/100', 'qemu pve1\n');
@@ -98,10 +101,22 @@ test('an HA start opens no disk if the fence keeps failing', async () => {
   await expect(startUntilDisksOpen()).rejects.toThrow(/could not be locked out.*access denied/);
 });
 
+test('a start that stalls while it lists the clients spares those of the next owner', async () => {
+  await write('nodes/pve1/qemu-server/100.conf', 'scsi0: ceph:vm-100-disk-0\n');
+  const seize = async (name: string, confirm?: () => Promise<void>) => {
+    await handOver(services.store, { type: 'qemu', vmid: 100, from: 'pve1', to: 'pve2' }, 'ha');
+    await confirm?.();
+    fenced.push(name);
+  };
+  vi.spyOn(services.storage, 'driver').mockResolvedValue(partial({ seize }));
+  await expect(startUntilDisksOpen()).rejects.toThrow();
+  expect(fenced).toEqual([]);
+});
+
 test('a failed fence is repeated under a new claim', async () => {
   vi.spyOn(services.storage, 'driver').mockRejectedValueOnce(new Error('no response'));
   const claim = vi.fn(async () => {});
-  await fenceDisks(services, vmConfigRules, 100, claim);
+  await fenceDisks(services, vmConfigRules, 100, { claim });
   expect(fenced).toContain('vm-100-disk-0');
   expect(claim).toHaveBeenCalledTimes(2);
 });

@@ -50,12 +50,12 @@ export async function fenceDisks(
   services: GuestServices,
   rules: ConfigRules,
   vmid: number,
-  claim?: () => Promise<void>,
+  options: Pick<FenceOptions, 'claim' | 'confirm'> = {},
 ): Promise<void> {
   const volids = attachedVolids(services, rules, vmid);
   const due = volids.flatMap((volid) => dueFencesOf(services.store, volid));
   const isShared = (volid: string) => isAttachedElsewhere(services, vmid, volid);
-  await fenceVolumes(services, volids, { claim, isShared });
+  await fenceVolumes(services, volids, { ...options, isShared });
   await completeDueFences(services, due);
 }
 
@@ -63,7 +63,7 @@ interface FenceOptions {
   /** Runs before each attempt that has something to fence. A rejection ends the attempts. */
   readonly claim?: (() => Promise<void>) | undefined;
   /** Runs once the clients of a volume are known. A rejection spares them, and fails the attempt. */
-  readonly confirm?: () => Promise<void>;
+  readonly confirm?: (() => Promise<void>) | undefined;
   readonly isShared?: (volid: string) => boolean;
 }
 
