@@ -7,7 +7,7 @@ import { messageOf, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { toleratingFailedFences } from '../../guests/core/copy/tolerated-fences.ts';
+import { readingDisksOf } from '../../guests/core/copy/tolerated-fences.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { writeFileAtomic } from '../../host/files.ts';
@@ -134,7 +134,7 @@ async function writeBackup(
     task.log(msg`[backup.mode] backup mode: ${mode}`);
     const restart = isUp && mode === 'stop';
     if (restart) await pause.shutDown(locked, settings.stopWait * 60);
-    return toleratingFailedFences(task, () =>
+    return readingDisksOf(locked.type, task, () =>
       destination.write({ guest: locked, settings, ...details, restart, hooks: pause.hooks }, task),
     );
   });

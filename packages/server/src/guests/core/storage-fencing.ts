@@ -44,7 +44,7 @@ export const hasDueFence = (services: GuestServices, rules: ConfigRules, vmid: n
 /**
  * Fences a guest's disks. A transaction must have decided the guest's start or new owner, so that no other node is
  * entitled to have the disks open. `claim` may commit it. Throws 'state' if a disk relies
- * on a fence that has failed. A disk that another guest also uses is skipped, because the failed node resets instead.
+ * on a fence that has failed. A disk that another guest also uses is skipped. If its fence is due, the gate carries it out.
  */
 export async function fenceDisks(
   services: GuestServices,
@@ -53,8 +53,8 @@ export async function fenceDisks(
   options: Pick<FenceOptions, 'claim' | 'confirm'> = {},
 ): Promise<void> {
   const volids = attachedVolids(services, rules, vmid);
-  const due = volids.flatMap((volid) => dueFencesOf(services.store, volid));
   const isShared = (volid: string) => isAttachedElsewhere(services, vmid, volid);
+  const due = volids.flatMap((volid) => dueFencesOf(services.store, volid).filter(() => !isShared(volid)));
   await fenceVolumes(services, volids, { ...options, isShared });
   await completeDueFences(services, due);
 }

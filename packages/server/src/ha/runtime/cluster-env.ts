@@ -296,8 +296,7 @@ export class ClusterEnv implements Env {
     if (refusal !== undefined || epochOf(store, vmid) !== epoch) return false;
     try {
       const config = store.get(guestPath(owner.type, from, vmid));
-      const relatedWrites =
-        config && this.reliesOnStorageFence(sid) ? fenceWritesFor(store, vmid, owner.type, config.text) : [];
+      const relatedWrites = config ? fenceWritesFor(store, vmid, owner.type, config.text) : [];
       await handOver(store, { type: owner.type, vmid, from, to, relatedWrites }, author, (file) =>
         withoutSafeLock(store, vmid, file),
       );

@@ -8,9 +8,11 @@ import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vit
 import { ConfigTree } from '../../config-files/config-tree.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { moveVolume } from '../../guests/core/copy/move.ts';
+import { readingDisksOf } from '../../guests/core/copy/tolerated-fences.ts';
 import { destroyGuest } from '../../guests/core/destroy.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, removeGuest } from '../../guests/core/guest-store.ts';
+import { fenceDisks } from '../../guests/core/storage-fencing.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { fenceAttachedIfDue, fenceBeforeUse, fenceWritesFor } from '../../guests/due-fences.ts';
 import { createLogger } from '../../host/log.ts';
@@ -183,6 +185,22 @@ describe('a volume whose fence is due', () => {
       moveVolume(services, guestDrivers.qemu, partial({ vmid: 100 }), partial({ plan }), testTask()),
     ).rejects.toThrow('copies');
     expect(due()).toEqual([volid]);
+  });
+
+  test('can be read for a VM but not mounted for a container if the fence fails', async () => {
+    denyFences();
+    await expect(readingDisksOf('lxc', testTask(), uses.open)).rejects.toThrow('access denied');
+    expect(events).toEqual([]);
+    await readingDisksOf('qemu', testTask(), uses.open);
+    expect(events).toEqual(['open']);
+  });
+
+  test('is fenced before a second VM that has attached it starts', async () => {
+    await write('vmlist/101', 'qemu pve1\n');
+    await write(configOn('pve1', 101), `scsi0: ${volid}\n`);
+    await fenceDisks(services, guestDrivers.qemu.config, 101);
+    await uses.open();
+    expect(events).toEqual(['fence', 'open']);
   });
 
   const destroy = () => {

@@ -23,7 +23,7 @@ import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { type CloneSize, withSize } from './clone-size.ts';
 import { assertCloneTarget } from './clone-target.ts';
-import { toleratingFailedFences } from './tolerated-fences.ts';
+import { readingDisksOf } from './tolerated-fences.ts';
 import {
   allocateCopyTarget,
   assertSpaceForCopies,
@@ -206,7 +206,7 @@ async function withCloneLock(
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
   await (file.properties.template === '1'
     ? work()
-    : guestLock(services, type, vmid, task, () => toleratingFailedFences(task, work)));
+    : guestLock(services, type, vmid, task, () => readingDisksOf(type, task, work)));
 }
 
 /**
