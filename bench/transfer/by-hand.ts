@@ -33,7 +33,8 @@ export interface Disk {
   readonly gib: number;
 }
 
-const tap = `tap${vmid}i0`;
+/** Differs from the VM's own tap, which the node removes after the VM has left it, possibly during the next baseline. */
+const tap = 'by-hand0';
 /** Ports on the target node. */
 const ports = { memory: 61000, disk: 61001 };
 const qmpTimeoutMs = 30_000;
@@ -105,7 +106,7 @@ export const migrateManually = (bench: Bench, transport: Transport, disk?: Disk)
       const startedAt = performance.now();
       if (disk) await createCopy(copy, disk).then(() => chown(copy, raw.uid, raw.gid));
       const args = raw.args.map((arg) => {
-        const own = arg.replaceAll(runFolder, qemuRun);
+        const own = arg.replaceAll(runFolder, qemuRun).replaceAll(`tap${vmid}i0`, tap);
         return disk ? own.replaceAll(disk.path, copy) : own;
       });
       await ip(tapCommands(tap, raw.uid));
@@ -137,7 +138,8 @@ async function sendMemory(
   encrypts: boolean,
 ): Promise<void> {
   // Without KVM, pause the guest first, as Ryokan does.
-  if (!existsSync('/dev/kvm')) await source.execute('stop');
+  const { enabled } = (await source.execute('query-kvm')) as { enabled: boolean };
+  if (!enabled) await source.execute('stop');
   await source.execute('migrate-set-capabilities', {
     capabilities: [{ capability: 'multifd', state: false }],
   });
