@@ -59,7 +59,6 @@ export class ForwardingTokens {
   private readonly used = new Map<string, number>();
   /** Nonces of uploads in progress, mapped to their completion deadline. */
   private readonly uploads = new Map<string, number>();
-  private readonly keys = new ParsedKeys();
 
   constructor(
     private readonly store: Pick<ConfigStore, 'get'>,
@@ -82,7 +81,7 @@ export class ForwardingTokens {
       time: Date.now(),
     };
     const text = Buffer.from(JSON.stringify(claim)).toString('base64url');
-    const key = this.keys.get(readFileSync(clusterFiles(this.paths).key, 'utf8'), createPrivateKey);
+    const key = parsedKey(readFileSync(clusterFiles(this.paths).key, 'utf8'), createPrivateKey);
     return `${text}.${sign('sha256', Buffer.from(text), key).toString('base64url')}`;
   }
 
@@ -100,7 +99,7 @@ export class ForwardingTokens {
       verify(
         'sha256',
         Buffer.from(text),
-        this.keys.get(caller.publicKey, createPublicKey),
+        parsedKey(caller.publicKey, createPublicKey),
         Buffer.from(signature, 'base64url'),
       ) &&
       // Older nodes do not present a client certificate.
@@ -145,19 +144,17 @@ export class ForwardingTokens {
   }
 }
 
-/** Cache of parsed keys. Parsing a key takes longer than using it. */
-class ParsedKeys {
-  private readonly parsed = new Map<string, KeyObject>();
+/** Parsing a key takes longer than using it. The cache is shared, because most callers issue a single token. */
+const parsedKeys = new Map<string, KeyObject>();
 
-  get(pem: string, parse: (pem: string) => KeyObject): KeyObject {
-    const known = this.parsed.get(pem);
-    if (known) return known;
-    // Bound the cache, because a node gets a new key each time it joins.
-    if (this.parsed.size >= 64) this.parsed.clear();
-    const key = parse(pem);
-    this.parsed.set(pem, key);
-    return key;
-  }
+function parsedKey(pem: string, parse: (pem: string) => KeyObject): KeyObject {
+  const known = parsedKeys.get(pem);
+  if (known) return known;
+  // Bound the cache, because a node gets a new key each time it joins.
+  if (parsedKeys.size >= 64) parsedKeys.clear();
+  const key = parse(pem);
+  parsedKeys.set(pem, key);
+  return key;
 }
 
 /** Replaces a long URL with its digest, because the token must fit in an HTTP header. */
