@@ -171,8 +171,9 @@ async function assertAllowedOrApproved(
   folders: readonly Folder[],
 ): Promise<void> {
   const approved = Object.keys(readApprovals(context.store)?.[use] ?? {});
-  const restricted = await foldersNeedingApproval(context, use, folders);
-  const refused = restricted.find(({ real }) => !approved.some((root) => isWithin(real, root)));
+  const unapproved = folders.filter(({ real }) => !approved.some((root) => isWithin(real, root)));
+  if (unapproved.length === 0) return;
+  const [refused] = await foldersNeedingApproval(context, use, unapproved);
   if (!refused) return;
   throw new RyokanError(
     'forbidden',
