@@ -41,23 +41,25 @@ export interface QemuRunPaths extends GuestRunPaths {
 }
 
 export function qemuRunPaths(paths: DataPaths, vmid: number): QemuRunPaths {
+  // Joined once, because `join` is slow and a start or stop calls this function dozens of times.
+  const stem = join(paths.qemuRun, String(vmid));
   return {
     ...guestRunPaths(paths.qemuRun, vmid),
     log: join(paths.log, 'qemu', `${vmid}.log`),
-    state: join(paths.qemuRun, `${vmid}.state`),
-    efiVars: join(paths.qemuRun, `${vmid}.efivars`),
-    tpm: join(paths.qemuRun, `${vmid}.tpm`),
-    tpmPid: join(paths.qemuRun, `${vmid}.tpm-pid`),
+    state: `${stem}.state`,
+    efiVars: `${stem}.efivars`,
+    tpm: `${stem}.tpm`,
+    tpmPid: `${stem}.tpm-pid`,
     // Socket names are kept short because of the path length limit. See `guestRunPaths`.
-    virtiofs: (key) => join(paths.qemuRun, `${vmid}.vfs${key.slice('virtiofs'.length)}`),
-    nbd: join(paths.qemuRun, `${vmid}.nbd`),
-    hook: join(paths.qemuRun, `${vmid}.hookscript`),
-    waiting: join(paths.qemuRun, `${vmid}.waiting`),
-    diskSwitch: join(paths.qemuRun, `${vmid}.disk-switch`),
-    bitmaps: join(paths.qemuRun, `${vmid}.bitmaps`),
-    terminated: join(paths.qemuRun, `${vmid}.terminated`),
-    ioErrors: join(paths.qemuRun, `${vmid}.io-errors`),
-    hostpci: join(paths.qemuRun, `${vmid}.hostpci`),
-    hugepages: join(paths.qemuRun, `${vmid}.hugepages`),
+    virtiofs: (key) => `${stem}.vfs${key.slice('virtiofs'.length)}`,
+    nbd: `${stem}.nbd`,
+    hook: `${stem}.hookscript`,
+    waiting: `${stem}.waiting`,
+    diskSwitch: `${stem}.disk-switch`,
+    bitmaps: `${stem}.bitmaps`,
+    terminated: `${stem}.terminated`,
+    ioErrors: `${stem}.io-errors`,
+    hostpci: `${stem}.hostpci`,
+    hugepages: `${stem}.hugepages`,
   };
 }

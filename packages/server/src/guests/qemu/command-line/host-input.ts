@@ -142,7 +142,8 @@ const maxSocketPathBytes = 107;
 
 /** Returns the paths for a VM. Throws 'unsupported' if the directory path is too long for Unix sockets. */
 export function guestRunPaths(runDir: string, vmid: number): GuestRunPaths {
-  const path = (suffix: string) => join(runDir, `${vmid}.${suffix}`);
+  const stem = join(runDir, String(vmid));
+  const path = (suffix: string) => `${stem}.${suffix}`;
   if (Buffer.byteLength(path('serial0')) > maxSocketPathBytes) {
     throw new RyokanError(
       'unsupported',
