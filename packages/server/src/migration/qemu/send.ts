@@ -108,11 +108,13 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
     : undefined;
   if (!running) await sendStopped(sourceState, upid);
   const ended = waitForTargetTask(sourceState, upid);
+  // Read while this node removes its QEMU. A failure of the target's task is reported below.
+  const resumeDelayMs = ended.then(() => (sent ? readResumeDelayMs(sourceState, upid) : 0)).catch(() => 0);
   const handoverAtMs = sent ? await killSourceAfterHandover(sourceState, guest, ended, sent) : 0;
   await ended;
   removeMigrationKey(services.paths, vmid);
   await releaseSource(migration, guest, { ...sources, moment }, volumesUndo);
-  if (sent) task.log(summaryText(sent.memory, handoverAtMs + (await readResumeDelayMs(sourceState, upid))));
+  if (sent) task.log(summaryText(sent.memory, handoverAtMs + (await resumeDelayMs)));
   task.log(msg`[migration.moved] VM ${vmid} is on node '${target}'`);
   if (sent) await removeSourceConntrack(await sent.addresses);
 }
