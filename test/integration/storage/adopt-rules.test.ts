@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createServer } from 'node:tls';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type {
   AdoptionSelection,
   GuestAdoptionPlan,
@@ -25,6 +25,7 @@ import {
 import { readGuest, registerGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { unusedVmid } from '../../../packages/server/src/guests/core/next-vmid.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { ensureSystemUsers } from '../../../packages/server/src/host/process/users.ts';
 import { adoptGuests } from '../../../packages/server/src/import/adopt/adopt.ts';
 import { readConfigDb } from '../../../packages/server/src/import/adopt/config-db.ts';
 import { assertHostsSilent } from '../../../packages/server/src/import/adopt/old-hosts.ts';
@@ -34,6 +35,8 @@ import { jobs } from '../../../packages/server/src/tasks/jobs.ts';
 import { createOldImage, writeConfigDb } from '../../support/import/old-host.ts';
 
 useTestbed();
+// The start check needs the user of the guests, and no node has run on a new system.
+beforeAll(async () => void (await ensureSystemUsers()));
 let root: string;
 let path: string;
 beforeEach(async () => {
