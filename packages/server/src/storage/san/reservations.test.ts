@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createDefinition, updateDefinition } from '../definitions.ts';
-import { fenceVolume } from './reservations.ts';
+import { fenceVolume, usersOfVolume } from './reservations.ts';
 
 test('turns on persistent reservations only after a test of the array, and keeps them in later changes', async () => {
   const context = {
@@ -31,4 +31,22 @@ test('fails the fence of a volume that a removed node lists on an unreachable LU
   const policy = { isOnline: () => false, hasGivenUp: () => false };
   await expect(fenceVolume(context, 'san:vm-100-disk-0', policy)).rejects.toThrow('no path');
   await fenceVolume(context, 'san:vm-101-disk-0', policy);
+});
+
+test.each([
+  ['a removed node while the option is on', '\tpersistent-reservations 1\n', {}, ['pve2']],
+  ['a member after the option was turned off', '', { pve2: {} }, ['pve2']],
+  ['no removed node after the option was turned off', '', {}, []],
+])('locks out %s', async (_title, option, others, expected) => {
+  const context = { store: new MemoryStore(), settings: { node: 'pve1' } };
+  const volid = 'san:vm-100-disk-0';
+  await context.store.commit(
+    [],
+    [
+      { path: 'cluster.json', text: JSON.stringify({ nodes: { pve1: {}, ...others } }) },
+      { path: 'storage.cfg', text: `lvm: san\n\tvgname san\n\tshared 1\n${option}` },
+      { path: 'san-registrations/pve2', text: JSON.stringify({ key: '0x2', luns: { 36: [volid] } }) },
+    ],
+  );
+  expect(usersOfVolume(context, volid).map(({ node }) => node)).toEqual(expected);
 });

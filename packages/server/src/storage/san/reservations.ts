@@ -14,7 +14,7 @@ import { readTextIfPresent } from '../../host/files.ts';
 import { deadline } from '../../util/deadline.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { StorageConfig } from '../driver.ts';
-import { isOn } from '../storage-config.ts';
+import { isOn, parseStorageConfig, storageConfigPath } from '../storage-config.ts';
 import { isVolumeOf, type SanContext } from './configured.ts';
 import { NvmeRegistrant } from './nvme-reservations.ts';
 import { type Registrant, ReservationPath } from './reservation-commands.ts';
@@ -93,13 +93,23 @@ export async function waitForRegistration(dataFolder: string, config: StorageCon
   );
 }
 
-/** Returns the other nodes that rely on the fence for a volume, even if they have been removed from the cluster. */
-export const usersOfVolume = ({ store, settings }: Pick<SanContext, 'store' | 'settings'>, volid: string) =>
-  allRegistrations(store).flatMap(([node, { key, luns }]) =>
-    Object.keys(luns)
-      .filter((wwid) => node !== settings.node && luns[wwid]?.includes(volid))
-      .map((wwid) => ({ node, key, wwid, volumes: luns[wwid] ?? [] })),
-  );
+/**
+ * Returns the other nodes that rely on the fence for a volume. A removed node never withdraws its list, so it counts only
+ * until the storage's option is turned off. The members then release the LUN, and no lockout can succeed.
+ */
+export function usersOfVolume({ store, settings }: Pick<SanContext, 'store' | 'settings'>, volid: string) {
+  const isTurnedOff = () =>
+    parseStorageConfig(store.get(storageConfigPath)?.text ?? '').storages.some(
+      (config) => volid.startsWith(`${config.storage}:`) && !usesReservations(config),
+    );
+  return allRegistrations(store)
+    .flatMap(([node, { key, luns }]) =>
+      Object.keys(luns)
+        .filter((wwid) => node !== settings.node && luns[wwid]?.includes(volid))
+        .map((wwid) => ({ node, key, wwid, volumes: luns[wwid] ?? [] })),
+    )
+    .filter(({ node }) => readMembers(store)?.nodes[node] || !isTurnedOff());
+}
 
 export interface LockoutPolicy {
   /** Returns whether the node gets time to withdraw a volume itself. */
