@@ -24,6 +24,10 @@ export interface CliBuild {
 export const networkDefaults =
   "process.getBuiltinModule('node:net').setDefaultAutoSelectFamilyAttemptTimeout(2000);";
 
+/** Another Node.js may come first in the user's PATH, such as version 18 on Debian 12. */
+const versionCheck =
+  "if(!process.getBuiltinModule){console.error('ryokan: Node.js 20.19, or 22.12 or newer, is needed, found: '+process.version);process.exit(1)}";
+
 const common = {
   bundle: true,
   platform: 'node',
@@ -58,7 +62,7 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
     // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
     supported: { 'dynamic-import': false },
     // The file must be executable because bin/ contains a symlink to it for each command name.
-    banner: { js: `#!/usr/bin/env node\n${networkDefaults}` },
+    banner: { js: `#!/usr/bin/env node\n${versionCheck}\n${networkDefaults}` },
     plugins: [separateYaml],
   });
   return outputFiles;

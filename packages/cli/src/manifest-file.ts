@@ -1,17 +1,23 @@
 /**
  * File format of the manifest. A command needs the details of only a few methods, and parsing all of them would take
- * 10 ms. The details are therefore nested JSON strings, which are parsed on first use.
+ * 10 ms. The file is one JSON document, but the details of each method are on a line of their own, which is parsed on
+ * first use.
  */
 import type { CliManifest, CliMethod } from './manifest.ts';
 
 type Details = Pick<CliMethod, 'params' | 'result'>;
-type StoredMethod = Omit<CliMethod, keyof Details> & { readonly details: string };
-type StoredManifest = Omit<CliManifest, 'methods'> & { readonly methods: readonly StoredMethod[] };
+type FirstLine = Omit<CliManifest, 'methods'> & {
+  readonly methods: readonly Omit<CliMethod, keyof Details>[];
+};
 
 /** Spreading a method omits these getters. */
 class LazyDetails implements Details {
-  declare readonly details: string;
+  declare private readonly line: string;
   declare private parsed?: Details;
+
+  constructor(line: string) {
+    this.line = line;
+  }
 
   get params(): Details['params'] {
     return this.parse().params;
@@ -22,20 +28,24 @@ class LazyDetails implements Details {
   }
 
   private parse(): Details {
-    this.parsed ??= JSON.parse(this.details) as Details;
+    this.parsed ??= JSON.parse(this.line.replace(/,$/, '')) as Details;
     return this.parsed;
   }
 }
 
 export function formatManifest(manifest: CliManifest): string {
-  const methods = manifest.methods.map(({ params, result, ...method }) => ({
-    ...method,
-    details: JSON.stringify({ params, result }),
-  }));
-  return JSON.stringify({ ...manifest, methods } satisfies StoredManifest);
+  const methods = manifest.methods.map(({ params: _params, result: _result, ...method }) => method);
+  const details = manifest.methods.map(({ params, result }) => JSON.stringify({ params, result }));
+  const head = JSON.stringify({ ...manifest, methods } satisfies FirstLine).slice(0, -1);
+  return `${head},"details":[\n${details.join(',\n')}\n]}`;
 }
 
 export function parseManifest(text: string): CliManifest {
-  const stored = JSON.parse(text) as StoredManifest;
-  return { ...stored, methods: stored.methods.map((method) => Object.assign(new LazyDetails(), method)) };
+  const lines = text.split('\n');
+  const { version, defs, methods } = JSON.parse(`${lines[0]}]}`) as FirstLine;
+  return {
+    version,
+    defs,
+    methods: methods.map((method, index) => Object.assign(new LazyDetails(lines[index + 1] ?? ''), method)),
+  };
 }

@@ -1,6 +1,6 @@
 /** Tests the built CLI as a real process: invoked through a symlink, on a terminal and in a pipeline. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -70,6 +70,20 @@ describe('built CLI', () => {
     expect((await run('pvesh', 'usage', '/nodes')).out).toBe('USAGE: pvesh get /nodes\n');
     expect((await run('dist/cli.cjs', '--version')).out).toBe('ryokan 9.9.9\n');
     expect((await run('dist/cli.cjs', 'qm', 'help', 'start')).out).toContain('USAGE: qm start <vmid>');
+  });
+
+  it('contains no schemas, whose construction would delay every command', () => {
+    expect(readFileSync(join(folder, 'dist', 'cli.cjs'), 'utf8').includes('TypeBox')).toBe(false);
+  });
+
+  it('reports a Node.js that is too old in one line', async () => {
+    const preload = join(folder, 'old-node.cjs');
+    writeFileSync(preload, 'delete process.getBuiltinModule');
+    const { code, err } = await waitForExit(
+      start(process.execPath, ['-r', preload, join(folder, 'qm'), 'list']),
+    );
+    expect(err).toMatch(/^ryokan: Node\.js 20\.19, .* found: v[\d.]+\n$/);
+    expect(code).toBe(1);
   });
 
   it('loads no slow modules of Node.js for a simple query', async () => {

@@ -226,6 +226,3 @@ export const UnusedDrive = PropertyString(unusedFields, {
 
 /** First major version of QEMU on which a VM with `iothread=1` gets incremental backups and replication. */
 export const minIoThreadBackupQemu = 10;
-
-/** Debian builds OVMF without drivers for the LSI, MegaRAID and PVSCSI controllers. */
-export const uefiBootsFrom = (scsihw = 'lsi'): boolean => scsihw.startsWith('virtio');
