@@ -3,6 +3,7 @@
  * connect.
  */
 
+import type { ChildProcess } from 'node:child_process';
 import { chmodSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { hasInitialPassword } from '../access/auth/initial-password.ts';
 import { loadTicketKeys } from '../access/auth/keys.ts';
@@ -21,8 +22,8 @@ import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
 import type { Daemon } from './assemble.ts';
 import { type BackgroundService, fromStarter, type Stop } from './background-service.ts';
-import { installGatewayFiles } from './gateway-files.ts';
-import { gatewayUrl, startGateway } from './gateway-process.ts';
+import { installGatewayFiles, installGatewayProgram } from './gateway-files.ts';
+import { gatewayUrl, spawnGateway, startGateway } from './gateway-process.ts';
 import { hasPeerTask } from './peer-tasks.ts';
 import { sweepSpool } from './recovery.ts';
 
@@ -66,13 +67,36 @@ export function socketServices(
   ];
 }
 
-/** Starts the gateway process and keeps its settings and its certificate current. */
-export async function runGateway({ core, services, certificate, webCertificate }: Daemon): Promise<Stop> {
+/** The gateway starts in two steps, so that it can load its code while the daemon starts the services in between. */
+export function gatewayServices(daemon: Daemon): Record<'preload' | 'listen', BackgroundService> {
+  let preloaded: ChildProcess | undefined;
+  return {
+    preload: {
+      name: 'gateway preload',
+      start() {
+        try {
+          preloaded = spawnGateway(installGatewayProgram(daemon.services.paths.gatewayFiles));
+        } catch {
+          // `listen` tries again and reports the error. Recovery may have freed space for the copy by then.
+        }
+      },
+      stop: () => void preloaded?.kill(),
+    },
+    listen: fromStarter('gateway', () => runGateway(daemon, preloaded)),
+  };
+}
+
+/** Starts the gateway and keeps its settings and its certificate current. */
+async function runGateway(
+  { core, services, certificate, webCertificate }: Daemon,
+  preloaded: ChildProcess | undefined,
+): Promise<Stop> {
   const { settings, paths, store, log } = services;
   const gateway = await startGateway({
     settings,
     paths,
     files: installGatewayFiles(paths.gatewayFiles),
+    preloaded,
     dynamicSettings: () => {
       const hsts = datacenterOption(store, 'hsts');
       const { cert, key } = certificate;

@@ -35,13 +35,19 @@ export function installGatewayFiles(
   folder: string,
   built: GatewayFiles = { program: installedPath('gateway.js'), webRoot: installedPath('web') },
 ): GatewayFiles {
-  // The .mjs extension marks the file as an ES module. In dist/, a package.json does that, but it is not
-  // copied.
-  const placed = { program: join(folder, 'gateway.mjs'), webRoot: join(folder, 'web') };
-  makeFolder(folder);
-  updateFile(built.program, placed.program);
+  const placed = { program: installGatewayProgram(folder, built.program), webRoot: join(folder, 'web') };
   updateFolder(built.webRoot, placed.webRoot);
   return placed;
+}
+
+/** Copies only the program, and returns the path of the copy. */
+export function installGatewayProgram(folder: string, built = installedPath('gateway.js')): string {
+  // The .mjs extension marks the file as an ES module. In dist/, a package.json does that, but it is not
+  // copied.
+  const program = join(folder, 'gateway.mjs');
+  makeFolder(folder);
+  updateFile(built, program);
+  return program;
 }
 
 function updateFolder(source: string, target: string): void {

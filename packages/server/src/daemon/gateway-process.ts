@@ -18,6 +18,8 @@ export interface GatewayOptions {
   readonly settings: NodeSettings;
   readonly paths: DataPaths;
   readonly files: GatewayFiles;
+  /** A process from `spawnGateway`, which the first start uses if it is still running. */
+  readonly preloaded?: ChildProcess | undefined;
   /** Returns the current dynamic settings. Called on every gateway start. */
   readonly dynamicSettings: () => GatewayDynamicSettings;
   /** Cleans up after a crashed gateway. */
@@ -39,7 +41,8 @@ export const gatewayUrl = (settings: NodeSettings): string =>
 
 export async function startGateway(options: GatewayOptions): Promise<GatewayProcess> {
   let stopped = false;
-  let child = await launch(options);
+  const { preloaded } = options;
+  let child = await launch(options, preloaded && !hasExited(preloaded) ? preloaded : undefined);
   const restartOnExit = () => {
     child.once('exit', (code, signal) => {
       if (stopped) return;
@@ -64,12 +67,14 @@ export async function startGateway(options: GatewayOptions): Promise<GatewayProc
     stop: () =>
       new Promise((resolve) => {
         stopped = true;
-        if (child.exitCode !== null || child.signalCode !== null) return resolve();
+        if (hasExited(child)) return resolve();
         child.once('exit', () => resolve());
         child.kill('SIGTERM');
       }),
   };
 }
+
+const hasExited = (child: ChildProcess): boolean => child.exitCode !== null || child.signalCode !== null;
 
 /**
  * Returns setpriv arguments that switch to the given user and group, drop supplementary groups and
@@ -80,16 +85,22 @@ const dropPrivilegesArgs = ({ uid, gid }: { readonly uid: number; readonly gid: 
   ...['--inh-caps=-all', '--bounding-set=-all', '--no-new-privs'],
 ];
 
-function launch(options: GatewayOptions): Promise<ChildProcess> {
-  const { settings, paths } = options;
+/** Starts a gateway process, which loads its code and then waits for its settings. It does not listen before that. */
+export function spawnGateway(program: string): ChildProcess {
   const user = requireUser(gatewayUser);
-  const program = [process.execPath, ...gatewayFlags, options.files.program];
-  const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...program], {
+  const command = [process.execPath, ...gatewayFlags, program];
+  const child = spawn('/usr/bin/setpriv', [...dropPrivilegesArgs(user), '--', ...command], {
     stdio: ['pipe', 'pipe', 'inherit'],
     cwd: '/',
     // With `mallocTrimEnv`, the TLS buffer of every large response would be mapped and zeroed again.
     env: { NODE_ENV: 'production', LANG: 'C.UTF-8' },
   });
+  child.on('error', () => {}).stdin?.on('error', () => {});
+  return child;
+}
+
+function launch(options: GatewayOptions, child = spawnGateway(options.files.program)): Promise<ChildProcess> {
+  const { settings, paths } = options;
   const input: GatewaySettings = {
     node: settings.node,
     listen: settings.listen,
@@ -100,7 +111,6 @@ function launch(options: GatewayOptions): Promise<ChildProcess> {
     webRoot: options.files.webRoot,
     ...options.dynamicSettings(),
   };
-  child.stdin?.on('error', () => {});
   sendToGateway(child, input);
   return new Promise((resolve, reject) => {
     child.once('error', reject);

@@ -83,7 +83,7 @@ import {
 import { bootGuests, isNewBoot } from './boot.ts';
 import { showConfigFiles } from './config-files-process.ts';
 import { superviseRestarts } from './container-restarts.ts';
-import { createDispatcher, markReady, printLoginHelp, runGateway, socketServices } from './endpoints.ts';
+import { createDispatcher, gatewayServices, markReady, printLoginHelp, socketServices } from './endpoints.ts';
 import { provideHostInterface } from './host-interface.ts';
 import { startHousekeeping } from './housekeeping.ts';
 import { releaseUnusedClaims, sweepDataFolder, sweepSpool } from './recovery.ts';
@@ -125,6 +125,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     name,
     start: async () => void (await run().catch((error: unknown) => log.error({ err: error }, failure))),
   });
+  const gateway = gatewayServices(daemon);
   return [
     // Released last, so that a second daemon cannot start while the databases are open.
     { name: 'pid file', stop: () => releasePidFile(pidFile) },
@@ -135,6 +136,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     { name: 'audit log', stop: () => services.audit.close() },
     { name: 'access log', stop: () => services.accessLog.flush() },
     { name: 'sessions', stop: () => services.access.close() },
+    gateway.preload,
     fromStarter('time zone', followHostTimeZone),
     fromStarter('log rotation', () => startLogRotation(paths, log, detachedCephLogs)),
     // The space reserve and the daily backup come before recovery, which writes to the databases.
@@ -192,7 +194,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
 
     // The gateway connects to its socket at startup and exits when that socket closes.
     ...socketServices(services, createDispatcher(daemon)),
-    fromStarter('gateway', () => runGateway(daemon)),
+    gateway.listen,
 
     // The remaining services start work on their own, so they run only after recovery and while the node is
     // reachable.

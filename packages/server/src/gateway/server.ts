@@ -40,7 +40,10 @@ export async function runGatewayServer(): Promise<void> {
     }),
   );
   const lines = linesOf(process.stdin)[Symbol.asyncIterator]();
-  const settings = JSON.parse((await lines.next()).value ?? '') as GatewaySettings;
+  const firstLine = await lines.next();
+  // The daemon has exited during its own start.
+  if (firstLine.done) return;
+  const settings = JSON.parse(firstLine.value) as GatewaySettings;
   let dynamicSettings: GatewayDynamicSettings = settings;
   const link = await DaemonLink.open(settings.socket, () => process.exit(0));
   const files = new StaticFiles(settings.webRoot);
