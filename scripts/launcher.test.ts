@@ -1,10 +1,20 @@
 /** Runs a copy of the launcher in a temporary checkout, with stand-ins for the programs that change a machine. */
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ensurePackages } from './build/debian.ts';
+import { programScript } from './build/program-script.ts';
 import { inProject } from './checkout.ts';
 
 let root = '';
@@ -73,4 +83,65 @@ test("installs a node's packages without letting apt remove one", async () => {
   vi.spyOn(process, 'getuid').mockReturnValue(0);
   await ensurePackages(['zstd']);
   expect(read('apt-calls')).toMatch(/ install .*--no-remove .*zstd\n$/);
+});
+
+describe('up in a checkout that has been prepared', () => {
+  const source = 'packages/api/src/a.ts';
+  const prepares = async () => (await launch('up')).stdout.includes('--prepare');
+
+  beforeEach(async () => {
+    write(source, 'one');
+    utimesSync(join(root, source), 1, 1);
+    write('node_modules/.ryokan-lock.json', '{}');
+    write('node_modules/.bin/esbuild', '#!/bin/sh\n');
+    for (const name of ['.git', 'packages/api/build.ts', 'test/support/node.ts']) write(name, '');
+    standIn('git', 'echo first-commit');
+    standIn('node', `[ "$1" = --version ] && echo v20.19.0 && exit; echo "$2"; sh "${root}/build"`);
+    write('build', `touch "${root}/dist/.server-stamp"`);
+    expect(await prepares()).toBe(true);
+  });
+
+  test('starts the node without preparing again', async () => {
+    expect((await launch('up', '--detach')).stdout).toBe('built program: up --detach\n');
+  });
+
+  test.each<[string, () => void]>([
+    [
+      'a source has changed but kept its size and modification time',
+      () => {
+        write(source, 'two');
+        utimesSync(join(root, source), 1, 1);
+      },
+    ],
+    ['a source was deleted', () => rmSync(join(root, source))],
+    ['a page of the manual was added', () => write('docs/guide/new.md', '')],
+    ['the commit has changed', () => standIn('git', 'echo second-commit')],
+    ['a build stamp was deleted', () => rmSync(join(root, 'dist/.server-stamp'))],
+  ])('prepares once more if %s', async (_change, change) => {
+    change();
+    expect([await prepares(), await prepares()]).toEqual([true, false]);
+  });
+
+  test.each([
+    ['failed', () => 'exit 1'],
+    ['ran while a source changed', () => `echo three >"${root}/${source}"`],
+  ])('prepares again after a build that %s', async (_outcome, script) => {
+    write(source, 'two');
+    write('build', script());
+    expect([await prepares(), await prepares()]).toEqual([true, true]);
+  });
+});
+
+test.each([
+  ['up --detach', 'up.js'],
+  ['serve', 'up.js'],
+  ['up --detach --help', 'ryokan.js'],
+  ['status', 'ryokan.js'],
+  ['help list', 'ryokan.js'],
+  ['list', 'cli.cjs'],
+])('the built program runs %s with %s', async (line, program) => {
+  write('dist/ryokan', programScript());
+  standIn('node', 'echo "$*"');
+  const { stdout } = await run(join(root, 'dist/ryokan'), line.split(' '), { env: { PATH: searchPath() } });
+  expect(stdout).toBe(`${join(root, 'dist', program)} ${line}\n`);
 });

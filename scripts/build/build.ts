@@ -25,6 +25,7 @@ import { buildCli, networkDefaults } from '../../packages/cli/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { manualScript, manualSources, renderManual, type Site } from '../manual/render.ts';
 import { compile, hardeningFlags, type NativeProgram, nativePrograms } from './native.ts';
+import { programScript } from './program-script.ts';
 
 /** Programs in dist/ and their entry points. */
 const programs = {
@@ -40,6 +41,7 @@ const programs = {
   heartbeat: 'packages/server/src/bin/heartbeat.ts',
   witness: 'packages/server/src/bin/witness.ts',
   ryokan: 'packages/admin/src/bin/ryokan.ts',
+  up: 'packages/admin/src/bin/up.ts',
   demo: 'packages/admin/src/bin/demo.ts',
   installer: 'packages/installer/src/bin/installer.ts',
   'lab-relay': 'packages/admin/src/bin/lab-relay.ts',
@@ -64,6 +66,7 @@ const singleFilePrograms = [
 /** The `ryokan` program and the programs that only it starts. */
 const adminPrograms = [
   'ryokan',
+  'up',
   'demo',
   'installer',
   'witness',
@@ -74,7 +77,7 @@ const adminPrograms = [
 /** How long chunks from older builds are kept. */
 const chunkRetentionMs = 86_400_000;
 
-/** Inputs that determine the content of each part of dist/. */
+/** Inputs that determine the content of each part of dist/. `source_state` in ./ryokan must cover them all. */
 const serverSources = ['packages/api/src', 'packages/server/src', 'package-lock.json'];
 const adminSources = [...serverSources, 'packages/admin/src', 'packages/installer/src', 'packaging'];
 const cliSources = [
@@ -226,11 +229,7 @@ async function buildAdmin(): Promise<void> {
   for (const unit of filesBelow(inProject('packaging')).filter(isUnit))
     replaceFile(inProject('dist', 'systemd', basename(unit)), readFileSync(unit));
   // Written last, because the launcher takes this file as proof that the program is built.
-  replaceFile(
-    inProject('dist', 'ryokan'),
-    readFileSync(inProject('packages/admin/src/bin/ryokan.sh')),
-    0o755,
-  );
+  replaceFile(inProject('dist', 'ryokan'), programScript(), 0o755);
 }
 
 async function buildPrograms(): Promise<void> {

@@ -91,9 +91,3 @@ export async function runDemo(paths: DataPaths): Promise<number> {
   printLine(`sudo ${ryokanCommand()} ssh ${name}${data}`);
   return 0;
 }
-
-/** For a node in the foreground. This process must exit first, because its shell then becomes the daemon. */
-export function runDemoInBackground(paths: DataPaths): void {
-  const args = [installedPath('demo.js'), paths.root];
-  spawn(process.execPath, args, { stdio: ['ignore', 'inherit', 'inherit'] }).unref();
-}

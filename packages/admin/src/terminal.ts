@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline/promises';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { normalizeFlags } from '@ryokan/api/command-line/flags.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { ryokanCommand } from '@ryokan/server/host/install-layout.ts';
 import { ExecError } from '@ryokan/server/host/process/exec.ts';
 
 /** An error that the user can act on. The message is a single line. */
@@ -13,6 +14,11 @@ export class Problem extends Error {
     this.name = 'Problem';
     this.exitCode = exitCode;
   }
+}
+
+export function assertRoot(command: string): void {
+  if (process.getuid?.() !== 0)
+    throw new Problem(`'${command}' needs root: sudo ${ryokanCommand()} ${command}`);
 }
 
 export function printLine(line: string): void {

@@ -1,4 +1,4 @@
-/** Runs the demo of `ryokan up --demo` beside a node in the foreground. The argument is the data folder. */
+/** Runs the demo of `ryokan up --demo`. The argument is the data folder. */
 import { runDemo } from '../demo.ts';
 import { pathsOf } from '../node-settings.ts';
 import { runMain } from '../terminal.ts';

@@ -1,19 +1,26 @@
 #!/bin/sh
-# The `ryokan` program. It is a shell script only because Node.js 20 cannot replace its own process.
+# The `ryokan` program. It is a shell script because Node.js 20 cannot replace its own process, and so that
+# each command loads only its own code. scripts/build/program-script.ts fills in the command table.
 set -eu
 
 # The Debian package replaces this with the path of Debian's Node.js.
 node=node
-folder=$(dirname -- "$(readlink -f -- "$0")")
+folder=$(readlink -f -- "$0")
+folder=${folder%/*}
+usages='@USAGES@'
 case ${1:-} in
   up | serve) ;;
-  *) exec "$node" "$folder/ryokan.js" "$@" ;;
+  '' | -* | help | @COMMANDS@) exec "$node" "$folder/ryokan.js" "$@" ;;
+  *) RYOKAN_USAGES=$usages exec "$node" "$folder/cli.cjs" "$@" ;;
 esac
+for word; do
+  case $word in -h | -help | --help) exec "$node" "$folder/ryokan.js" "$@" ;; esac
+done
 
 # These commands set up the node and write two lines to descriptor 3: the daemon's program and the data folder. This
 # process then becomes the daemon, so the caller's signals and exit code are the daemon's own. With --detach, `up`
 # starts the daemon and writes nothing.
-{ lines=$(RYOKAN_PID=$$ "$node" "$folder/ryokan.js" "$@" 3>&1 >&4 4>&-) || exit $?; } 4>&1
+{ lines=$(RYOKAN_PID=$$ "$node" "$folder/up.js" "$@" 3>&1 >&4 4>&-) || exit $?; } 4>&1
 if [ -z "$lines" ]; then exit 0; fi
 newline='
 '

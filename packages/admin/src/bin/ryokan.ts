@@ -1,10 +1,9 @@
 /** Entry point of the `ryokan` program, which ryokan.sh starts. It never installs or builds anything. */
 
-import { ryokanCommand } from '@ryokan/server/host/install-layout.ts';
 import { asksForHelp, commandHelpText, findCommand, helpText, usageLines } from '../command.ts';
 import { clientCommand, commandTable } from '../command-table.ts';
 import { overviewText } from '../overview.ts';
-import { Problem, printLine, runMain } from '../terminal.ts';
+import { assertRoot, printLine, runMain } from '../terminal.ts';
 
 function showHelp(text: string): number {
   printLine(text);
@@ -34,7 +33,6 @@ runMain(async (argv) => {
     return clientCommand.run([...(isHelp ? ['help'] : []), ...(command ? [] : [name]), ...args]);
   }
   if (isHelp || asksForHelp(command, args)) return showHelp(commandHelpText(command, 'ryokan'));
-  if (command.needsRoot && process.getuid?.() !== 0)
-    throw new Problem(`'${name}' needs root: sudo ${ryokanCommand()} ${name}`);
+  if (command.needsRoot) assertRoot(name);
   return command.run(args);
 });

@@ -2,6 +2,8 @@
  * Implements `ryokan up`, which sets up the data directory and starts the node. All preconditions are
  * checked before anything is changed, and changes are rolled back if a later step fails.
  */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
@@ -16,7 +18,6 @@ import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/ho
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
 import { createNatBridge, natBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { linkCommands } from '../command-links.ts';
-import { runDemo, runDemoInBackground } from '../demo.ts';
 import { startDetached } from '../detached.ts';
 import { leaveLoginSession } from '../login-session.ts';
 import { serviceOf } from '../node-service.ts';
@@ -111,8 +112,19 @@ export async function up(args: string[]): Promise<number> {
   const code = await startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);
   if (code !== 0 || !plan.options.demo) return code;
   if (plan.options.detach) return runDemo(plan.paths);
-  runDemoInBackground(plan.paths);
+  // This process must exit first, because its shell then becomes the daemon.
+  spawnDemo(plan.paths).unref();
   return 0;
+}
+
+const spawnDemo = (paths: DataPaths): ChildProcess =>
+  spawn(process.execPath, [installedPath('demo.js'), paths.root], {
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
+
+async function runDemo(paths: DataPaths): Promise<number> {
+  const [code] = await once(spawnDemo(paths), 'exit');
+  return typeof code === 'number' ? code : 1;
 }
 
 /** Sets up and starts the node. `buildFolder` returns the folder with the daemon. Returns the exit code. */
