@@ -97,12 +97,13 @@ export const firstPaintSideBySide: SideBySide = async (context, checkouts) => {
     const login = await loadsOf(() => ({ path: '/login' }));
     const frame = await loadsOf((side) => ({ path: '/', shows: 'web-', session: sessions[side] }));
     const name = `first paint logged in, ${guests.toLocaleString('en')} guests`;
-    const gzip = await forBoth(async (side) => single((await gzipSize(nodes[side], frame[side])) / 1000));
+    const gzip = await forBoth(async (side) => [await gzipSize(nodes[side], frame[side])]);
     return [
       compared({ name: 'first paint of the login', unit: 'ms' }, login, ({ painted }) => painted),
       compared({ name, unit: 'ms' }, frame, ({ painted }) => painted),
       compared({ name: '  until the tree shows guests', unit: 'ms' }, frame, ({ shown }) => shown),
-      { name: '  its files, with gzip', unit: 'kB', ours: gzip.present, raw: gzip.earlier },
+      compared({ name: '  its files, with gzip', unit: 'kB' }, gzip, (bytes) => bytes / 1000),
+      compared({ name: '  requests for them', unit: 'requests' }, frame, ({ urls }) => urls.length),
     ];
   }).finally(() => browser.close());
 };

@@ -39,7 +39,7 @@ import { measure } from './run/measure.ts';
 import { parseRequest } from './run/request.ts';
 import { describeFlag, measureFlag, runAll } from './run/run-all.ts';
 import { scale } from './scale.ts';
-import { startUp } from './start-up.ts';
+import { startUp, startUpSideBySide } from './start-up.ts';
 import { storage } from './storage.ts';
 import { containerReplication } from './transfer/container-replication.ts';
 import { importDowntime } from './transfer/import-downtime.ts';
@@ -83,6 +83,7 @@ const benches: Readonly<Record<string, Bench>> = {
 
 /** The benchmarks that support `--against`. */
 const sideBySideBenches: Readonly<Record<string, SideBySide>> = {
+  'start-up': startUpSideBySide,
   'vm-start': vmStartSideBySide,
   idle: idleSideBySide,
   'first-paint': firstPaintSideBySide,

@@ -31,6 +31,8 @@ export interface NodeOptions {
   readonly dataDir?: string;
   /** Checkout whose `./ryokan` is run. Defaults to `RYOKAN_TEST_CHECKOUT`, or else this checkout. */
   readonly checkout?: string;
+  /** Starts a node of this checkout with `./ryokan` too, which checks the build, instead of dist/ryokan. */
+  readonly usesLauncher?: boolean;
   /**
    * Runs the node in its own network namespace and creates the NAT bridge vmbr0 there. `url` remains
    * reachable from the host.
@@ -56,6 +58,7 @@ interface Parts {
   readonly dataDir: string;
   readonly ownData: boolean;
   readonly checkout: string;
+  readonly usesLauncher?: boolean | undefined;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   /** Port that the node listens on inside its namespace. */
@@ -162,9 +165,10 @@ export class TestNode {
   /** Runs `ryokan up`. Also restarts the node after `down` or after its daemon was killed. */
   async up(): Promise<RunResult> {
     const { checkout, dataDir, name, innerPort, namespace, args, env } = this.#parts;
+    const ryokan = this.#parts.usesLauncher ? join(checkout, 'ryokan') : ryokanProgram(checkout);
     const [program = '', ...rest] = [
       ...this.prefix,
-      ...[ryokanProgram(checkout), 'up', '--data', dataDir, '--node', name],
+      ...[ryokan, 'up', '--data', dataDir, '--node', name],
       ...['--listen', '127.0.0.1', '--port', String(innerPort), '--detach'],
       ...(namespace ? ['--with-nat-bridge'] : []),
       ...args,
@@ -266,6 +270,7 @@ export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
     dataDir: options.dataDir ?? `/tmp/ryn-${randomBytes(4).toString('hex')}`,
     ownData: options.dataDir === undefined,
     checkout: options.checkout ?? process.env.RYOKAN_TEST_CHECKOUT ?? projectRoot,
+    usesLauncher: options.usesLauncher,
     args: options.args ?? [],
     env: options.env ?? {},
     onlyCgroup2: options.onlyCgroup2,
