@@ -73,7 +73,7 @@ test.each([
   [
     container,
     'lxc.idmap: u 0 100000 65536\nlxc.idmap: g 0 100000 65536\nlxc.idmap = u 1000 1000 1\n',
-    "line 3: The ID mapping of CT 101 is invalid: 'lxc.idmap: u 0 100000 65536' and 'lxc.idmap = u 1000 1000 1' overlap: both map ID 1000 of the container",
+    "line 3: the ID mapping of CT 101 is invalid: 'lxc.idmap: u 0 100000 65536' and 'lxc.idmap = u 1000 1000 1' overlap: both map ID 1000 of the container",
   ],
   [
     container,

@@ -95,7 +95,7 @@ test('a revert does not start the source beside a guest that has replaced the im
   world.otherRunning.add(110);
   await requestRevert(id);
   await world.run(id);
-  expect([world.entry(id).problem, world.power]).toEqual([expect.stringContaining('Guest 110'), 'off']);
+  expect([world.entry(id).problem, world.power]).toEqual([expect.stringContaining('guest 110'), 'off']);
   world.otherRunning.clear();
   await resume(id);
   expect([world.entry(id).state, world.power]).toEqual(['done', 'on']);
