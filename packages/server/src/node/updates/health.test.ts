@@ -16,6 +16,11 @@ test('reports updates that apt keeps back', () => {
   expect([...packageFindings({ updates: [], held: [], broken: [] })]).toEqual([]);
 });
 
+test('begins the finding of an incomplete installation with a capital, unlike the error', () => {
+  const [found] = packageFindings({ updates: [], held: [], broken: ['openssl'] });
+  expect(found?.text).toMatch(/^The installation/);
+});
+
 const securityLine = (suite: string) => `deb http://mirror/security ${suite} main\n`;
 
 /** Returns the finding IDs on Debian 13 with the given sources.list and the downloaded lists of one suite. */

@@ -1,7 +1,7 @@
 /** Health checks for pending security updates, required reboots and unfinished updates. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text, textIn } from '@ryokan/api/text.ts';
+import { capitalized, msg, type Text, textIn } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
 import type { Services } from '../services.ts';
 import { readOnlyReason } from './apt.ts';
@@ -112,7 +112,7 @@ export function* packageFindings({
       },
     );
   if (broken.length > 0)
-    yield finding('packages-incomplete', 'danger', brokenPackages(broken), {
+    yield finding('packages-incomplete', 'danger', capitalized(brokenPackages(broken)), {
       remedy: msg`[updates.historyRemedy] The history on the node's Updates page has the output of the installation`,
     });
 }

@@ -250,7 +250,7 @@ it('does not start with another plan than the confirmed one, or if a reboot woul
   const cluster = new FakeCluster();
   await expect(cluster.start({ digest: 'other' })).rejects.toThrow('have changed');
   cluster.node('c').online = 0;
-  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow('would lose its quorum');
+  await expect(cluster.start({ nodes: 'b' })).rejects.toThrow(/^node 'b': .*would lose its quorum/);
   expect(readRun(cluster.store)).toBeUndefined();
 });
 

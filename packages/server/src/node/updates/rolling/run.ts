@@ -68,7 +68,7 @@ export async function startUpdate(
   const self = services.settings.node;
   const client = new ClusterClient({ ...surroundings, user: task.user, retrySeconds: 0 });
   const plan = await planUpdate({ client, store, self }, options);
-  const blockers = plan.flatMap(({ node, blockers }) => blockers.map((text) => onNode(node, text)));
+  const blockers = plan.flatMap(({ node, blockers }) => blockers.map((text) => errorOnNode(node, text)));
   if (blockers.length > 0) throw new RyokanError('state', joinTexts(blockers, '; '));
   if (digest !== undefined && digest !== planDigest(plan)) throw new RyokanError('conflict', updatesChanged);
   const nodes = plan.map(({ node, status, skip }): NodeProgress => {
