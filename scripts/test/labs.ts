@@ -58,6 +58,7 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
   [labs('late-writes'), ['packages/guard/']],
   [labs('ceph-failover nfs-failover san-failover'), support('lab/fencing/')],
   [labs('ceph-failover san-failover'), server('guests/core/storage-fencing.ts guests/due-fences.ts')],
+  [labs('ceph-failover san-failover'), server('guests/core/ha-start.ts storage/activation/fence-gate.ts')],
   [
     labs('ceph-failover'),
     server('storage/drivers/rbd-clients.ts storage/drivers/rbd-mappings.ts storage/tools/rbd-sysfs.ts'),
