@@ -1,8 +1,9 @@
 /**
  * Benchmarks backups of a running guest whose disk holds 1 GiB of data, both to an archive and to a deduplicated
- * storage. Compares the results with zstd, restic, borg and qemu-img, which read the image file. The guest writes
+ * storage. Compares the results with zstd, restic and borg, which read the image file. The guest writes
  * continuously to a second disk, to measure how a slow backup affects its write latency. RYOKAN_BENCH_MIB sets the
  * amount of data (up to 2048), RYOKAN_BENCH_FORMAT the image format, and RYOKAN_BENCH_ROUNDS the repetitions.
+ * The last part is restore.ts, which has a larger disk. RYOKAN_BENCH_PART=restore runs only that.
  */
 import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -20,27 +21,42 @@ import {
   type DataBench,
   diskFormat,
   imageOf,
-  isInstalled,
   longRun,
   numberFromEnv,
   roundCount,
   timed,
+  tryPeer,
   withDataBench,
   writeSampleData,
 } from '../lib/data-path.ts';
-import { asRatio, type BenchContext, type Measured, pairwise, single, spread } from '../lib/figure.ts';
+import {
+  asRatio,
+  asSize,
+  type BenchContext,
+  type Measured,
+  pairwise,
+  single,
+  spread,
+} from '../lib/figure.ts';
 import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { vmRestore } from './restore.ts';
 
 const vmid = 100;
 const rounds = roundCount();
 const zstdThreads = 2;
 
-export function backup(context: BenchContext): Promise<Measured[]> {
+export async function backup(context: BenchContext): Promise<Measured[]> {
+  const first = process.env.RYOKAN_BENCH_PART === 'restore' ? [] : await runningVm(context);
+  return [...first, ...(await vmRestore(context))];
+}
+
+function runningVm(context: BenchContext): Promise<Measured[]> {
   return withDataBench(context, async (shared) => {
     const { node, admin, note } = shared;
     note('filling the disk');
-    const data = await writeSampleData(shared, numberFromEnv('RYOKAN_BENCH_MIB', 1024));
+    const mib = numberFromEnv('RYOKAN_BENCH_MIB', 1024);
+    const data = await writeSampleData(shared, mib);
     const disk = await createVm(shared, vmid, data, {
       boot: 'order=virtio0',
       virtio0: 'local:0.1,format=raw',
@@ -50,7 +66,7 @@ export function backup(context: BenchContext): Promise<Measured[]> {
     await admin.run('POST', `${node.path}/qemu/${vmid}/status/start`);
     // Pause the guest. Without KVM, it would take a core away from the programs being compared.
     await qmp(node.guestSocket(vmid, 'qmp'), 'stop');
-    const bench = { ...shared, disk };
+    const bench = { ...shared, disk, size: asSize(mib) };
     return [
       await archives(bench),
       ...(await stores(bench)),
@@ -62,6 +78,8 @@ export function backup(context: BenchContext): Promise<Measured[]> {
 
 interface BackupBench extends DataBench {
   readonly disk: string;
+  /** The amount of data, such as `1 GiB`. */
+  readonly size: string;
 }
 
 /** Makes every program read the image from the disk. QEMU bypasses the page cache, so a guest's data is never in it. */
@@ -108,6 +126,7 @@ async function archives(parts: BackupBench): Promise<Measured> {
     raw: spread(raw),
     comparison: asRatio(speed),
     target: { text: 'at least 0.8 of its speed', met: speed >= 0.8 },
+    row: { id: 'archive', size: parts.size, baseline: '`zstd -1`' },
   };
 }
 
@@ -118,49 +137,44 @@ const otherTools = ['restic', 'borg'] as const;
  * all the data.
  */
 async function stores(parts: BackupBench): Promise<Measured[]> {
-  const { node, folder, note } = parts;
-  const present = otherTools.filter(isInstalled);
-  const full: number[] = [];
+  const { node, folder, note, size } = parts;
+  const peers = otherTools.map((name) => ({
+    name,
+    comparison: new Comparison(`full deduplicated backup / ${name}`, 1.2, {
+      id: 'full-backup',
+      size,
+      baseline: name,
+    }),
+  }));
   const next: number[] = [];
   const sizes: Measured[] = [];
-  const raw = new Map(present.map((name) => [name, [] as number[]]));
   const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
   for (let round = 1; round <= rounds; round++) {
     const storage = `store${round}`;
     note(`deduplicated ${round} of ${rounds}`);
     const path = join(folder, storage);
     await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });
-    full.push(await backUp(parts, storage));
-    for (const name of present) raw.get(name)?.push(await backUpWith(parts, name));
-    if (round === 1 && present.includes('borg'))
-      sizes.push(await sizeAgainstBorg(path, join(folder, 'borg')));
+    const ours = await backUp(parts, storage);
+    for (const { name, comparison } of peers) {
+      const theirs = await tryPeer(() => backUpWith(parts, name));
+      comparison.add(ours, theirs);
+      if (round === 1 && name === 'borg' && typeof theirs === 'number')
+        sizes.push(await sizeAgainstBorg(path, join(folder, 'borg')));
+    }
     await changeDisk(node, vmid);
     next.push(await backUp(parts, storage));
     await assertIncrement(node, parts.admin);
   }
   const peak = memory.stop() / 1e6;
-  const compared = present.map((name): Measured => {
-    const theirs = raw.get(name) ?? [];
-    const speed = pairwise(full, theirs, (a, b) => b / a);
-    return {
-      name: `full deduplicated backup / ${name}`,
-      unit: 'ms',
-      ours: spread(full),
-      raw: spread(theirs),
-      comparison: asRatio(speed),
-      target: { text: 'at least ×1.2 its speed', met: speed >= 1.2 },
-    };
-  });
   return [
-    ...(compared.length > 0
-      ? compared
-      : [{ name: 'full deduplicated backup', unit: 'ms', ours: spread(full) }]),
+    ...peers.map(({ comparison }) => comparison.figure()),
     ...sizes,
     {
       name: 'the next one, after 64 MiB have changed',
       unit: 'ms',
       ours: spread(next),
       target: { text: 'at most 1 s', met: spread(next).median <= 1000 },
+      row: { id: 'increment', size: '64 MiB of changes' },
     },
     {
       name: 'memory of the process that backs up',
@@ -182,6 +196,7 @@ async function sizeAgainstBorg(datastore: string, repository: string): Promise<M
     raw: single(raw),
     comparison: asRatio(ours / raw),
     target: { text: 'at most ×1.1', met: ours <= 1.1 * raw },
+    row: { id: 'backup-size', baseline: 'borg' },
   };
 }
 
@@ -212,29 +227,27 @@ async function backUpWith({ disk, folder }: BackupBench, name: OtherTool): Promi
 }
 
 /** Restores the disk into a new folder and flushes it, as Ryokan does before a restore ends. */
-async function restoreWith({ disk, folder }: BackupBench, name: OtherTool | 'qemu-img'): Promise<number> {
+async function restoreWith({ disk, folder }: BackupBench, name: OtherTool): Promise<number> {
   const [repository, cwd] = [join(folder, name), join(folder, 'restored')];
+  // A qcow2 file has no holes, and restic has this option only since 0.15.
+  const sparse = diskFormat === 'raw' ? ['--sparse'] : [];
   const args = {
-    restic: ['restore', '-r', repository, '--sparse', '--target', cwd, 'latest'],
-    borg: ['extract', '--sparse', `${repository}::a`],
-    // This cache mode makes qemu-img flush.
-    'qemu-img': ['convert', '-U', '-t', 'writeback', '-f', diskFormat, '-O', diskFormat, disk, 'copy'],
+    restic: ['restore', '-r', repository, ...sparse, '--target', cwd, 'latest'],
+    borg: ['extract', ...sparse, `${repository}::a`],
   }[name];
   await mkdir(cwd);
-  const time = await timed(async () => {
+  return timed(async () => {
     await run(name, args, { ...toolOptions(folder), cwd });
-    if (name !== 'qemu-img') await run('sync', [join(cwd, disk)], longRun);
-  });
-  await rm(cwd, { recursive: true });
-  return time;
+    await run('sync', [join(cwd, disk)], longRun);
+  }).finally(() => rm(cwd, { recursive: true }));
 }
 
 async function restores(bench: BackupBench): Promise<Measured[]> {
   const { node, ends, disk, note } = bench;
   const archive = (await backupsOf(bench, `store${rounds}`, vmid)).at(-1) ?? '';
-  const peers = (['qemu-img', ...otherTools] as const).filter(isInstalled).map((name) => ({
+  const peers = otherTools.map((name) => ({
     name,
-    comparison: new Comparison(`restore of a deduplicated backup / ${name}`, name === 'qemu-img' ? 0.85 : 1),
+    comparison: new Comparison(`restore of a deduplicated backup / ${name}`, 1),
   }));
   for (let round = 1; round <= rounds; round++) {
     note(`restore ${round} of ${rounds}`);
@@ -242,7 +255,8 @@ async function restores(bench: BackupBench): Promise<Measured[]> {
     const ours = await timed(() => ends.run('POST', `${node.path}/qemu`, target));
     await assertSameImage(disk, imageOf(bench, target.vmid));
     await bench.admin.run('DELETE', `${node.path}/qemu/${target.vmid}`);
-    for (const { name, comparison } of peers) comparison.add(ours, await restoreWith(bench, name));
+    for (const { name, comparison } of peers)
+      comparison.add(ours, await tryPeer(() => restoreWith(bench, name)));
   }
   return peers.map(({ comparison }) => comparison.figure());
 }

@@ -10,7 +10,6 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import {
-  assertInstalled,
   backupsOf,
   Comparison,
   containerChecksum,
@@ -21,21 +20,22 @@ import {
   numbersFromEnv,
   roundCount,
   timed,
+  tryPeer,
   withContainerRoot,
   withDataBench,
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, type Measured, single } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import type { RowId } from '../page/rows.ts';
 
 const [vmid, restoredVmid] = [100, 101];
 const filesPerFolder = 100;
 
 export async function manyFiles(context: BenchContext): Promise<Measured[]> {
-  assertInstalled('restic');
   const figures: Measured[] = [];
   let previous: { count: number; measured: Measured[] } | undefined;
   for (const count of numbersFromEnv('RYOKAN_BENCH_FILES', [100_000, 1_000_000])) {
-    const measured = await withDataBench(context, (bench) => measure(bench, count));
+    const measured = await withDataBench(context, (bench) => measure(bench, count, previous === undefined));
     figures.push(...measured.map((figure) => ({ ...figure, name: `${count} files: ${figure.name}` })));
     if (previous) figures.push(...growth(previous.measured, measured, count / previous.count));
     previous = { count, measured };
@@ -51,7 +51,8 @@ const growth = (smaller: readonly Measured[], larger: readonly Measured[], facto
     return { name: `growth: ${name.split(' / ')[0]}`, unit, ours, raw, comparison: asRatio(ratio), target };
   });
 
-async function measure(bench: DataBench, count: number): Promise<Measured[]> {
+/** `isPublished` puts the figures on the performance page, which has one row for each kind of work. */
+async function measure(bench: DataBench, count: number, isPublished: boolean): Promise<Measured[]> {
   const { node, admin, ends, folder, note } = bench;
   // ext4 has 65,536 inodes per GiB.
   const gib = Math.ceil(count / 50_000);
@@ -60,11 +61,13 @@ async function measure(bench: DataBench, count: number): Promise<Measured[]> {
   const checksum = await withContainerRoot(bench, vmid, (root) =>
     writeFiles(root, count).then(() => dataChecksum(root)),
   );
+  const row = (id: RowId) =>
+    isPublished ? { id, size: `${count.toLocaleString('en')} files`, baseline: 'restic' } : undefined;
   const backups = [
-    new Comparison('first backup / restic', 1),
+    new Comparison('first backup / restic', 1, row('files-backup')),
     new Comparison('unchanged backup / restic', 1),
   ];
-  const restore = new Comparison('restore / restic', 1);
+  const restore = new Comparison('restore / restic', 1, row('files-restore'));
   // A round with a million files takes a quarter of an hour.
   const rounds = roundCount(count < 1_000_000 ? 3 : 1);
   const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
@@ -80,12 +83,14 @@ async function measure(bench: DataBench, count: number): Promise<Measured[]> {
     const env = { HOME: folder, RESTIC_PASSWORD: 'x', RESTIC_REPOSITORY: join(folder, `restic${round}`) };
     const restic = (cwd: string, ...args: string[]) =>
       run('/usr/bin/restic', ['--quiet', ...args], { ...longRun, env, cwd });
-    await restic(folder, 'init');
+    await tryPeer(() => restic(folder, 'init'));
     for (const comparison of backups) {
       note(`round ${round}: backup`);
       comparison.add(
         await timed(() => ends.run('POST', `${node.path}/vzdump`, { vmid, storage })),
-        await withContainerRoot(bench, vmid, (root) => timed(() => restic(root, 'backup', 'data'))),
+        await withContainerRoot(bench, vmid, (root) =>
+          tryPeer(() => timed(() => restic(root, 'backup', 'data'))),
+        ),
       );
     }
     note(`round ${round}: restore`);
@@ -98,10 +103,12 @@ async function measure(bench: DataBench, count: number): Promise<Measured[]> {
     await admin.run('DELETE', `${node.path}/lxc/${restoredVmid}`);
     await createContainer(bench, restoredVmid, gib);
     const raw = await withContainerRoot(bench, restoredVmid, (root) =>
-      timed(async () => {
-        await restic(root, 'restore', 'latest', '--target', '.');
-        await run('sync', ['--file-system', root], longRun);
-      }),
+      tryPeer(() =>
+        timed(async () => {
+          await restic(root, 'restore', 'latest', '--target', '.');
+          await run('sync', ['--file-system', root], longRun);
+        }),
+      ),
     );
     restore.add(ours, raw);
     await admin.run('DELETE', `${node.path}/lxc/${restoredVmid}`);

@@ -6,10 +6,9 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '@ryokan/server/host/process/exec.ts';
+import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import type { Bucket } from '@ryokan/server/storage/datastore/s3/client.ts';
 import {
-  assertInstalled,
   assertSameImage,
   backupsOf,
   Comparison,
@@ -22,12 +21,14 @@ import {
   numbersFromEnv,
   roundCount,
   timed,
+  tryPeer,
   withContainerRoot,
   withDataBench,
   writeSampleData,
 } from '../lib/data-path.ts';
 import { addBucketStorage, withDelayedBucket } from '../lib/delayed-bucket.ts';
-import type { BenchContext, Measured } from '../lib/figure.ts';
+import { asSize, type BenchContext, type Measured } from '../lib/figure.ts';
+import type { RowId } from '../page/rows.ts';
 
 const restoredVmid = 200;
 
@@ -45,7 +46,6 @@ interface RcloneTimes {
 }
 
 export async function s3(context: BenchContext): Promise<Measured[]> {
-  assertInstalled('rclone');
   const figures: Measured[] = [];
   for (const mib of numbersFromEnv('RYOKAN_BENCH_MIB', [512]))
     await withDataBench(context, async (bench) => {
@@ -54,7 +54,7 @@ export async function s3(context: BenchContext): Promise<Measured[]> {
       await withDelayedBucket(async (bucket) => {
         for (let round = 1; round <= roundCount(); round++) {
           bench.note(`round ${round}: rclone`);
-          const raw = await measureRclone(bench, bucket, data, `rclone/${round}`);
+          const raw = await tryPeer(() => measureRclone(bench, bucket, data, `rclone/${round}`));
           for (const guest of guests) {
             // A new prefix has no chunks to reuse.
             const storage = `${guest.type}-${round}`;
@@ -76,21 +76,21 @@ async function createGuests(bench: DataBench, data: string, mib: number): Promis
     await run('chown', [`--reference=${root}`, join(root, 'data')]);
   });
   const checksum = await containerChecksum(bench, 101);
-  const comparisons = (name: string) => ({
-    backup: new Comparison(`backup of a ${name} with ${mib} MiB / rclone`, 0.8),
-    restore: new Comparison(`restore of a ${name} with ${mib} MiB / rclone`, 0.8),
-  });
+  const row = (id: RowId) => ({ id, size: asSize(mib), baseline: 'rclone' });
+  const nameOf = (work: string) => `${work} with ${mib} MiB / rclone`;
   return [
     {
       type: 'qemu',
       vmid: 100,
-      ...comparisons('VM'),
+      backup: new Comparison(nameOf('backup of a VM'), 0.8, row('s3-backup')),
+      restore: new Comparison(nameOf('restore of a VM'), 0.9),
       verifyRestored: () => assertSameImage(image, imageOf(bench, restoredVmid)),
     },
     {
       type: 'lxc',
       vmid: 101,
-      ...comparisons('container'),
+      backup: new Comparison(nameOf('backup of a container'), 0.8),
+      restore: new Comparison(nameOf('restore of a container'), 0.9, row('s3-restore')),
       verifyRestored: async () => assert.equal(await containerChecksum(bench, restoredVmid), checksum),
     },
   ];
@@ -100,8 +100,10 @@ async function measureGuest(
   bench: DataBench,
   storage: string,
   { type, vmid, backup, restore, verifyRestored }: Guest,
-  { uploadMs, downloadMs }: RcloneTimes,
+  rclone: RcloneTimes | ExecError,
 ): Promise<void> {
+  const { uploadMs, downloadMs } =
+    rclone instanceof ExecError ? { uploadMs: rclone, downloadMs: rclone } : rclone;
   const { node, admin, ends, note } = bench;
   note(`${type}: backup`);
   backup.add(await timed(() => ends.run('POST', `${node.path}/vzdump`, { vmid, storage })), uploadMs);
@@ -126,14 +128,14 @@ async function measureRclone(
 ): Promise<RcloneTimes> {
   const env = {
     HOME: bench.folder,
+    PATH: process.env.PATH ?? '',
     RCLONE_S3_PROVIDER: 'Other',
     RCLONE_S3_ENDPOINT: endpoint,
     RCLONE_S3_ACCESS_KEY_ID: accessKey,
     RCLONE_S3_SECRET_ACCESS_KEY: secretKey,
     AWS_EC2_METADATA_DISABLED: 'true',
   };
-  const copy = (from: string, to: string) =>
-    run('/usr/bin/rclone', ['copyto', from, to], { ...longRun, env });
+  const copy = (from: string, to: string) => run('rclone', ['copyto', from, to], { ...longRun, env });
   const [object, downloaded] = [`:s3:${bucket}/${key}`, join(bench.folder, 'downloaded')];
   const uploadMs = await timed(() => copy(data, object));
   // A restore also flushes its data.

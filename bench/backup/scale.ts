@@ -2,11 +2,11 @@
  * Backs up and restores a running VM with some data and with ten times as much, once each. The difference between the
  * two runs gives the cost per GiB without the fixed cost of a task. RYOKAN_BENCH_MIB sets the smaller amount.
  */
-import { readFile, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { withNewImage } from '@ryokan/server/storage/images/image-writer.ts';
 import { qmp } from '../../test/support/vm/qmp.ts';
 import {
+  appendCopies,
   assertSameImage,
   backupsOf,
   createVm,
@@ -111,14 +111,4 @@ async function measure(bench: DataBench, vmid: number, sample: string, copies: n
   await admin.run('POST', `${node.path}/qemu/${vmid}/status/stop`);
   await rm(path, { recursive: true });
   return costs;
-}
-
-/** Each copy is shifted by one more page, so that no chunk occurs twice. */
-async function appendCopies(filename: string, sample: string, copies: number): Promise<void> {
-  const image = { source: { driver: 'file', filename }, format: 'qcow2' } as const;
-  const options = { name: filename, run: '', signal: new AbortController().signal, undo() {} };
-  const data = await readFile(sample);
-  await withNewImage(image, true, options, async (disk) => {
-    for (let copy = 1; copy <= copies; copy++) await disk.write(copy * (data.length + 4096), data);
-  });
 }

@@ -1,14 +1,22 @@
 /** Shared by the benchmarks that move data: a node with a scratch folder, test data, timing and comparisons. */
-import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm, stat } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
-import { run } from '@ryokan/server/host/process/exec.ts';
+import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
+import { withNewImage } from '@ryokan/server/storage/images/image-writer.ts';
 import { writeBusyboxTemplate } from '../../test/support/images/busybox-template.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../../test/support/node/node.ts';
 import { sleep } from '../../test/support/node/wait.ts';
-import { asRatio, type BenchContext, CannotMeasure, type Measured, pairwise, spread } from './figure.ts';
+import {
+  asRatio,
+  type BenchContext,
+  CannotMeasure,
+  type Measured,
+  pairwise,
+  type RowLabel,
+  spread,
+} from './figure.ts';
 import { TaskEnds } from './task-ends.ts';
 
 export interface DataBench extends BenchContext {
@@ -49,12 +57,6 @@ export const numberFromEnv = (name: string, fallback: number): number =>
 
 export const roundCount = (fallback = 3): number => numberFromEnv('RYOKAN_BENCH_ROUNDS', fallback);
 
-export const isInstalled = (program: string): boolean => existsSync(`/usr/bin/${program}`);
-
-export function assertInstalled(program: string): void {
-  if (!isInstalled(program)) throw new CannotMeasure(`${program} is not installed`);
-}
-
 /** Options for programs that process all the data of a benchmark. */
 export const longRun = { timeout: 3_600_000 };
 
@@ -69,27 +71,36 @@ export async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - startedAt;
 }
 
+/** Returns the error if the other program is missing, too old or fails, so that only its own comparisons are lost. */
+export const tryPeer = <T>(work: () => Promise<T>): Promise<T | ExecError> =>
+  work().catch((error: unknown) => (error instanceof ExecError ? error : Promise.reject(error)));
+
 /** Collects the durations of Ryokan and of a raw tool, one pair per round. */
 export class Comparison {
   private readonly ours: number[] = [];
   private readonly raw: number[] = [];
+  private failure: ExecError | undefined;
 
   /** `minSpeed` is the target, as a multiple of the raw tool's speed. */
   constructor(
     private readonly name: string,
     private readonly minSpeed: number,
+    private readonly row?: RowLabel,
   ) {}
 
-  add(oursMs: number, rawMs: number): void {
+  add(oursMs: number, rawMs: number | ExecError): void {
     this.ours.push(oursMs);
-    this.raw.push(rawMs);
+    if (rawMs instanceof ExecError) this.failure ??= rawMs;
+    else this.raw.push(rawMs);
   }
 
   figure(): Measured {
-    const { name, minSpeed, ours, raw } = this;
+    const { name, minSpeed, ours, raw, row, failure } = this;
+    const alone = { name, unit: 'ms', ours: spread(ours), row };
+    if (failure) return { ...alone, comparison: `none: ${failure.message.slice(0, 80)}` };
     const speed = pairwise(ours, raw, (a, b) => b / a);
     const target = { text: `at least ×${minSpeed} its speed`, met: speed >= minSpeed };
-    return { name, unit: 'ms', ours: spread(ours), raw: spread(raw), comparison: asRatio(speed), target };
+    return { ...alone, raw: spread(raw), comparison: asRatio(speed), target };
   }
 }
 
@@ -104,7 +115,7 @@ export async function writeSampleData({ folder }: DataBench, mib: number): Promi
 }
 
 /** The wizard's default on a directory storage is qcow2. */
-export const diskFormat = process.env.RYOKAN_BENCH_FORMAT ?? 'qcow2';
+export const diskFormat = process.env.RYOKAN_BENCH_FORMAT === 'raw' ? 'raw' : 'qcow2';
 
 export const imageOf = ({ node }: DataBench, vmid: number): string =>
   join(node.dataDir, `storage/images/${vmid}/vm-${vmid}-disk-0.${diskFormat}`);
@@ -120,12 +131,22 @@ export async function createVm(
   const machines = await admin.get<{ version: string }[]>(`${node.path}/capabilities/qemu/machines`);
   const ioThread = machines.some(({ version }) => Number.parseInt(version, 10) >= minIoThreadBackupQemu);
   // The other programs read all holes of a raw file, so a large one would only measure that.
-  const gib = diskFormat === 'raw' ? 4 : 32;
+  const gib = diskFormat === 'raw' ? 5 : 32;
   const scsi0 = `local:${gib},format=${diskFormat},discard=on,iothread=${Number(ioThread)},ssd=1`;
   await ends.run('POST', `${node.path}/qemu`, { vmid, scsihw: 'virtio-scsi-single', scsi0, ...params });
   const image = imageOf(bench, vmid);
   await run('qemu-img', ['convert', '-n', '-S', '0', '-f', 'raw', '-O', diskFormat, data, image], longRun);
   return image;
+}
+
+/** Repeats the data of `createVm` on the disk. Each copy is shifted by one more page, so that no chunk occurs twice. */
+export async function appendCopies(filename: string, sample: string, copies: number): Promise<void> {
+  const image = { source: { driver: 'file', filename }, format: diskFormat } as const;
+  const options = { name: filename, run: '', signal: new AbortController().signal, undo() {} };
+  const data = await readFile(sample);
+  await withNewImage(image, true, options, async (disk) => {
+    for (let copy = 1; copy <= copies; copy++) await disk.write(copy * (data.length + 4096), data);
+  });
 }
 
 export async function assertSameImage(first: string, second: string): Promise<void> {
