@@ -1,7 +1,7 @@
 /*
  * Computes SHA-256 (FIPS 180-4) of eight buffers at once, one in each lane of a vector register. On CPUs without the
  * SHA extensions, such as Xeons before Ice Lake, this is several times faster than libcrypto, whose public API hashes
- * one buffer at a time.
+ * one buffer at a time. On CPUs with the extensions, it hashes two buffers, which on AMD Zen 3 takes as long as one.
  */
 #include <cpuid.h>
 #include <immintrin.h>
@@ -10,7 +10,7 @@
 #include <string.h>
 
 enum { lanes = 8, block_bytes = 64, digest_bytes = 32 };
-enum instruction_set { none, avx2, avx512 };
+enum instruction_set { none, avx2, avx512, sha };
 
 typedef uint32_t words __attribute__((vector_size(32)));
 #define INLINE static inline __attribute__((always_inline, target("avx2")))
@@ -88,6 +88,45 @@ __attribute__((target("avx512vl"))) static void hash_avx512(words *state, const 
   hash_blocks(state, data, length);
 }
 
+/*
+ * Each SHA instruction waits for the result of the previous one, so a core has the capacity for a second buffer. Only the
+ * first two lanes are hashed. The instructions keep the state in the order ABEF and CDGH, from the highest word down.
+ */
+__attribute__((target("sha,ssse3"))) static void hash_pair(words *state, const uint8_t *const *data, size_t length) {
+  const __m128i swap = _mm_set_epi8(12, 13, 14, 15, 8, 9, 10, 11, 4, 5, 6, 7, 0, 1, 2, 3);
+  __m128i abef[2], cdgh[2];
+  for (int n = 0; n < 2; n++) {
+    abef[n] = _mm_set_epi32((int)state[0][n], (int)state[1][n], (int)state[4][n], (int)state[5][n]);
+    cdgh[n] = _mm_set_epi32((int)state[2][n], (int)state[3][n], (int)state[6][n], (int)state[7][n]);
+  }
+  for (size_t offset = 0; offset < length; offset += block_bytes) {
+    __m128i x[2] = {abef[0], abef[1]}, y[2] = {cdgh[0], cdgh[1]}, w[2][4];
+#pragma GCC unroll 16
+    for (int t = 0; t < 16; t++) {
+#pragma GCC unroll 2
+      for (int n = 0; n < 2; n++) {
+        __m128i *m = w[n];
+        if (t < 4) m[t] = _mm_shuffle_epi8(_mm_loadu_si128((const void *)(data[n] + offset + 16 * t)), swap);
+        else {
+          __m128i sum = _mm_sha256msg1_epu32(m[t % 4], m[(t + 1) % 4]);
+          sum = _mm_add_epi32(sum, _mm_alignr_epi8(m[(t + 3) % 4], m[(t + 2) % 4], 4));
+          m[t % 4] = _mm_sha256msg2_epu32(sum, m[(t + 3) % 4]);
+        }
+        __m128i input = _mm_add_epi32(m[t % 4], _mm_loadu_si128((const void *)(round_constants + 4 * t)));
+        y[n] = _mm_sha256rnds2_epu32(y[n], x[n], input);
+        x[n] = _mm_sha256rnds2_epu32(x[n], y[n], _mm_shuffle_epi32(input, 0x0e));
+      }
+    }
+#pragma GCC unroll 2
+    for (int n = 0; n < 2; n++) abef[n] = _mm_add_epi32(abef[n], x[n]), cdgh[n] = _mm_add_epi32(cdgh[n], y[n]);
+  }
+  for (int n = 0; n < 2; n++) {
+    __v4su x = (__v4su)abef[n], y = (__v4su)cdgh[n];
+    state[0][n] = x[3], state[1][n] = x[2], state[4][n] = x[1], state[5][n] = x[0];
+    state[2][n] = y[3], state[3][n] = y[2], state[6][n] = y[1], state[7][n] = y[0];
+  }
+}
+
 int sha256_instruction_set(void) {
   return __builtin_cpu_supports("avx512vl") ? avx512 : __builtin_cpu_supports("avx2") ? avx2 : none;
 }
@@ -99,7 +138,8 @@ int has_sha_extensions(void) {
 
 /*
  * Hashes `length` bytes of each buffer, followed by the common `suffix`, and writes eight digests. `length` must be a
- * multiple of 64, and the suffix must fit into one block with the padding. Returns -1 otherwise.
+ * multiple of 64, and the suffix must fit into one block with the padding. Returns -1 otherwise. With the set `sha`,
+ * only the first two digests are valid.
  */
 int sha256_lanes(int set, const uint8_t *d0, const uint8_t *d1, const uint8_t *d2, const uint8_t *d3, const uint8_t *d4,
                  const uint8_t *d5, const uint8_t *d6, const uint8_t *d7, size_t length, const uint8_t *suffix,
@@ -114,7 +154,7 @@ int sha256_lanes(int set, const uint8_t *d0, const uint8_t *d1, const uint8_t *d
   words state[8];
   for (int i = 0; i < 8; i++)
     for (int lane = 0; lane < lanes; lane++) state[i][lane] = initial_state[i];
-  void (*hash)(words *, const uint8_t *const *, size_t) = set == avx512 ? hash_avx512 : hash_avx2;
+  void (*hash)(words *, const uint8_t *const *, size_t) = set == sha ? hash_pair : set == avx512 ? hash_avx512 : hash_avx2;
   hash(state, (const uint8_t *[]){d0, d1, d2, d3, d4, d5, d6, d7}, length);
   hash(state, (const uint8_t *[]){last, last, last, last, last, last, last, last}, block_bytes);
 

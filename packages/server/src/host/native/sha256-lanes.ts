@@ -1,16 +1,20 @@
 /** Hashes several buffers of equal length in one pass; see packages/native-library/sha256.c. */
 import { callOnThreadPool, ownLibrary } from './ffi.ts';
 
-export const laneCount = 8;
+const maxLanes = 8;
 const digestSize = 32;
 
-export const instructionSets = { none: 0, avx2: 1, avx512: 2 } as const;
+export const instructionSets = { none: 0, avx2: 1, avx512: 2, sha: 3 } as const;
+
+export const laneCount = (instructionSet: number): number =>
+  instructionSet === instructionSets.sha ? 2 : maxLanes;
 
 export const lanes = ownLibrary((library) => ({
+  /** The best set of vector instructions. */
   instructionSet: library.func('int sha256_instruction_set()')() as number,
   hasShaExtensions: library.func('int has_sha_extensions()')() !== 0,
   hash: library.func(
-    `int sha256_lanes(int set, ${'void *, '.repeat(laneCount)}size_t length, void *suffix, size_t suffixLength, void *digests)`,
+    `int sha256_lanes(int set, ${'void *, '.repeat(maxLanes)}size_t length, void *suffix, size_t suffixLength, void *digests)`,
   ),
 }));
 
@@ -24,10 +28,14 @@ export async function sha256InLanes(
   instructionSet: number,
 ): Promise<Buffer[]> {
   const [first] = buffers;
-  if (!first || buffers.length > laneCount || buffers.some(({ length }) => length !== first.length))
+  if (
+    !first ||
+    buffers.length > laneCount(instructionSet) ||
+    buffers.some(({ length }) => length !== first.length)
+  )
     throw new Error('the buffers do not fit the lanes');
-  const inputs = Array.from({ length: laneCount }, (_, lane) => buffers[lane] ?? first);
-  const digests = Buffer.alloc(laneCount * digestSize);
+  const inputs = Array.from({ length: maxLanes }, (_, lane) => buffers[lane] ?? first);
+  const digests = Buffer.alloc(maxLanes * digestSize);
   const args = [...inputs, first.length, suffix ?? null, suffix?.length ?? 0, digests];
   if ((await callOnThreadPool((await lanes()).hash, instructionSet, ...args)) !== 0)
     throw new Error('the buffers do not fit the lanes');

@@ -2,7 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { seededRandom } from '@ryokan/api/random.fixture.ts';
 import { expect, it } from 'vitest';
 import { sha256OnThread } from './sha256.ts';
-import { instructionSets, lanes, sha256InLanes } from './sha256-lanes.ts';
+import { instructionSets, laneCount, lanes, sha256InLanes } from './sha256-lanes.ts';
 
 const expected = (...parts: readonly Buffer[]) =>
   createHash('sha256').update(Buffer.concat(parts)).digest('hex');
@@ -34,18 +34,25 @@ it('returns the right digest to each caller when chunks with different suffixes 
   );
 });
 
-it.for(['avx2', 'avx512'] as const)('hashes in lanes with %s as libcrypto does', async (name, { skip }) => {
-  if ((await lanes()).instructionSet < instructionSets[name]) skip(`this CPU has no ${name}`);
-  const random = seededRandom(1);
-  const below = (limit: number) => Math.floor(random() * limit);
-  const bytes = (length: number) => Buffer.from(Array.from({ length }, () => below(256)));
-  for (let round = 0; round < 200; round++) {
-    const length = 64 * below(12);
-    const buffers = Array.from({ length: 1 + below(8) }, () => bytes(length));
-    const suffix = bytes(round % 56);
-    const digests = await sha256InLanes(buffers, suffix, instructionSets[name]);
-    expect(digests.map((digest) => digest.toString('hex'))).toEqual(
-      buffers.map((data) => expected(data, suffix)),
-    );
-  }
-});
+it.for(['avx2', 'avx512', 'sha'] as const)(
+  'hashes in lanes with %s as libcrypto does',
+  async (name, { skip }) => {
+    const { instructionSet, hasShaExtensions } = await lanes();
+    if (name === 'sha' ? !hasShaExtensions : instructionSet < instructionSets[name])
+      skip(`this CPU has no ${name}`);
+    const random = seededRandom(1);
+    const below = (limit: number) => Math.floor(random() * limit);
+    const bytes = (length: number) => Buffer.from(Array.from({ length }, () => below(256)));
+    for (let round = 0; round < 200; round++) {
+      const length = 64 * below(12);
+      const buffers = Array.from({ length: 1 + below(laneCount(instructionSets[name])) }, () =>
+        bytes(length),
+      );
+      const suffix = bytes(round % 56);
+      const digests = await sha256InLanes(buffers, suffix, instructionSets[name]);
+      expect(digests.map((digest) => digest.toString('hex'))).toEqual(
+        buffers.map((data) => expected(data, suffix)),
+      );
+    }
+  },
+);

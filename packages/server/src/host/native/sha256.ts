@@ -41,7 +41,7 @@ async function hashOne(data: Buffer, suffix?: Buffer): Promise<Buffer> {
 
 /** Only the chunks of disks are hashed in lanes, because they have a common length. */
 const laneBytes = 4 * 1024 ** 2;
-/** A pass over all lanes takes about as long as hashing two buffers separately. */
+/** A pass over eight lanes takes about as long as hashing two buffers separately. */
 const minBatchSize = 3;
 
 interface Batch {
@@ -62,7 +62,8 @@ function newBatch(suffix: Buffer | undefined, instructionSet: number): Batch {
     settle = resolve;
   });
   const hashAll = async () => {
-    if (buffers.length >= minBatchSize) return sha256InLanes(buffers, suffix, instructionSet);
+    if (buffers.length >= Math.min(minBatchSize, laneCount(instructionSet)))
+      return sha256InLanes(buffers, suffix, instructionSet);
     const results: Buffer[] = [];
     for (const data of buffers) results.push(await hashOne(data, suffix));
     return results;
@@ -78,9 +79,9 @@ function newBatch(suffix: Buffer | undefined, instructionSet: number): Batch {
   return { suffix, buffers, digests, schedule: (priority) => void compute(start, priority) };
 }
 
-async function usesLanes(): Promise<boolean> {
+async function fastestSet(): Promise<number> {
   const { instructionSet, hasShaExtensions } = await lanes();
-  return instructionSet !== instructionSets.none && !hasShaExtensions;
+  return hasShaExtensions ? instructionSets.sha : instructionSet;
 }
 
 /**
@@ -88,13 +89,13 @@ async function usesLanes(): Promise<boolean> {
  * compute threads have other work, so batching never leaves a core idle.
  */
 export async function sha256OnThread(data: Buffer, suffix?: Buffer): Promise<Buffer> {
-  if (data.length !== laneBytes || !(await usesLanes())) return compute(() => hashOne(data, suffix));
-  const { instructionSet } = await lanes();
+  const instructionSet = data.length === laneBytes ? await fastestSet() : instructionSets.none;
+  if (instructionSet === instructionSets.none) return compute(() => hashOne(data, suffix));
   if (!openBatch || openBatch.suffix !== suffix) openBatch = newBatch(suffix, instructionSet);
   const batch = openBatch;
   const lane = batch.buffers.push(data) - 1;
   if (lane === 0) batch.schedule('idle');
-  if (lane === laneCount - 1) {
+  if (lane === laneCount(instructionSet) - 1) {
     openBatch = undefined;
     batch.schedule('normal');
   }
@@ -104,5 +105,7 @@ export async function sha256OnThread(data: Buffer, suffix?: Buffer): Promise<Buf
 /** Returns how many chunks a pipeline that hashes them needs in flight to keep the compute threads and its I/O busy. */
 export async function chunksInFlight(): Promise<number> {
   const forIo = 4;
-  return computeThreads + forIo + ((await usesLanes()) ? laneCount * Math.ceil(computeThreads / 8) : 0);
+  const instructionSet = await fastestSet();
+  const batchSize = instructionSet === instructionSets.none ? 0 : laneCount(instructionSet);
+  return computeThreads + forIo + batchSize * Math.ceil(computeThreads / 8);
 }
