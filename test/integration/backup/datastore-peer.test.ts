@@ -11,7 +11,7 @@ import { connect, createServer, type Server } from 'node:tls';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { Catalog } from '../../../packages/server/src/backup/container/pxar/catalog.ts';
-import { pxarAsTar } from '../../../packages/server/src/backup/container/pxar/reader.ts';
+import { filesAsTar, readPxar } from '../../../packages/server/src/backup/container/pxar/reader.ts';
 import { writePxar } from '../../../packages/server/src/backup/container/pxar/writer.ts';
 import {
   loadCertificate,
@@ -143,7 +143,8 @@ test.each([
     const backup = await store.open(peerBackupName);
     const index = DynamicIndex.decode(await backup.index('root.pxar.didx'));
     const parts: Buffer[] = [];
-    for await (const part of pxarAsTar(new StoredStream(backup, index))) parts.push(Buffer.from(part));
+    for await (const part of filesAsTar(readPxar(new StoredStream(backup, index))))
+      parts.push(Buffer.from(part));
     backup.close();
     const [tar, out] = [join(root, 'tar'), join(root, 'out')];
     await mkdir(out);

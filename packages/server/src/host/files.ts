@@ -186,3 +186,9 @@ export function recreateFile(path: string, data: string | Uint8Array, mode: numb
     closeSync(file);
   }
 }
+
+/** Continues after a short write, so that a nearly full disk causes an error instead of missing data. */
+export async function writeAllAt(file: FileHandle, offset: number, data: Buffer): Promise<void> {
+  for (let done = 0; done < data.length; )
+    done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
+}

@@ -169,7 +169,7 @@ export async function scanEntries(
   await (pxar ? visitFiles(readPxar(...pxar), signal, visit) : scan(location, visit));
 }
 
-/** Reads the whole backup. See `pxarAsTar` for `findsAllHoles`. */
+/** Reads the whole backup. See `filesAsTar` for `findsAllHoles`. */
 export async function scan(
   { backup, signal }: PathInBackup,
   visit: (member: TarMember) => Promise<void> | void,
@@ -178,7 +178,7 @@ export async function scan(
   const work = (bytes: ByteReader) => visitFiles(readTar(bytes, true), signal, visit);
   try {
     if (typeof backup === 'string') await readArchiveFile(backup, signal, work);
-    else await work(new ByteReader(storedFiles(backup, findsAllHoles)));
+    else await work(new ByteReader(storedFiles(backup, { findsAllHoles })));
   } catch (error) {
     if (signal.aborted || error instanceof RyokanError || !(error instanceof Error)) throw error;
     throw filesUnreadable(error.message, error);

@@ -103,6 +103,8 @@ async function restoreVolumes(
     verify: () => verifyRestore(services, vmid, { source, values: wanted, mountPaths }, task),
   });
   let isComplete = true;
+  // If errors are ignored, tar may skip a file that would be filled later.
+  const deferred = ignoresErrors ? undefined : [];
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await provisionContainer(
     services,
@@ -120,7 +122,7 @@ async function restoreVolumes(
       },
       ...(typeof source === 'string'
         ? { archive: source }
-        : { archive: source.name, content: storedFiles(source) }),
+        : { archive: source.name, content: storedFiles(source, { deferred }), deferred }),
     },
     task,
   );

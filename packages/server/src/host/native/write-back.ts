@@ -2,7 +2,7 @@
  * Starts writeback of dirty pages early with sync_file_range(2), so that the disk does not sit idle until the
  * final sync.
  */
-import type { FileHandle } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { setTimeout } from 'node:timers/promises';
 import { callOnThreadPool, nativeLibrary } from './ffi.ts';
 
@@ -21,26 +21,51 @@ export async function beginWriteBack(file: FileHandle, offset = 0, length = 0): 
   await callOnThreadPool(await syncRange(), file.fd, offset, length, syncFileRangeWrite);
 }
 
+const syncfs = nativeLibrary('libc.so.6', (library) => library.func('int syncfs(int file)'));
+
+/** Like `sync --file-system`, for repeated calls. Starting a program blocks the main thread of a large process for too long. */
+export async function syncFileSystem(folder: string): Promise<void> {
+  const file = await open(folder, 'r');
+  try {
+    if ((await callOnThreadPool(await syncfs(), file.fd)) !== 0) throw new Error(`cannot sync '${folder}'`);
+  } finally {
+    await file.close();
+  }
+}
+
 const writeBackIntervalMs = 50;
 
 /**
  * Keeps starting writeback while `work` has another program write to the file. The caller must still sync it. That sync
  * reports any write error, because sync_file_range consumes errors only if it is told to wait.
  */
-export async function withWriteBack<T>(file: FileHandle, work: () => Promise<T>): Promise<T> {
+export function withWriteBack<T>(file: FileHandle, work: () => Promise<T>): Promise<T> {
+  return withRepeatedFlush(() => beginWriteBack(file).catch(() => {}), writeBackIntervalMs, work);
+}
+
+/**
+ * Calls `flush` with pauses of `pauseMs` while `work` runs, and waits for the last call. If a call fails, the result rejects
+ * even though `work` has succeeded, because the kernel reports a write error only once.
+ */
+export async function withRepeatedFlush<T>(
+  flush: () => Promise<void>,
+  pauseMs: number,
+  work: () => Promise<T>,
+): Promise<T> {
   const done = new AbortController();
   const repeat = async () => {
-    for (;;) {
-      await setTimeout(writeBackIntervalMs, undefined, { signal: done.signal });
-      await beginWriteBack(file);
-    }
+    while (await setTimeout(pauseMs, true, { signal: done.signal }).catch(() => false)) await flush();
   };
-  const stopped = repeat().catch(() => {});
+  const flushed = repeat();
+  const stopped = flushed.catch(() => {});
+  let result: T;
   try {
-    return await work();
+    result = await work();
   } finally {
     done.abort();
-    // The caller may close the descriptor next.
+    // The caller may close or unmount the target next.
     await stopped;
   }
+  await flushed;
+  return result;
 }

@@ -1,4 +1,6 @@
 /** Provides random read access to a stream in a datastore. */
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { mapConcurrent } from '../../util/map-concurrent.ts';
 import type { StoredBackup } from './datastore.ts';
 import type { DynamicIndex } from './index-file.ts';
 
@@ -12,6 +14,9 @@ const holeSizes: ReadonlySet<number> = new Set([4 * mib, 16 * mib]);
 /** Limits for the chunks of one stream that are transferred at once, to hide the latency of the storage. */
 export const maxChunksInFlight = 16;
 export const maxBytesInFlight = 24 * mib;
+
+/** Limit for the chunks that `visitData` holds, if all are as large as the largest. */
+const maxVisitedBytes = 64 * mib;
 
 interface Part {
   readonly digest: string;
@@ -73,6 +78,33 @@ export class StoredStream {
       yield data.subarray(position - part.start, Math.min(end, part.end) - part.start);
       position = part.end;
     }
+  }
+
+  /**
+   * Passes the data in a range to `visit`, several chunks at a time and in any order. `position` is relative to `offset`.
+   * Chunks of zeros are skipped. `data` is valid only until `visit` resolves. Settles only after all calls have.
+   */
+  async visitData(
+    offset: number,
+    length: number,
+    visit: (position: number, data: Buffer) => Promise<void>,
+  ): Promise<void> {
+    const end = offset + length;
+    if (end > this.size) throw new Error('the archive ends too early');
+    const parts = this.parts
+      .slice(this.find(offset), this.find(end - 1) + 1)
+      .filter((part) => !this.isZero(part));
+    const largest = parts.reduce((bytes, part) => Math.max(bytes, part.end - part.start), 1);
+    const concurrency = Math.max(2, Math.min(maxChunksInFlight, Math.floor(maxVisitedBytes / largest)));
+    await mapConcurrent(parts.length, concurrency, (number) =>
+      withPooledBuffer(async (memory) => {
+        const part = parts[number] as Part;
+        const data = await this.backup.chunk(part.digest, memory);
+        if (data.length < part.end - part.start) throw new Error('the archive is damaged');
+        const from = Math.max(offset, part.start);
+        await visit(from - offset, data.subarray(from - part.start, Math.min(end, part.end) - part.start));
+      }),
+    );
   }
 
   /** Yields each chunk that overlaps the given range, with the offset and length of the overlap. */

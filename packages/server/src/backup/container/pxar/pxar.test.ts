@@ -22,7 +22,7 @@ import { xattrKeywordOf } from '../../../util/tar-stream/xattr-name.ts';
 import { AclReader } from './acl.ts';
 import { Catalog } from './catalog.ts';
 import { asTree, nameHash, numbers, record, unset } from './format.ts';
-import { pxarAsTar, readPxar } from './reader.ts';
+import { filesAsTar, readPxar } from './reader.ts';
 import { writePxar } from './writer.ts';
 
 let folder: string;
@@ -120,12 +120,12 @@ test('reads a split archive whose file contents are in a second stream', async (
   const backup = await new FolderDatastore(folder).open(store.name);
   const [meta, data] = [new StoredStream(backup, names), new StoredStream(backup, contents)];
   const parts: Buffer[] = [];
-  for await (const part of pxarAsTar(meta, data)) parts.push(part);
+  for await (const part of filesAsTar(readPxar(meta, data))) parts.push(part);
   await writeFile(join(folder, 'a.tar'), Buffer.concat(parts));
   expect((await run('tar', ['-tf', join(folder, 'a.tar')])).stdout).toBe('./\n./a\n');
   expect((await run('tar', ['-xOf', join(folder, 'a.tar'), './a'])).stdout).toBe('hello');
   const damaged = new StoredStream(backup, contents);
-  await expect(pxarAsTar(damaged).next()).rejects.toThrow(/damaged|ends/);
+  await expect(filesAsTar(readPxar(damaged)).next()).rejects.toThrow(/damaged|ends/);
 });
 
 test('reads a directory whose lookup table is larger than any other record may be', async () => {
@@ -195,7 +195,7 @@ test('preserves contents and metadata in a round trip from GNU tar to pxar and b
   const backup = await new FolderDatastore(join(folder, 'store')).open(store.name);
   const again = join(folder, 'again.tar');
   const parts: Buffer[] = [];
-  for await (const part of pxarAsTar(new StoredStream(backup, output.index))) parts.push(part);
+  for await (const part of filesAsTar(readPxar(new StoredStream(backup, output.index)))) parts.push(part);
   await writeFile(again, Buffer.concat(parts));
   expect(parts.reduce((sum, part) => sum + part.length, 0)).toBeLessThan(2 * 1024 ** 2);
   const out = join(folder, 'out');
@@ -229,7 +229,9 @@ test('joins small files into one piece of tar, and yields it before reporting la
   const truncated = Buffer.concat(output.parts).subarray(0, -1);
   const index = new DynamicIndex();
   index.add(Buffer.alloc(32), truncated.length);
-  const pieces = pxarAsTar(new StoredStream({ chunk: async () => truncated, zeros: () => [] }, index));
+  const pieces = filesAsTar(
+    readPxar(new StoredStream({ chunk: async () => truncated, zeros: () => [] }, index)),
+  );
   expect((await pieces.next()).value).toEqual((await buffer(tar())).subarray(0, -tarEnd.length));
   await expect(pieces.next()).rejects.toThrow(/damaged/);
 });

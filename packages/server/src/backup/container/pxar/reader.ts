@@ -31,18 +31,9 @@ export interface FoundFile {
 const batchBytes = 1024 ** 2;
 
 /**
- * Converts a pxar archive to a tar stream. `contents` is the payload stream of a split archive. Without `findsAllHoles`,
- * only holes that span whole chunks are kept, which needs no additional reads.
+ * Converts the files of a pxar archive to a tar stream. Without `findsAllHoles`, only holes that span whole chunks are kept,
+ * which needs no additional reads. A file without a payload becomes one hole.
  */
-export function pxarAsTar(
-  archive: StoredStream,
-  contents?: StoredStream,
-  findsAllHoles = true,
-): AsyncGenerator<Buffer> {
-  return filesAsTar(readPxar(archive, contents), findsAllHoles);
-}
-
-/** Like `pxarAsTar`, for a selection of the files in an archive. */
 export async function* filesAsTar(
   files: AsyncIterable<FoundFile>,
   findsAllHoles = true,
@@ -93,6 +84,7 @@ function dataRanges({ stream, offset, length: size }: Payload): DataRange[] {
   });
 }
 
+/** `contents` is the payload stream of a split archive. */
 export async function* readPxar(archive: StoredStream, contents?: StoredStream): AsyncGenerator<FoundFile> {
   const folders: string[] = [];
   let file: FileBuilder | undefined = new FileBuilder('');

@@ -25,7 +25,7 @@ import { detectSystem } from '../setup/detect.ts';
 import { needsDefaultNesting } from '../setup/nesting.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { programOptions } from '../template/oci-program.ts';
-import { unpackTemplate } from '../template/unpack.ts';
+import { type UnpackOptions, unpackTemplate } from '../template/unpack.ts';
 import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
 import { containerVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
@@ -40,6 +40,7 @@ export interface CreateOptions {
   /** Tar stream of the files, for a backup that is not stored as an archive file. */
   readonly content?: AsyncIterable<Buffer> | undefined;
   /** See `UnpackOptions`. */
+  readonly deferred?: UnpackOptions['deferred'];
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   readonly ignoresErrors?: boolean | undefined;
   readonly onIgnoredError?: ((line: AnyText) => void) | undefined;
@@ -152,13 +153,13 @@ async function populateVolumes(
   context: ChangeContext,
 ): Promise<void> {
   const { services, vmid, ids } = owner;
-  const { archive, content, pace, ignoresErrors, onIgnoredError, restores = false } = options;
+  const { archive, content, deferred, pace, ignoresErrors, onIgnoredError, restores = false } = options;
   const all = containerVolumes(values, options.mountPaths);
   const volumes = await withoutFilledVolumes(owner, all, dataKeys, context);
-  await withVolumes(owner, volumes, context, async (root) => {
+  const populate = async (root: string) => {
     const { program, image } = await unpackTemplate({
       archive,
-      ...(content ? { content } : {}),
+      ...(content ? { content, deferred } : {}),
       pace,
       ignoresErrors,
       onIgnoredError,
@@ -195,7 +196,8 @@ async function populateVolumes(
       log: (line) => context.log(line),
       onNoLogin: () => context.log(noLogin(vmid)),
     });
-  });
+  };
+  await withVolumes(owner, volumes, context, populate, { flushesEarly: restores });
 }
 
 /** Returns the storages of the container's volumes. */

@@ -30,10 +30,12 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { type IdRange, type Owner, rootOwner } from '../../../host/process/user-namespace.ts';
+import { encodeName } from '../../../util/file-name.ts';
 
 /**
  * Linux's O_PATH flag, which Node.js does not export. It references a file without opening it, so pipes and
@@ -133,6 +135,17 @@ export class ContainerTree {
         closeSync(pathFd);
       }
     });
+  }
+
+  /** Opens an existing file without truncating it. Returns undefined unless the last component is a regular file. */
+  async openForWriting(path: string): Promise<FileHandle | undefined> {
+    const pathFd = this.at(path, { follow: false }, ({ folder, name }) => openIn(folder, name));
+    if (pathFd === undefined) return undefined;
+    try {
+      return fstatSync(pathFd).isFile() ? await open(`/proc/self/fd/${pathFd}`, O_WRONLY) : undefined;
+    } finally {
+      closeSync(pathFd);
+    }
   }
 
   /** Returns the names in a directory, or an empty list if it does not exist. */
@@ -334,7 +347,7 @@ class Walk {
 
 const parts = (path: string): string[] => path.split('/').filter((part) => part !== '' && part !== '.');
 
-const inFolder = (folder: number, name: string): string => `/proc/self/fd/${folder}/${name}`;
+const inFolder = (folder: number, name: string): Buffer => encodeName(`/proc/self/fd/${folder}/${name}`);
 
 /**
  * Returns an O_PATH descriptor for a name without following symlinks, or undefined if the name does not

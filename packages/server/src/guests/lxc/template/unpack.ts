@@ -19,6 +19,7 @@ import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/o
 import { stagingPath } from '../../../storage/uploads/staging.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { LostAttributes } from './attributes.ts';
+import { type DeferredFile, fillDeferredFiles } from './deferred-files.ts';
 import { type ContainerProgram, containerProgram } from './oci-program.ts';
 import { runInRoot } from './root-sandbox.ts';
 import {
@@ -36,6 +37,8 @@ export interface UnpackOptions {
   readonly archive: string;
   /** Uncompressed tar stream to read instead of a file. `archive` then only supplies the name. */
   readonly content?: AsyncIterable<Buffer>;
+  /** Files that have no data in `content`. The list may grow until `content` ends. */
+  readonly deferred?: readonly DeferredFile[] | undefined;
   /** Rate limiter. Resolves when the given number of additional bytes may be read. */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined;
   /** Log extraction errors and skip the affected files instead of failing. */
@@ -124,6 +127,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
     );
   if (options.content) {
     await unpackStream(options.content);
+    await fillDeferredFiles(name, options.deferred ?? [], options);
     return {};
   }
   const file = await open(archive, 'r').catch((cause: unknown) => {

@@ -6,7 +6,8 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import { readMounts } from '../../../host/mount-table.ts';
+import { type Mount, readMounts } from '../../../host/mount-table.ts';
+import { syncFileSystem, withRepeatedFlush } from '../../../host/native/write-back.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
@@ -60,25 +61,46 @@ export async function withMounted<T>(
   return withVolumes(owner, containerVolumes(values), context, work);
 }
 
-/** Like `withMounted`, but for the given volumes. */
+/** Long enough that a small container needs no flush but the last. */
+const earlyFlushPauseMs = 200;
+
+/**
+ * Like `withMounted`, but for the given volumes. With `flushesEarly`, the disk writes while `work` still produces data, which
+ * leaves little for the last flush.
+ */
 export async function withVolumes<T>(
   owner: VolumeOwner,
   volumes: readonly ContainerVolume[],
   context: Pick<ChangeContext, 'undo'>,
   work: (root: string) => Promise<T>,
+  { flushesEarly = false } = {},
 ): Promise<T> {
+  const fail = (cause: unknown): never => {
+    throw new RyokanError(
+      'failed',
+      msg`[lxc.flushFailed] the files of CT ${owner.vmid} could not be written. Check that its storage works and has free space (${textOf(cause)})`,
+      { cause },
+    );
+  };
   return whileMounted(owner, volumes, context, async (root) => {
-    const result = await work(root);
+    const points = flushesEarly ? await ownFileSystems(root) : [];
+    const flush = async () => {
+      for (const point of points) await syncFileSystem(point).catch(fail);
+    };
+    const result = await (points.length > 0
+      ? withRepeatedFlush(flush, earlyFlushPauseMs, () => work(root))
+      : work(root));
     // An image on a full storage accepts all writes, and loses them when the kernel writes them back.
-    await flushVolumes(root).catch((cause: unknown) => {
-      throw new RyokanError(
-        'failed',
-        msg`[lxc.flushFailed] the files of CT ${owner.vmid} could not be written. Check that its storage works and has free space (${textOf(cause)})`,
-        { cause },
-      );
-    });
+    await flushVolumes(root).catch(fail);
     return result;
   });
+}
+
+/** Omits subvolumes, because flushing one also flushes the data of the other guests on its storage. */
+async function ownFileSystems(root: string): Promise<string[]> {
+  return (await mountsBelow(root))
+    .filter((mount) => mount.root === '/' && ['ext4', 'xfs'].includes(mount.type))
+    .map(({ point }) => point);
 }
 
 async function whileMounted<T>(
@@ -159,11 +181,12 @@ async function mountTarget(tree: ContainerTree, path: string): Promise<string> {
   return tree.folderOnNode(path);
 }
 
+const mountsBelow = async (root: string): Promise<Mount[]> =>
+  (await readMounts()).filter(({ point }) => point === root || point.startsWith(`${root}/`));
+
 /** Returns the mount points at or below `root`, in mount order. */
 export async function mountedVolumes(root: string): Promise<string[]> {
-  return (await readMounts())
-    .map(({ point }) => point)
-    .filter((path) => path === root || path.startsWith(`${root}/`));
+  return (await mountsBelow(root)).map(({ point }) => point);
 }
 
 /**

@@ -1,7 +1,7 @@
 /** Reads and writes the file or block device of a new volume. */
 import { constants } from 'node:fs';
 import { type FileHandle, open, statfs } from 'node:fs/promises';
-import { errorCode } from '../../../host/files.ts';
+import { errorCode, writeAllAt } from '../../../host/files.ts';
 import { addressOf, callOnThreadPool, nativeLibrary } from '../../../host/native/ffi.ts';
 import { beginWriteBack } from '../../../host/native/write-back.ts';
 
@@ -67,14 +67,14 @@ export class VolumeFile {
     const handle = await this.handleFor(offset, data);
     if (handle === this.direct && this.bypassesCache) {
       try {
-        return await this.track(writeAll(handle, offset, data));
+        return await this.track(writeAllAt(handle, offset, data));
       } catch (error) {
         // The device needs a larger alignment.
         if (errorCode(error) !== 'EINVAL') throw error;
       }
     }
     await this.useCache();
-    await writeAll(this.file, offset, data);
+    await writeAllAt(this.file, offset, data);
     // Start writeback now. Otherwise all the I/O would be left for the final sync.
     await beginWriteBack(this.file, offset, data.length);
   }
@@ -130,9 +130,4 @@ export class VolumeFile {
     this.bypassesCache = false;
     await Promise.allSettled(this.uncached);
   }
-}
-
-async function writeAll(file: FileHandle, offset: number, data: Buffer): Promise<void> {
-  for (let done = 0; done < data.length; )
-    done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
 }

@@ -1,0 +1,37 @@
+/** Keeps the data of large files out of the tar stream of a restore. See guests/lxc/template/deferred-files.ts. */
+import type { DeferredFile } from '../../../guests/lxc/template/deferred-files.ts';
+import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
+import { configFolder } from '../archived-config.ts';
+import { dataBlocks, maxHeldBytes, type Payload } from './holes.ts';
+import type { FoundFile } from './reader.ts';
+
+/** Yields the large files without their data, and adds them to `deferred`. */
+export async function* deferLargeFiles(
+  files: AsyncIterable<FoundFile>,
+  deferred: DeferredFile[],
+): AsyncGenerator<FoundFile> {
+  for await (const file of files) {
+    const { entry, payload } = file;
+    if (payload && payload.length > maxHeldBytes && canDefer(entry)) {
+      deferred.push({ entry, read: (write) => readData(payload, write) });
+      yield { entry };
+    } else yield file;
+  }
+}
+
+/** tar skips files in these directories. A write removes a file's capabilities, and can clear its setuid and setgid bits. */
+const canDefer = ({ path, type, mode, xattrs }: FileEntry): boolean =>
+  type === 'file' &&
+  !['dev', configFolder].some((folder) => path.startsWith(`${folder}/`)) &&
+  !xattrs.has('security.capability') &&
+  (mode & 0o6000) === 0;
+
+function readData(
+  { stream, offset, length }: Payload,
+  write: Parameters<DeferredFile['read']>[0],
+): Promise<void> {
+  return stream.visitData(offset, length, async (position, piece) => {
+    for (const [from, to] of dataBlocks(position, piece))
+      await write(position + from, piece.subarray(from, to));
+  });
+}
