@@ -8,6 +8,7 @@ import { backup } from './backup/backup.ts';
 import { differentialRestore } from './backup/differential.ts';
 import { manyFiles } from './backup/many-files.ts';
 import { backupRestart } from './backup/restart.ts';
+import { vmRestore } from './backup/restore.ts';
 import { s3 } from './backup/s3.ts';
 import { s3Prune, s3PruneSideBySide } from './backup/s3-prune.ts';
 import { backupScale } from './backup/scale.ts';
@@ -61,6 +62,7 @@ const benches: Readonly<Record<string, Bench>> = {
   import: guestImport,
   'import-downtime': importDowntime,
   backup,
+  restore: vmRestore,
   'backup-restart': backupRestart,
   'differential-restore': differentialRestore,
   standby,

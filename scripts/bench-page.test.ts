@@ -10,6 +10,7 @@ import { resumed } from '../bench/run/publish.ts';
 import { failure, type Run } from '../bench/run/run.ts';
 import { selection } from '../bench/run/selection.ts';
 import { brokenLinks, translationGaps } from './check/manual.ts';
+import { sourceFiles } from './check/structure.ts';
 import { inProject } from './checkout.ts';
 import { parsePage, readDeveloperPages, readGuideAndReadme } from './manual/pages.ts';
 
@@ -102,6 +103,17 @@ describe('the page', () => {
 
   it('has a selected benchmark for each row, and a row for each selected benchmark', () => {
     expect(new Set(rows.map(({ bench }) => bench))).toEqual(new Set(Object.keys(selection)));
+  });
+
+  it('has only rows that a benchmark fills, and only benchmarks that can be run by name', () => {
+    const sources = sourceFiles('bench').filter(({ path }) => !/^bench\/(page|run)\//.test(path));
+    const isFilled = (id: string) =>
+      sources.some(({ text }) => new RegExp(`(id: |row\\()'${id}'`).test(text));
+    expect(rows.filter(({ id }) => !isFilled(id))).toEqual([]);
+    const main = sources.find(({ path }) => path === 'bench/main.ts')?.text ?? '';
+    expect(
+      Object.keys(selection).filter((name) => !new RegExp(`^  '?${name}'?[:,]`, 'm').test(main)),
+    ).toEqual([]);
   });
 });
 

@@ -3,7 +3,6 @@
  * storage. Compares the results with zstd, restic and borg, which read the image file. The guest writes
  * continuously to a second disk, to measure how a slow backup affects its write latency. RYOKAN_BENCH_MIB sets the
  * amount of data (up to 2048), RYOKAN_BENCH_FORMAT the image format, and RYOKAN_BENCH_ROUNDS the repetitions.
- * The last part is restore.ts, which has a larger disk. RYOKAN_BENCH_PART=restore runs only that.
  */
 import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -40,18 +39,12 @@ import {
 } from '../lib/figure.ts';
 import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
-import { vmRestore } from './restore.ts';
 
 const vmid = 100;
 const rounds = roundCount();
 const zstdThreads = 2;
 
-export async function backup(context: BenchContext): Promise<Measured[]> {
-  const first = process.env.RYOKAN_BENCH_PART === 'restore' ? [] : await runningVm(context);
-  return [...first, ...(await vmRestore(context))];
-}
-
-function runningVm(context: BenchContext): Promise<Measured[]> {
+export function backup(context: BenchContext): Promise<Measured[]> {
   return withDataBench(context, async (shared) => {
     const { node, admin, note } = shared;
     note('filling the disk');

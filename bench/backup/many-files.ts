@@ -34,7 +34,7 @@ const filesPerFolder = 100;
 export async function manyFiles(context: BenchContext): Promise<Measured[]> {
   const figures: Measured[] = [];
   let previous: { count: number; measured: Measured[] } | undefined;
-  for (const count of numbersFromEnv('RYOKAN_BENCH_FILES', [100_000, 1_000_000])) {
+  for (const count of numbersFromEnv('RYOKAN_BENCH_FILES', [50_000])) {
     const measured = await withDataBench(context, (bench) => measure(bench, count, previous === undefined));
     figures.push(...measured.map((figure) => ({ ...figure, name: `${count} files: ${figure.name}` })));
     if (previous) figures.push(...growth(previous.measured, measured, count / previous.count));
