@@ -47,7 +47,9 @@ beforeAll(async () => {
   ca = await readFile(tls.cert, 'utf8');
   registry = await startDockerRegistry({ login, tls });
   const multiPlatform = (layout: Layout) => {
-    const amd64 = layout.image({ layers, compression: zstd });
+    // Debian 13's skopeo would add this annotation, which changes the digest of the index.
+    const annotations = { 'io.github.containers.compression.zstd': 'true' };
+    const amd64 = { ...layout.image({ layers, compression: zstd }), annotations };
     amd64Digest = amd64.digest;
     return layout.index([layout.attestation(), layout.image({ layers, architecture: 's390x' }), amd64]);
   };
