@@ -75,7 +75,7 @@ test('installs from the signed repository on a minimal system, without build too
 
 test('takes over the service of a checkout of cf882228 with a running VM', async () => {
   const mounts = { '/packages': packages };
-  await withDebian13({ root: 'node', systemd: true, mounts }, async (system) => {
+  await withDebian13({ root: 'old-node', systemd: true, mounts }, async (system) => {
     await system.copyIn(await oldRelease(testCacheDir(), releaseCommits.format2), '/opt/old');
     await system.copyIn((await buildTinyGuest(testCacheDir())).iso, '/root/tiny.iso');
     await system.shell(`

@@ -24,18 +24,17 @@ test('apt upgrade installs this build over release ce00d67d and keeps a VM runni
   const packages = await buildPackages();
   onTestFinished(() => rm(packages, { recursive: true }));
   const system = await Debian13.start({
-    root: 'node',
+    root: 'old-node',
     systemd: true,
     mounts: { '/old': old, '/packages': packages },
   });
   onTestFinished(() => system.stop());
 
-  // The old release depends on packages that this build does not need, and that the system therefore lacks.
-  const install = 'apt-get install -y --no-install-recommends /old/*.deb';
-  await system.shell(`apt-get update; ${install} --download-only`, { hostNetwork: true });
-  await system.shell(`${install}; qm create 100 --memory 32 --scsi0 local:0.01; qm start 100`);
-  // Debian's repositories are unreachable from the system's own network.
+  // Debian's repositories are unreachable from this system.
   await system.shell('rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*');
+  await system.shell(
+    'apt-get install -y /old/*.deb; qm create 100 --memory 32 --scsi0 local:0.01; qm start 100',
+  );
   expect(await system.shell('ryokan --version')).toBe('ryokan 0.1.0');
   const { pid } = await guestStatus(system, 'qemu/100');
 
