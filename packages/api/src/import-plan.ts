@@ -3,7 +3,7 @@
  */
 import type { ResultOf } from './method.ts';
 import type { importMetadata } from './methods/storage/storage-import.ts';
-import { uefiBootsFrom } from './uefi-boot.ts';
+import { uefiBootsFrom } from './start-obstacles.ts';
 
 export type ImportMetadata = ResultOf<typeof importMetadata>;
 

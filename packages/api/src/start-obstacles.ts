@@ -4,6 +4,9 @@
  */
 import { msg, type Text } from './text.ts';
 
+/** Debian builds OVMF without drivers for the LSI, MegaRAID and PVSCSI controllers. */
+export const uefiBootsFrom = (scsihw = 'lsi'): boolean => scsihw.startsWith('virtio');
+
 /** Resources of the guest's node. Checks that need a missing value are skipped. */
 export interface NodeCapacity {
   readonly cpus?: number | undefined;

@@ -1,8 +1,8 @@
 /** Maps the controllers, disks and CD drives of an OVF descriptor to VM bus slots. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDiskImageName, isPlainFileName } from '@ryokan/api/schema/volume-id.ts';
+import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { uefiBootsFrom } from '@ryokan/api/uefi-boot.ts';
 import { isRawDiskName } from '../storage/images/untrusted-image.ts';
 import type { BootNeeds } from './boot-sectors.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';

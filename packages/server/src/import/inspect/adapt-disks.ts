@@ -1,7 +1,7 @@
 /** Attaches the disks to a controller for which both the system and the firmware have a driver. */
 
+import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { uefiBootsFrom } from '@ryokan/api/uefi-boot.ts';
 import { formatDrive, isCdrom, isCloudInit, salvageDrive } from '../../guests/qemu/drive-value.ts';
 import { slotCounts } from '../drives.ts';
 import { type Controller, controllers, type SystemFacts } from './facts.ts';

@@ -1,5 +1,5 @@
 /** Finds the drives in a VMX file, and attaches them to controllers from which the guest can boot. */
-import { uefiBootsFrom } from '@ryokan/api/uefi-boot.ts';
+import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import type { Dictionary } from '../../storage/vmware/dictionary.ts';
 import { slotCounts } from '../drives.ts';
 

@@ -1,7 +1,7 @@
 /** Explains why a UEFI VM will not find its boot disk. */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
+import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { uefiBootsFrom } from '@ryokan/api/uefi-boot.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { bootIndexes } from '../command-line/boot-order.ts';
 
