@@ -28,7 +28,7 @@ function write(name: string, text: string): void {
 
 const standIn = (name: string, script: string) => write(`bin/${name}`, `#!/bin/sh\n${script}\n`);
 
-const launch = (...args: string[]) =>
+const ryokan = (...args: string[]) =>
   run(join(root, 'ryokan'), args, { env: { PATH: searchPath() }, okCodes: [0, 1] });
 
 beforeEach(() => {
@@ -54,18 +54,18 @@ afterEach(() => {
 });
 
 test('a failed npm ci leaves the installed version usable', async () => {
-  const { code, stderr } = await launch('up');
+  const { code, stderr } = await ryokan('up');
   expect(code).toBe(1);
   expect(stderr).toContain('npm error network');
   expect(read('node_modules/module')).toBe('running version');
   for (const command of ['serve', 'shutdown-guests', 'down'])
-    expect((await launch(command)).stdout).toBe(`built program: ${command}\n`);
+    expect((await ryokan(command)).stdout).toBe(`built program: ${command}\n`);
 });
 
 test.each(['up', 'install-service'])('%s changes nothing on a Proxmox VE host', async (command) => {
   standIn('dpkg-query', 'case $* in *pve-manager) printf installed ;; esac');
   standIn('node', 'echo v18.19.0');
-  expect((await launch(command)).stderr).toContain('this machine runs Proxmox VE');
+  expect((await ryokan(command)).stderr).toContain('this machine runs Proxmox VE');
   expect(existsSync(join(root, 'apt-calls'))).toBe(false);
 });
 
@@ -73,7 +73,7 @@ test.each(['18.19.0', '20.18.3', '22.11.0'])(
   'replaces Node.js %s without letting apt remove a package',
   async (version) => {
     standIn('node', `echo v${version}`);
-    expect((await launch('up')).stderr).toContain('Node.js 20.19, or 22.12 or newer, is needed');
+    expect((await ryokan('up')).stderr).toContain('Node.js 20.19, or 22.12 or newer, is needed');
     expect(read('apt-calls')).toMatch(/ install .*--no-remove .*nodejs npm\n$/);
   },
 );
@@ -87,7 +87,7 @@ test("installs a node's packages without letting apt remove one", async () => {
 
 describe('up in a checkout that has been prepared', () => {
   const source = 'packages/api/src/a.ts';
-  const prepares = async () => (await launch('up')).stdout.includes('--prepare');
+  const prepares = async () => (await ryokan('up')).stdout.includes('--prepare');
 
   beforeEach(async () => {
     write(source, 'one');
@@ -102,7 +102,7 @@ describe('up in a checkout that has been prepared', () => {
   });
 
   test('starts the node without preparing again', async () => {
-    expect((await launch('up', '--detach')).stdout).toBe('built program: up --detach\n');
+    expect((await ryokan('up', '--detach')).stdout).toBe('built program: up --detach\n');
   });
 
   test.each<[string, () => void]>([
