@@ -109,6 +109,16 @@ test('reads each chunk of a large file once', async () => {
   expect(new Set(reads).size).toBe(reads.length);
 });
 
+test('does not retain the attributes of a large file, which would keep their chunk in memory', async () => {
+  const deferred: DeferredFile[] = [];
+  for await (const _piece of storedFiles(backup, { deferred }));
+  expect(deferred.at(-1)?.entry).toEqual({
+    path: 'var/table',
+    size: 70_000_005,
+    time: { seconds: 1_700_000_000, nanoseconds: 123_456_789 },
+  });
+});
+
 test('applies the bandwidth limit to the data of large files', async () => {
   const lengths: number[] = [];
   await restore(newRoot(), { pace: async (length) => void lengths.push(length) });

@@ -13,7 +13,9 @@ export async function* deferLargeFiles(
   for await (const file of files) {
     const { entry, payload } = file;
     if (payload && payload.length > maxHeldBytes && canDefer(entry)) {
-      deferred.push({ entry, read: (write) => readData(payload, write) });
+      // The extended attributes point into a chunk, so the whole entry would keep megabytes in memory for each file.
+      const { path, size, time } = entry;
+      deferred.push({ entry: { path, size, time }, read: (write) => readData(payload, write) });
       yield { entry };
     } else yield file;
   }
