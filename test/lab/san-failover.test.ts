@@ -104,7 +104,9 @@ test('enables reservations after the array test, while the VM keeps writing', as
 });
 
 test('starts the VM of a cut-off node elsewhere, and rejects its queued write when it returns', async () => {
-  await cluster.waitForProtection(owner.name, [vm.vmid]);
+  // The node announces its shorter deadline a few seconds after the VM's method has changed.
+  const forecast = async () => (await cluster.waitForProtection(owner.name, [vm.vmid]))[0]?.seconds;
+  await expect.poll(forecast, { timeout: 60_000, interval: 2000 }).toBeLessThanOrEqual(25);
   const boots = owner.boots;
   const failed = await failOver(async () => {});
   expect(await registeredNodes()).toBe(`${owner.name} ${owner.name}`);
