@@ -1,6 +1,6 @@
 /**
  * Measures the waits that docs/guide/failover.md states, with the shipped defaults and without "recover now". The file
- * takes 20 minutes, nearly all of it waiting.
+ * takes 15 minutes, nearly all of it waiting.
  */
 import { LabCluster, type LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { Machine } from '@ryokan/admin/lab/lab-machine.ts';
