@@ -92,10 +92,10 @@ test('a volume with a damaged record stays set aside until the record is dropped
   expect(store.list('')).toEqual([]);
 });
 
-test('removing a guest removes all of its documents, also damaged ones, but not its disk key', async () => {
+test('removing a guest removes all of its documents, also damaged ones, except its disk key and due fences', async () => {
   const store = await storeWith({ ...sampleDocuments('pve1'), 'backup-state/100.json': '{' });
   await removeGuest(store, 'qemu', 'pve1', 100, 'test');
-  expect(documentsWhere(store, ({ scope }) => scope === 'guest')).toEqual([]);
+  expect(documentsWhere(store, ({ scope }) => scope === 'guest')).toMatchObject([{ path: 'due-fences/100' }]);
   expect(store.get('priv/disk-keys/100.key')).toBeDefined();
 });
 

@@ -20,7 +20,7 @@ test("chooses the node's own template among those with the same name", async () 
 
 test("lists the node's own templates if several of them have the name", async () => {
   await expect(offerAmong('pve1', 'pve2', 'pve1')).rejects.toMatchObject({
-    errors: { image: expect.stringContaining('VMIDs 900, 902.') },
+    errors: { image: expect.stringContaining('VMIDs 900, 902') },
   });
 });
 
