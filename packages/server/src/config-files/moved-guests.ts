@@ -1,4 +1,4 @@
-/** Makes a storage fence due when a guest's config is moved in /etc/pve from a node that may have failed. */
+/** Records a due storage fence when a guest's config is moved in /etc/pve from a node that may have failed. */
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { claimPath, guestPath, parseGuestPath } from '../guests/core/guest-store.ts';
