@@ -1,6 +1,6 @@
 /** Applies the pending host network config on trial, and coordinates the trial with HA and the firewall. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { type AnyText, msg, Text } from '@ryokan/api/text.ts';
+import { type AnyText, joinSentences, msg, Text } from '@ryokan/api/text.ts';
 import { withHaDisarmed } from '../ha/pause.ts';
 import { applyFirewall } from '../network/firewall/guard.ts';
 import { hostNetwork, problemsOf } from '../network/host/overview.ts';
@@ -31,7 +31,7 @@ export async function assertNetworkApplicable(
   if (errors.length > 0)
     throw new RyokanError(
       'state',
-      msg`[network.notApplicable] the pending network configuration has errors: ${errors.map(({ text }) => text.text).join(' ')}`,
+      msg`[network.notApplicable] the pending network configuration has errors: ${joinSentences(errors.map(({ text }) => text))}`,
     );
 }
 

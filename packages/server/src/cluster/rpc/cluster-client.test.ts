@@ -24,6 +24,12 @@ test("keeps the code and the translation of another node's error", async () => {
   expect(inJapanese(error)).toBe('pve2: 満杯');
 });
 
+test('separates the parameter errors of another node', async () => {
+  await expect(refusing(new ParameterError({ name: 'too long', size: 'too small' }))()).rejects.toThrow(
+    'Parameter verification failed. name: too long; size: too small',
+  );
+});
+
 test("does not report a rejected node token as the end of the user's session", async () => {
   await expect(refusing(new RyokanError('unauthenticated', full))()).rejects.toMatchObject({
     code: 'failed',

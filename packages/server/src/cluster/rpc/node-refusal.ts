@@ -11,7 +11,8 @@ export function dataOf({ status, reason, body }: Omit<NodeResponse, 'headers'>, 
   if (status === 200) return (JSON.parse(body.toString('utf8')) as { data: unknown }).data;
   const cause = apiError(status, reason, body.toString('utf8'));
   const parameters = Object.entries(cause.texts).map((entry) => joinTexts(entry, ': '));
-  const text = joinTexts([textOf(cause), ...parameters], ' ');
+  const text =
+    parameters.length === 0 ? textOf(cause) : joinTexts([textOf(cause), joinTexts(parameters, '; ')], ' ');
   throw new NodeRefusal(
     // The node rejected this node's token. Passing that code on would log the user out of a valid session.
     cause.code === 'unauthenticated' ? 'failed' : cause.code,

@@ -162,7 +162,7 @@ function reasonOf(body: Buffer): string | undefined {
       readonly errors?: Readonly<Record<string, string>>;
     };
     const details = Object.entries(errors ?? {}).map(([key, text]) => `${key}: ${text}`);
-    return [message?.trim(), ...details].filter(Boolean).join(' ') || undefined;
+    return [message?.trim(), details.join('; ')].filter(Boolean).join(' ') || undefined;
   } catch {
     return undefined;
   }

@@ -40,7 +40,7 @@ export async function checkInterfacesSyntax(path: string, text: string): Promise
   const complaint =
     errors.length === 0
       ? undefined
-      : msg`[network.syntax] ifupdown2 does not accept the configuration: ${errors.slice(0, 3).join(' ')}`;
+      : msg`[network.syntax] ifupdown2 does not accept the configuration: ${errors.slice(0, 3).join('; ')}`;
   last = { text: allText, complaint };
   return complaint;
 }

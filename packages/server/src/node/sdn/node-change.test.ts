@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
+import { Text } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import * as files from '../../host/files.ts';
@@ -9,6 +10,7 @@ import { dataPaths } from '../../host/paths.ts';
 import * as exec from '../../host/process/exec.ts';
 import { systemFile, writeSystemFile } from '../../host/system-files.ts';
 import * as bridge from '../../network/bridge.ts';
+import * as manager from '../../network/host/manager.ts';
 import { hostProblems, readHost } from '../../network/sdn/config/cluster-rules.ts';
 import { emptySdnConfig, type SdnConfig, type Vnet, type Zone } from '../../network/sdn/model.ts';
 import * as activation from '../../network/sdn/runtime/activate.ts';
@@ -16,7 +18,7 @@ import { appliedFile, sdnInterfacesPath } from '../../network/sdn/runtime/applie
 import { SdnTrial, sdnFileText } from '../../network/sdn/runtime/trial.ts';
 import * as tap from '../../network/tap.ts';
 import type { Services } from '../services.ts';
-import { planNodeChange } from './node-change.ts';
+import { assertChangeApplicable, type NodeChange, planNodeChange } from './node-change.ts';
 
 const kernel = { isVlanAware: true, pvid: 1 };
 const { readDirOrEmpty } = files;
@@ -70,6 +72,7 @@ async function testNode(hostText = '', state: Partial<typeof kernel> = {}) {
   const plan = (config: SdnConfig) => planNodeChange(partial<Services>(services), { ...config, version: 1 });
   return {
     store,
+    services: partial<Services>(services),
     conflicts: async (config: SdnConfig) => (await plan(config)).conflicts.join(' '),
     async setApplied(config: SdnConfig) {
       const { next } = await plan(config);
@@ -166,6 +169,18 @@ describe('the same tag in two zones', () => {
     const node = await testNode('', { isVlanAware: false });
     expect(await node.conflicts(configOf([vlan, 'one', 1], [{ ...vlan, id: 'v2' }, 'other', 1]))).toBe('');
   });
+});
+
+test('reports each conflict of a change as a sentence', async () => {
+  const { services } = await testNode();
+  vi.spyOn(manager, 'assertNetworkEditable').mockReturnValue();
+  vi.spyOn(manager, 'otherManager').mockReturnValue(undefined);
+  const conflicts = ['the bridge is missing', 'The name is taken.', 'the tag is in use'].map(
+    (text) => new Text('test.conflict', text),
+  );
+  expect(() => assertChangeApplicable(services, partial<NodeChange>({ conflicts }))).toThrow(
+    'the bridge is missing. The name is taken. The tag is in use.',
+  );
 });
 
 test('reports the errors of an ifup that exited with 0, without failing the revert', async () => {

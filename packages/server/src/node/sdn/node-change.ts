@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
-import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
+import { type AnyText, joinSentences, msg } from '@ryokan/api/text.ts';
 import { addressesOf } from '../../cluster/members-document.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { listOf } from '../../host/health-check.ts';
@@ -157,7 +157,7 @@ export function assertChangeApplicable(services: Services, { conflicts }: NodeCh
       'state',
       msg`[sdnNode.migrationPending] apply the pending migration to ifupdown2 first`,
     );
-  if (conflicts.length > 0) throw new RyokanError('state', joinTexts(conflicts, ' '));
+  if (conflicts.length > 0) throw new RyokanError('state', joinSentences(conflicts));
 }
 
 /** The same on all nodes, because each one waits for the slowest. */

@@ -109,7 +109,9 @@ export default function ImagesPage() {
       {options.error ? <ErrorNotice error={options.error} onRetry={options.refetch} /> : null}
       {problems.length > 0 || stores.some(({ isIncomplete }) => isIncomplete) ? (
         <Alert isInline variant="warning" title={t('images.incomplete')}>
-          {problems.join(' ')}
+          {[...new Set(problems)].map((problem) => (
+            <p key={problem}>{problem}</p>
+          ))}
         </Alert>
       ) : null}
       <DataTable<ImageRow>
