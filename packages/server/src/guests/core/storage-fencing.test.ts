@@ -101,6 +101,15 @@ test('an HA start opens no disk if the fence keeps failing', async () => {
   await expect(startUntilDisksOpen()).rejects.toThrow(/could not be locked out.*access denied/);
 });
 
+test('a fence gives advice for Ceph only if Ceph has failed', async () => {
+  const confirm = () => Promise.reject(new Error('no quorum'));
+  const fence = () => fenceDisks(services, vmConfigRules, 100, { confirm });
+  await expect(fence()).rejects.toThrow(/may still write to the disk '[^']+'\. The cause: no quorum$/);
+  const seize = () => Promise.reject(new Error('access denied'));
+  vi.spyOn(services.storage, 'driver').mockResolvedValue(partial({ seize }));
+  await expect(fence()).rejects.toThrow('Check that Ceph responds');
+});
+
 test('a start that stalls while it lists the clients spares those of the next owner', async () => {
   await write('nodes/pve1/qemu-server/100.conf', 'scsi0: ceph:vm-100-disk-0\n');
   const seize = async (name: string, confirm?: () => Promise<void>) => {

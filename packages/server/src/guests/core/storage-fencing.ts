@@ -88,13 +88,21 @@ async function attemptFences(
 ): Promise<RyokanError[]> {
   const { storage, log } = services;
   const failures: RyokanError[] = [];
+  // A failed confirmation is not a fault of the storage, so its message gives no advice for Ceph.
+  const unconfirmed = new Set<unknown>();
+  const confirmAndNote = async () =>
+    confirm?.().catch((error: unknown) => {
+      unconfirmed.add(error);
+      throw error;
+    });
   const noteFailure =
     (volid: string) =>
     (error: unknown): undefined => {
       log.warn({ volid, reason: messageOf(error) }, 'other nodes may still have a disk open');
       const config = storage.configs().find(({ storage: id }) => volid.startsWith(`${id}:`));
+      const isCephFault = config?.type === 'rbd' && !unconfirmed.has(error);
       if (config && reliesOnStorageFence(config))
-        failures.push((config.type === 'rbd' ? notFencedError : lunNotFencedError)(volid, error));
+        failures.push((isCephFault ? cephNotFencedError : notFencedError)(volid, error));
     };
   const fenceOf = async (volid: string) => {
     const { storage: storageId, name } = parseVolumeId(volid);
@@ -104,10 +112,10 @@ async function attemptFences(
         storage
           .driver(storageId)
           .then(() => fenceVolume(services, volid, lockoutPolicy(services), confirm))
-          .catch((error: unknown) => void failures.push(lunNotFencedError(volid, error)));
+          .catch((error: unknown) => void failures.push(notFencedError(volid, error)));
     const driver = await storage.driver(storageId);
     if (!driver.seize || isShared?.(volid)) return undefined;
-    return () => driver.seize?.(name, confirm).catch(noteFailure(volid));
+    return () => driver.seize?.(name, confirmAndNote).catch(noteFailure(volid));
   };
   const fences = await Promise.all(volids.map((volid) => fenceOf(volid).catch(noteFailure(volid))));
   if (fences.some(Boolean)) await claim?.();
@@ -129,14 +137,14 @@ export function lockoutPolicy({ store }: Pick<GuestServices, 'store'>): LockoutP
   };
 }
 
-const lunNotFencedError = (volid: string, cause: unknown): RyokanError =>
+const notFencedError = (volid: string, cause: unknown): RyokanError =>
   new RyokanError(
     'state',
     msg`[ha.lunNotFenced] another node may still write to the disk '${volid}'. The cause: ${textOf(cause)}`,
     { cause },
   );
 
-const notFencedError = (volid: string, cause: unknown): RyokanError =>
+const cephNotFencedError = (volid: string, cause: unknown): RyokanError =>
   new RyokanError(
     'state',
     msg`[ha.diskNotFenced] other nodes could not be locked out of the disk '${volid}', and may still write to it. Check that Ceph responds, and that the storage's user has the monitor capability 'profile rbd'. The cause: ${textOf(cause)}`,
