@@ -4,9 +4,11 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
+import { fenceBeforeStart } from '../guests/core/ha-start.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testServices, testTask } from '../node/testing/services.ts';
+import { allDueFences } from '../storage/activation/due-fence-records.ts';
 import { recoverGuests } from './manual-recovery.ts';
 
 test('warns about requested guests that are not on the failed node', async () => {
@@ -67,21 +69,45 @@ test('warns about a pending disk that stayed on the failed node, and does not st
   ]);
 });
 
-test.each([
-  ['fences the disks of a stopped guest', false, 1],
-  ['spares the client of a guest that HA has started after the handover', true, 0],
-])('%s', async (_title, isRunning, fences) => {
+/** Registers VM 100 on the failed node pve2, with a disk on Ceph. */
+async function vmOnCeph(config = 'scsi0: ceph:vm-100-disk-0\n') {
   const bed = await Testbed.make();
   onTestFinished(() => bed.cleanup());
-  const { store, storage } = bed.services;
-  await registerGuest(store, 'qemu', 'pve2', 100, 'scsi0: ceph:vm-100-disk-0\n', 'test');
+  const { services } = bed;
+  const { store, storage } = services;
+  await registerGuest(store, 'qemu', 'pve2', 100, config, 'test');
   await store.commit([], [{ path: 'storage.cfg', text: 'rbd: ceph\n\tpool guests\n\tcontent images\n' }]);
   const seize = vi.fn(async () => {});
   vi.spyOn(storage, 'summary').mockResolvedValue(partial({ shared: true, active: true }));
   vi.spyOn(storage, 'driver').mockResolvedValue(partial({ seize }));
+  const recover = () => recoverGuests(services, { source: 'pve2', only: undefined }, 'test', testTask());
+  return { services, seize, recover };
+}
+
+test.each([
+  ['fences the disks of a stopped guest', false, 1],
+  ['spares the client of a guest that HA has started after the handover', true, 0],
+])('%s', async (_title, isRunning, fences) => {
+  const { seize, recover } = await vmOnCeph();
   const running = vi.spyOn(guestDrivers.qemu.lifecycle, 'isRunning').mockReturnValue(isRunning);
   onTestFinished(() => running.mockRestore());
-  const recovery = { source: 'pve2', only: undefined };
-  expect(await recoverGuests(bed.services, recovery, 'test', testTask())).toEqual([100]);
+  expect(await recover()).toEqual([100]);
   expect(seize).toHaveBeenCalledTimes(fences);
+});
+
+test('starts a guest without HA only after its fence has succeeded', async () => {
+  const { services, seize, recover } = await vmOnCeph();
+  const beforeStart = () => fenceBeforeStart(services, guestDrivers.qemu.config, 100);
+  seize.mockRejectedValue(new Error('access denied'));
+  await recover();
+  await expect(beforeStart()).rejects.toThrow('access denied');
+  seize.mockResolvedValue();
+  await beforeStart();
+  expect(allDueFences(services.store)).toEqual([]);
+});
+
+test('spares the clones that are reading a recovered template', async () => {
+  const { seize, recover } = await vmOnCeph('scsi0: ceph:base-100-disk-0\ntemplate: 1\n');
+  await recover();
+  expect(seize).not.toHaveBeenCalled();
 });

@@ -14,11 +14,18 @@ import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
-import { type GuestType, guestPrefix, parseGuestPath, readGuest } from '../guests/core/guest-store.ts';
+import {
+  type GuestType,
+  guestPath,
+  guestPrefix,
+  parseGuestPath,
+  readGuest,
+} from '../guests/core/guest-store.ts';
 import { configuredHaGuests, confirmOwner } from '../guests/core/ha-start.ts';
 import { type Handover, handOver } from '../guests/core/ownership.ts';
-import { fenceDisks } from '../guests/core/storage-fencing.ts';
+import { fenceDisks, hasDueFence } from '../guests/core/storage-fencing.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
+import { fenceWritesFor } from '../guests/due-fences.ts';
 import { disksToMove } from '../placement/shared-host-paths.ts';
 import { isOnThisNode } from '../placement/storages.ts';
 import { replicaAge } from '../replication/jobs.ts';
@@ -109,7 +116,13 @@ async function recoverGuest(
   try {
     await assertDisksAvailable(services, type, from, vmid);
     missingPending = await missingPendingDisks(services, move);
-    await handOver(store, move, author, (file) => withoutSafeLock(store, vmid, file));
+    const relatedWrites = fenceWritesFor(
+      store,
+      vmid,
+      type,
+      store.get(guestPath(type, from, vmid))?.text ?? '',
+    );
+    await handOver(store, { ...move, relatedWrites }, author, (file) => withoutSafeLock(store, vmid, file));
   } catch (error) {
     context.warn(msg`[guest.notRecovered] ${label} ${vmid} was not recovered: ${textOf(error)}`);
     return false;
@@ -142,7 +155,7 @@ async function recoverGuest(
     await guestLock(services, type, vmid, context, async () => {
       const confirm = () => confirmOwner(services, type, vmid);
       // HA may have started the guest already, and its new client must not be locked out.
-      if (!isGuestRunning(services.paths, vmid))
+      if (!isGuestRunning(services.paths, vmid) && hasDueFence(services, config, vmid))
         await fenceDisks(services, config, vmid, { confirm }).catch((error: unknown) =>
           context.warn(textOf(error)),
         );
