@@ -3,11 +3,21 @@
  * of the volume removes the entry first, so a client that was found before a quorum has confirmed the entry is an old one.
  */
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { hasFeature } from '../cluster/features.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { completeDueFences, dueFencesOf, dueFenceWrites } from '../storage/activation/due-fence-records.ts';
 import type { VolumeUse } from '../storage/activation/fence-gate.ts';
-import { findVolumeUsers, isAttached } from '../storage/deletion/volume-users.ts';
+import { fileNameOf } from '../storage/deletion/staged-volumes.ts';
+import {
+  configLines,
+  findVolumeUsers,
+  isAttached,
+  type VolumeUser,
+} from '../storage/deletion/volume-users.ts';
 import { usersOfVolume } from '../storage/san/reservations.ts';
 import { salvageConfigFile } from './core/config/config-file.ts';
 import { tolerantReader } from './core/copy/tolerated-fences.ts';
@@ -15,12 +25,13 @@ import type { GuestServices } from './core/guest-services.ts';
 import { claimPath, type GuestType, guestOwner } from './core/guest-store.ts';
 import { epochOf } from './core/ha-start.ts';
 import { attachedVolumesIn, volumeExists } from './core/owned-volumes.ts';
+import { currentUsers } from './core/snapshots/shared-disks.ts';
 import { attachedVolids, fenceVolumes } from './core/storage-fencing.ts';
 import { guestDriver, guestDrivers, isGuestRunning } from './drivers.ts';
 
 /** Returns the writes that make a fence due for the disks in the config that a guest had on a failed node. */
 export function fenceWritesFor(
-  store: Pick<ConfigStore, 'get'>,
+  store: Pick<ConfigStore, 'get' | 'list'>,
   vmid: number,
   type: GuestType,
   config: string,
@@ -32,7 +43,21 @@ export function fenceWritesFor(
   const volids = [properties, pending.properties]
     .flatMap((section) => attachedVolumesIn(section, guestDrivers[type].config))
     .map(({ volid }) => volid);
-  return dueFenceWrites(store, vmid, volids);
+  return dueFenceWrites(store, vmid, volids, (volid) => mayBeShared(store, vmid, volid));
+}
+
+/** Compares only the name of the image, because another guest can refer to it by another storage or by its path. */
+function mayBeShared(store: Pick<ConfigStore, 'list'>, vmid: number, volid: string): boolean {
+  const name = fileNameOf(volid);
+  for (const { vmid: other, section, key, line } of configLines(store))
+    if (
+      other !== vmid &&
+      line.includes(name) &&
+      [undefined, 'PENDING'].includes(section) &&
+      !key?.startsWith('unused')
+    )
+      return true;
+  return false;
 }
 
 /** Implements `FenceGate`. */
@@ -76,6 +101,7 @@ export async function fenceIfDue(
   const fences = dueFencesOf(store, volid);
   const claim = async () => {
     if (!isDue()) throw new RyokanError('conflict', `the fence of '${volid}' is no longer due`);
+    assertMayFenceHere(services, volid);
   };
   const confirm = async () => {
     await claim();
@@ -99,11 +125,37 @@ export async function fenceIfDue(
  */
 function mayBeInUse(services: GuestServices, volid: string): boolean {
   const { store, settings, paths } = services;
+  const fences = dueFencesOf(store, volid);
   const runsWithoutConfig = (vmid: number) => !guestOwner(store, vmid) && isGuestRunning(paths, vmid);
+  // If the volume had one guest at the takeover, the gates have kept out every guest that has attached it since.
+  // Skipping the fence would then let a guest of this node write beside the failed node.
+  const isGated =
+    fences.some(({ wasShared }) => !wasShared) &&
+    currentUsers(services, volid).some(({ node }) => node === settings.node);
+  const mayHaveOpen = ({ node, vmid }: VolumeUser) =>
+    node === settings.node ? isGuestRunning(paths, vmid) : !isGated || !hasGate(store, node);
   return (
-    dueFencesOf(store, volid).some(({ vmid }) => runsWithoutConfig(vmid)) ||
-    guestsWithVolume(services, volid).some(
-      ({ node, vmid }) => node !== settings.node || isGuestRunning(paths, vmid),
-    )
+    fences.some(({ vmid }) => runsWithoutConfig(vmid)) || guestsWithVolume(services, volid).some(mayHaveOpen)
+  );
+}
+
+/** The gate came with the same release as the feature `krbd-fence`. */
+const hasGate = (store: ConfigStore, node: string): boolean =>
+  hasFeature(readMembers(store)?.nodes[node] ?? {}, 'krbd-fence');
+
+/**
+ * Throws if only another node can blocklist the clients of a Ceph image, because its guest may have started without
+ * removing the entry. Any node can fence a LUN, since a lockout spares the nodes that are online.
+ */
+function assertMayFenceHere(services: GuestServices, volid: string): void {
+  const { store, settings, storage } = services;
+  if (storage.config(parseVolumeId(volid).storage).type !== 'rbd') return;
+  const takenOver = dueFencesOf(store, volid).flatMap(({ vmid, wasShared }) => (wasShared ? [] : vmid));
+  const users = guestsWithVolume(services, volid);
+  const other = users.find(({ node }) => node !== settings.node);
+  if (!other || users.some(({ node, vmid }) => node === settings.node && takenOver.includes(vmid))) return;
+  throw new RyokanError(
+    'state',
+    msg`[ha.fenceDueElsewhere] a failed node may still write to the disk '${volid}', and cannot be locked out from here while guest ${other.vmid} on node '${other.node}' has the disk attached. Detach it from that guest first`,
   );
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { ownFeatures } from '../../cluster/features.ts';
 import { ConfigTree } from '../../config-files/config-tree.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { moveVolume } from '../../guests/core/copy/move.ts';
@@ -73,6 +74,7 @@ function createDriver(): StorageDriver {
 beforeEach(async () => {
   store = new MemoryStore();
   const log = createLogger('test', 'silent');
+  const type = partial<StorageType>({ create: createDriver, defaultContent: ['images'] });
   services = {
     beforeStart: async () => {},
     beforeConfigRemoval: async () => {},
@@ -86,7 +88,7 @@ beforeEach(async () => {
       paths,
       node: 'pve1',
       log,
-      types: { rbd: partial<StorageType>({ create: createDriver, defaultContent: ['images'] }) },
+      types: { rbd: type, lvm: type },
       fenceGate: (id, use) => fenceBeforeUse(services, id, use),
     }),
   };
@@ -225,6 +227,96 @@ describe('a volume whose fence is due', () => {
   });
 });
 
+describe('a disk that guests on two nodes have attached', () => {
+  const setFeatures = (features: readonly string[]) =>
+    write('cluster.json', JSON.stringify({ nodes: { pve1: { features: ownFeatures }, pve2: { features } } }));
+  const attach = async (node: string, vmid: number, text = `scsi0: ${volid}\n`) => {
+    await write(`vmlist/${vmid}`, `qemu ${node}\n`);
+    await write(configOn(node, vmid), text);
+  };
+  const takeOverOnOtherNode = async () => {
+    await write(configOn('pve1'), null);
+    await attach('pve2', 100);
+    await takeOver();
+  };
+  beforeEach(async () => void (await setFeatures(ownFeatures)));
+
+  test.each([
+    ['starts', `scsi0: ${volid}\n`],
+    ['hotplugs it', `[PENDING]\nscsi0: ${volid}\n`],
+  ])('is refused to a rescue VM that %s until the other guest has detached it', async (_title, text) => {
+    await takeOverOnOtherNode();
+    await attach('pve1', 101, text);
+    await expect(uses.open()).rejects.toThrow(/guest 100 on node 'pve2'/);
+    expect(events).toEqual([]);
+    await attach('pve2', 100, `unused0: ${volid}\n`);
+    await uses.open();
+    expect(events).toEqual(['fence', 'open']);
+  });
+
+  test('is fenced by the node of a rescue VM on a LUN, where a lockout spares online nodes', async () => {
+    await write('storage.cfg', 'lvm: ceph\n\tvgname guests\n\tshared 1\n\tcontent images\n');
+    vi.spyOn(reservations, 'usersOfVolume').mockReturnValue([partial({ node: 'pve3' })]);
+    const lockout = vi.spyOn(reservations, 'fenceVolume').mockRejectedValue(new Error('not locked out'));
+    await takeOverOnOtherNode();
+    await attach('pve1', 101, `[PENDING]\nscsi0: ${volid}\n`);
+    await expect(uses.open()).rejects.toThrow(/^another node may still write.*not locked out$/);
+    lockout.mockResolvedValue();
+    await uses.open();
+    expect(due()).toEqual([]);
+  });
+
+  test.each([
+    ['one takeover', async () => {}],
+    ['a second takeover', takeOver],
+  ])('is fenced for its own guest after %s, although a rescue VM has attached it', async (_title, next) => {
+    await takeOver();
+    await attach('pve2', 101);
+    await next();
+    await uses.open();
+    expect(events).toEqual(['fence', 'open']);
+  });
+
+  test('is fenced by the retry, because HA skips a disk of two guests', async () => {
+    await write('ha/resources.cfg', 'vm: 100\n\tstate stopped\n');
+    await takeOver();
+    await attach('pve2', 101);
+    await retryDueFences(services);
+    expect(events).toEqual(['fence']);
+  });
+
+  test('is not fenced by the target of a live migration', async () => {
+    await takeOverOnOtherNode();
+    await uses.open();
+    expect(events).toEqual(['open']);
+  });
+
+  test.each([
+    ['the guest that was taken over', 100, 101],
+    ['the other guest', 101, 100],
+  ])('opens for %s without a fence if they shared it before', async (_title, local, remote) => {
+    await write(configOn('pve1'), null);
+    await attach('pve1', local);
+    await attach('pve2', remote);
+    await takeOver();
+    await uses.open();
+    await retryDueFences(services);
+    expect(events).toEqual(['open']);
+  });
+
+  test.each([
+    ['the guest that was taken over', takeOverOnOtherNode, 'pve1'],
+    ['the rescue VM', takeOver, 'pve2'],
+  ])('opens without a fence if %s is on a node of release 0.2.0', async (_title, fail, rescueNode) => {
+    await setFeatures(['ha-freeze']);
+    await fail();
+    await attach(rescueNode, 101);
+    await uses.open();
+    await retryDueFences(services);
+    expect(events).toEqual(['open']);
+  });
+});
+
 describe('the retry', () => {
   beforeEach(async () => void (await takeOver()));
 
@@ -250,6 +342,21 @@ describe('the retry', () => {
     await retryDueFences(services);
     expect(events).toEqual([]);
     await change();
+    await retryDueFences(services);
+    expect(events).toEqual(['fence']);
+  });
+
+  test.each([
+    ['an unused disk', `unused0: ${volid}\n`],
+    ['a disk of a snapshot', `[before]\nscsi0: ${volid}\n`],
+  ])('spares a task that begins to copy %s while the clients are listed', async (_title, config) => {
+    await write(configOn('pve1'), config);
+    const holder = vi.spyOn(services.locks, 'holder');
+    listClients = async () => holder.mockImplementation((lock) => (lock === 'qemu-100' ? 'UPID' : undefined));
+    expect((await retryDueFences(services)).size).toBe(0);
+    expect(events).toEqual([]);
+    listClients = async () => {};
+    holder.mockReturnValue(undefined);
     await retryDueFences(services);
     expect(events).toEqual(['fence']);
   });

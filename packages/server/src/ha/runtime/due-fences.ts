@@ -5,8 +5,10 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
+import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
 import { fenceIfDue, guestsWithVolume } from '../../guests/due-fences.ts';
 import { allDueFences } from '../../storage/activation/due-fence-records.ts';
+import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import type { ManagerStatus } from '../status.ts';
 
@@ -18,18 +20,26 @@ export async function retryDueFences(services: GuestServices): Promise<Map<numbe
     if (guestOwner(store, vmid)?.node !== settings.node || failures.has(vmid)) continue;
     // The entry waits for a node that has the storage.
     if (!storage.configs().some(({ storage: id }) => volid.startsWith(`${id}:`))) continue;
-    const isWanted = () => !guestsWithVolume(services, volid).some((user) => isBusy(services, user.vmid));
+    const isWanted = () => !isLeftToHa(services, volid) && !mayBeOpenInTask(services, volid);
     await fenceIfDue(services, volid, isWanted).catch((error: unknown) => failures.set(vmid, textOf(error)));
   }
   return failures;
 }
 
-/** HA fences the attached disks of its guests itself. A task may have a disk open, as a backup after a failed fence. */
-function isBusy({ store, locks }: GuestServices, vmid: number): boolean {
-  const type = guestOwner(store, vmid)?.type ?? 'qemu';
+/** HA fences the attached disks of its guests itself, except those that two guests have attached. */
+function isLeftToHa(services: GuestServices, volid: string): boolean {
+  const { store } = services;
   const status = catalog.haManagerStatus.as<ManagerStatus>().read(store);
-  const state = status?.service_status[`${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`]?.state;
-  return (
-    (haGuests(store).has(vmid) && state !== 'error') || locks.holder(guestLockName(type, vmid)) !== undefined
-  );
+  return guestsWithVolume(services, volid).some(({ vmid }) => {
+    const type = haGuests(store).get(vmid);
+    const state = status?.service_status[`${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`]?.state;
+    return type !== undefined && state !== 'error' && !isAttachedElsewhere(services, vmid, volid);
+  });
 }
+
+/** A move, backup or clone opens a disk after a failed fence, also an unused disk or one that only a snapshot has. */
+const mayBeOpenInTask = (services: GuestServices, volid: string): boolean =>
+  findVolumeUsers(services, volid).some(({ vmid }) => {
+    const type = guestOwner(services.store, vmid)?.type ?? 'qemu';
+    return services.locks.holder(guestLockName(type, vmid)) !== undefined;
+  });

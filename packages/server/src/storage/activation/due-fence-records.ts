@@ -17,14 +17,19 @@ export interface DueFence {
   readonly volid: string;
   /** Unique for each takeover, so that a fence never completes the entry of a later one. */
   readonly line: string;
+  /** True if another guest had the volume attached at the takeover, and may have kept it open. */
+  readonly wasShared: boolean;
   readonly record: Pick<Doc, 'path' | 'revision'>;
 }
 
 /** The lines that this process has fenced but could not remove, as in a start without a quorum. */
 const unrecorded = new Set<string>();
 
+const sharedPrefix = 'shared-';
+
 const linesOf = (text = ''): string[] => text.split('\n').filter(Boolean);
 const volidOf = (line: string): string => line.slice(0, line.lastIndexOf(' '));
+const isMarkedShared = (line: string): boolean => line.startsWith(sharedPrefix, line.lastIndexOf(' ') + 1);
 const textOf = (lines: readonly string[]) => (lines.length === 0 ? null : `${lines.join('\n')}\n`);
 /** A config can name a linked clone with or without its base. */
 const imageOf = (volid: string): string => `${volid.split(':')[0]}:${fileNameOf(volid)}`;
@@ -34,7 +39,13 @@ export const allDueFences = (store: Pick<ConfigStore, 'list'>): DueFence[] =>
     const vmid = Number(catalog.dueFence.match(path)?.vmid);
     return linesOf(text)
       .filter((line) => !unrecorded.has(line))
-      .map((line) => ({ vmid, volid: volidOf(line), line, record: { path, revision } }));
+      .map((line) => ({
+        vmid,
+        volid: volidOf(line),
+        line,
+        wasShared: isMarkedShared(line),
+        record: { path, revision },
+      }));
   });
 
 export const dueFencesOf = (store: Pick<ConfigStore, 'list'>, volid: string): DueFence[] =>
@@ -45,6 +56,7 @@ export function dueFenceWrites(
   store: Pick<ConfigStore, 'get'>,
   vmid: number,
   volids: readonly string[],
+  isShared: (volid: string) => boolean = () => false,
 ): Write[] {
   const storages = parseSections(store.get(storageConfigPath)?.text ?? '');
   const fenced = new Set(
@@ -54,9 +66,15 @@ export function dueFenceWrites(
   );
   if (fenced.size === 0) return [];
   const path = catalog.dueFence.path(vmid);
-  const earlier = linesOf(store.get(path)?.text).filter((line) => !fenced.has(volidOf(line)));
+  const earlier = linesOf(store.get(path)?.text);
   const token = randomUUID();
-  return [{ path, text: textOf([...earlier, ...[...fenced].map((volid) => `${volid} ${token}`)]) }];
+  const lineOf = (volid: string) => {
+    // A guest that has attached the volume since an earlier takeover has not opened it.
+    const wasExclusive = earlier.some((line) => volidOf(line) === volid && !isMarkedShared(line));
+    return `${volid} ${!wasExclusive && isShared(volid) ? sharedPrefix : ''}${token}`;
+  };
+  const others = earlier.filter((line) => !fenced.has(volidOf(line)));
+  return [{ path, text: textOf([...others, ...[...fenced].map(lineOf)]) }];
 }
 
 /** Removes entries that were read before their fence began. Never rejects: an entry that remains only causes another fence. */

@@ -112,7 +112,7 @@ export function indexVolumeUsers(
 type ConfigLine = Omit<VolumeUser, 'isClone' | 'isSameVolume'> & { readonly line: string };
 
 /** Yields the lines of all guest configs, except for notes and the previous values of cloud-init options. */
-export function* configLines(store: ConfigStore): Generator<ConfigLine> {
+export function* configLines(store: Pick<ConfigStore, 'list'>): Generator<ConfigLine> {
   for (const { path, text } of store.list('nodes/')) {
     const [, node, vmid] = /^nodes\/([^/]+)\/(?:qemu-server|lxc)\/(\d+)\.conf$/.exec(path) ?? [];
     if (node === undefined) continue;

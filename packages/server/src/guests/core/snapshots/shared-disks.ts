@@ -18,7 +18,7 @@ import { type GuestType, guestPath, readGuest } from '../guest-store.ts';
 import { attachedVolumesIn, volumeExists } from '../owned-volumes.ts';
 
 /** Returns the lines that attach the volume in the current or pending config of any guest. */
-const currentUsers = (services: GuestServices, volid: string) =>
+export const currentUsers = (services: GuestServices, volid: string) =>
   findVolumeUsers(services, volid).filter(isCurrentUser);
 
 const isCurrentUser = (user: VolumeUser): boolean =>
