@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -47,6 +47,15 @@ test('names the commit and sorts after every earlier build, even within one seco
   }
   for (const [index, later] of versions.slice(1).entries())
     expect(() => exec('dpkg', '--compare-versions', versions[index] ?? '', 'lt', later)).not.toThrow();
+});
+
+test('leaves the index of the checkout untouched', () => {
+  exec('git', 'init', '--quiet');
+  const expected = commit();
+  utimesSync(join(cwd, 'package.json'), 1, 1);
+  const inode = () => statSync(join(cwd, '.git/index')).ino;
+  const before = inode();
+  expect([version(), inode()]).toEqual([expected, before]);
 });
 
 test('uses the recorded version in an archive without a history', () => {

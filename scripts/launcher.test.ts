@@ -1,5 +1,6 @@
 /** Runs a copy of the launcher in a temporary checkout, with stand-ins for the programs that change a machine. */
 import {
+  appendFileSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -129,6 +130,40 @@ describe('up in a checkout that has been prepared', () => {
     write(source, 'two');
     write('build', script());
     expect([await prepares(), await prepares()]).toEqual([true, true]);
+  });
+});
+
+describe('the version that up records', () => {
+  const git = (...args: string[]) =>
+    run('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...args], { cwd: root });
+  const version = async () =>
+    (await run(process.execPath, ['scripts/build-version.mjs'], { cwd: root })).stdout;
+  const files = ['LICENSE', 'bench/main.ts', 'docs/a.md', 'packages/api/build.ts', 'test/support/node.ts'];
+
+  beforeEach(async () => {
+    cpSync(inProject('scripts/build-version.mjs'), join(root, 'scripts/build-version.mjs'));
+    for (const name of [...files, 'packages/api/src/a.ts']) write(name, '');
+    write('package.json', '{"version":"1.0.0"}');
+    write('node_modules/.ryokan-lock.json', '{}');
+    write('node_modules/.bin/esbuild', '#!/bin/sh\n');
+    const record = `cd "${root}" && "${process.execPath}" scripts/build-version.mjs >dist/version`;
+    standIn('node', `[ "$1" = --version ] && echo v20.19.0 && exit; ${record}`);
+    await git('init', '--quiet');
+    await git('add', ...files, 'ryokan', 'scripts', 'package.json');
+    await git('commit', '-m', 'First');
+    await ryokan('up');
+  });
+
+  test.each([...files, 'ryokan'])('is that of the checkout after an edit of %s', async (name) => {
+    appendFileSync(join(root, name), '# Edited.\n');
+    await ryokan('up');
+    expect(read('dist/version')).toBe(await version());
+  });
+
+  test('becomes dirty when a new file is staged', async () => {
+    await git('add', 'packages/api/src/a.ts');
+    await ryokan('up');
+    expect(read('dist/version')).toContain('.dirty');
   });
 });
 
