@@ -33,16 +33,15 @@ export const slowUnitPaths: readonly string[] = [
   ...['backup/container', 'ceph/safety', 'storage/datastore'].map(
     (folder) => `packages/server/src/${folder}/`,
   ),
-  ...server(
-    'backup/take/vzdump status/peers guests/ceph-wait node/updates/rolling/run node/certificates/adoption tasks/worker-pool',
-  ),
+  ...server('backup/take/vzdump status/peers guests/ceph-wait node/certificates/adoption tasks/worker-pool'),
+  ...testFiles('packages/server/src/node/updates/rolling', 'run run-failures run-warnings'),
 ];
 
 /** The files with which CI tests each safety invariant on every change. */
 export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
   'a guest never runs on two nodes': [
     ...cluster('failover invariants'),
-    ...integration('cluster', 'fencing guard'),
+    ...integration('cluster', 'fencing guard guard-freeze'),
   ],
   'an outage of a switch or of the power loses no writes': integration('cluster', 'outages'),
   'an acknowledged configuration change is never lost': [

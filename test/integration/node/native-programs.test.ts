@@ -1,6 +1,6 @@
 /**
  * Checks the hardening of the C programs, and runs them under AddressSanitizer and UndefinedBehaviorSanitizer with random
- * input. RYOKAN_FUZZ_SEED selects other input. test/integration/cluster/guard.test.ts also uses a sanitized guard.
+ * input. RYOKAN_FUZZ_SEED selects other input. test/support/cluster/guard.ts also builds a sanitized guard.
  *
  * @module-tag safety
  */
