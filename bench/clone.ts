@@ -10,7 +10,7 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep } from '../test/support/node/wait.ts';
-import { asDifference, asRatio, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { asRatio, type BenchContext, type Measured, overhead, pairwise, spread } from './lib/figure.ts';
 import { createIdleVm, diskPath } from './lib/idle-vm.ts';
 import { captureGuestCommand } from './lib/raw-guest.ts';
 import { timeStartScript } from './lib/start-script.ts';
@@ -72,14 +72,9 @@ async function oneClone({ node, admin, ends, base }: Bench, note: BenchContext['
     raw.push(performance.now() - rawStartedAt);
     await rm(rawImage);
   }
-  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name: 'linked clone, 32 GiB: call to end of task / qemu-img create -b',
-    unit: 'ms',
-    ours: spread(ours),
-    raw: spread(raw),
-    comparison: asDifference(overheadMs, 'ms'),
-    target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
+    ...overhead(ours, raw, maxOverheadMs),
   };
 }
 

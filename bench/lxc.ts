@@ -10,21 +10,21 @@ import { join } from 'node:path';
 import { MountNamespace } from '@ryokan/server/guests/lxc/volumes/mount-namespace.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { withUserNamespace } from '@ryokan/server/host/process/user-namespace.ts';
-import { writeBusyboxTemplate } from '../test/support/images/busybox-template.ts';
 import { debianTemplate } from '../test/support/images/debian-template.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
 import {
-  asDifference,
   asRatio,
   type BenchContext,
   type Measured,
+  overhead,
   pairwise,
   single,
   spread,
 } from './lib/figure.ts';
 import { memoryOf, nodeProcesses } from './lib/processes.ts';
+import { addBusyboxTemplate } from './lib/storages.ts';
 import { TaskEnds } from './lib/task-ends.ts';
 
 const startRounds = 15;
@@ -80,9 +80,7 @@ export async function lxc({ note }: BenchContext): Promise<Measured[]> {
 
 /** Returns false if only the BusyBox template is available. */
 export async function putTemplates({ node, note }: Pick<Bench, 'node' | 'note'>): Promise<boolean> {
-  const cache = join(node.dataDir, 'storage/template/cache');
-  await mkdir(cache, { recursive: true });
-  await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
+  const cache = await addBusyboxTemplate(node.dataDir);
   if (process.env.RYOKAN_IN_DEBIAN13 === '1') {
     note(
       'not measured: Debian containers, because the Debian 13 system has no network to build their template',
@@ -124,14 +122,9 @@ async function starts(
     await sleep(settleMs);
     raw.push(await manual.start());
   }
-  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name: `start of ${name}: call to end of task / mount and lxc-start`,
-    unit: 'ms',
-    ours: spread(ours),
-    raw: spread(raw),
-    comparison: asDifference(overheadMs, 'ms'),
-    target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
+    ...overhead(ours, raw, maxOverheadMs),
   };
 }
 

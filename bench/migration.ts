@@ -10,7 +10,7 @@ import type { LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { deadline } from '@ryokan/server/util/deadline.ts';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { sleep } from '../test/support/node/wait.ts';
-import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { type BenchContext, type Measured, overhead, spread } from './lib/figure.ts';
 import { sharedStorage, withLab } from './lib/lab.ts';
 import { migrateManually } from './transfer/by-hand.ts';
 import { type Bench, migrateByApi, settleMs, vmid, withGuest } from './transfer/guest.ts';
@@ -63,14 +63,9 @@ interface Times {
 }
 
 function onShared(name: string, { ours, raw }: Times, maxMs = maxOverheadMs): Measured {
-  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
   return {
     name,
-    unit: 'ms',
-    ours: spread(ours),
-    raw: spread(raw),
-    comparison: asDifference(overheadMs, 'ms'),
-    target: { text: `at most ${maxMs} ms on top`, met: overheadMs <= maxMs },
+    ...overhead(ours, raw, maxMs),
   };
 }
 

@@ -9,7 +9,7 @@ import { rm } from 'node:fs/promises';
 import type { ApiSession } from '../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../test/support/node/node.ts';
 import { sleep, waitFor } from '../test/support/node/wait.ts';
-import { asDifference, type BenchContext, type Measured, pairwise, spread } from './lib/figure.ts';
+import { type BenchContext, type Measured, overhead, spread } from './lib/figure.ts';
 import { waitForQmpReady } from './lib/qmp-ready.ts';
 import { captureGuestCommand, type RawGuest } from './lib/raw-guest.ts';
 import { compared, forBoth, type Side, type SideBySide, takeTurns, withNodes } from './lib/side-by-side.ts';
@@ -91,17 +91,12 @@ export const vmStartSideBySide: SideBySide = (context, checkouts) =>
 
 function figures(ours: readonly Started[], rawTimes: readonly number[]): Measured[] {
   const ready = ours.map((sample) => sample.ready);
-  const overheadMs = pairwise(ready, rawTimes, (a, b) => a - b);
   const listed = ours.map((sample) => sample.listed);
   return [
     {
       name: 'call to QMP ready / exec to QMP ready',
       row: { id: 'vm-start', baseline: 'QEMU by hand' },
-      unit: 'ms',
-      ours: spread(ready),
-      raw: spread(rawTimes),
-      comparison: asDifference(overheadMs, 'ms'),
-      target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
+      ...overhead(ready, rawTimes, maxOverheadMs),
     },
     { name: 'call to its answer, the UPID', unit: 'ms', ours: spread(ours.map((sample) => sample.answered)) },
     {

@@ -6,7 +6,7 @@ import { performancePages } from '../bench/page/files.ts';
 import { withFigures } from '../bench/page/readme.ts';
 import { gapsOf, quantityText, renderPage } from '../bench/page/render.ts';
 import { type RowId, rows } from '../bench/page/rows.ts';
-import { resumed } from '../bench/run/publish.ts';
+import { committedVersion, pendingBenches, resumed, withResult } from '../bench/run/publish.ts';
 import { failure, type Run } from '../bench/run/run.ts';
 import { selection } from '../bench/run/selection.ts';
 import { brokenLinks, translationGaps } from './check/manual.ts';
@@ -59,6 +59,10 @@ describe('the page', () => {
     expect(page).toContain('Node.js 20.19.2, QEMU 10.0.0, borgbackup 1.4.0.');
     expect(page).toContain('The guests were emulated');
     expect(page).not.toMatch(/\| not measured|undefined|NaN/);
+  });
+
+  it('names the commit, although the documents of an earlier run are uncommitted', () => {
+    expect(committedVersion('9.9.9+1.gabcdef.dirty20300203040506')).toBe('9.9.9+1.gabcdef');
   });
 
   it('shows a quantity once with all of its baselines, also if one of them has failed', () => {
@@ -142,8 +146,24 @@ describe('--resume', () => {
     const figures = without('standby').map((own) =>
       own.row?.id === 's3-backup' ? figure('s3-backup', 'rclone') : own,
     );
-    const kept = resumed(runWith(figures), current).results.map(({ bench }) => bench);
-    expect(Object.keys(selection).filter((bench) => !kept.includes(bench))).toEqual(['standby', 's3']);
+    const run = resumed(runWith(figures), current);
+    expect(pendingBenches(run, Object.keys(selection))).toEqual(['standby', 's3']);
+  });
+
+  it('keeps the rows of a benchmark whose repetition fails, and replaces them if it succeeds', () => {
+    const run = runWith([...without('s3-backup'), figure('s3-backup', 'rclone')]);
+    expect(withResult(run, { bench: 's3', seconds: 1, ...failure('hung') })).toEqual(run);
+    const figures = [figure('s3-backup', 'rclone', 1000), figure('s3-restore')];
+    expect(gapsOf(withResult(run, { bench: 's3', seconds: 1, figures }))).toEqual([]);
+  });
+
+  it('continues an interrupted publication, but no older or ordinary run', () => {
+    const published = runWith(allFigures);
+    const saved = { ...published, time: '2030-03-01T00:00:00.000Z', results: published.results.slice(0, 2) };
+    for (const earlier of [undefined, published]) expect(resumed(earlier, current, saved)).toBe(saved);
+    expect(pendingBenches(saved, Object.keys(selection))).toEqual(Object.keys(selection).slice(2));
+    for (const change of [{ time: '2030-01-01T00:00:00.000Z' }, { productTree: undefined }])
+      expect(resumed(published, current, { ...saved, ...change })).toBe(published);
   });
 
   it('refuses to mix the figures of two products or machines', () => {

@@ -39,6 +39,7 @@ import {
 } from '../lib/figure.ts';
 import { assertIncrement, changeDisk } from '../lib/increment.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { addDatastore } from '../lib/storages.ts';
 
 const vmid = 100;
 const rounds = roundCount();
@@ -145,14 +146,15 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
   for (let round = 1; round <= rounds; round++) {
     const storage = `store${round}`;
     note(`deduplicated ${round} of ${rounds}`);
-    const path = join(folder, storage);
-    await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });
+    const path = await addDatastore(node, folder, storage);
     const ours = await backUp(parts, storage);
     for (const { name, comparison } of peers) {
       const theirs = await tryPeer(() => backUpWith(parts, name));
       comparison.add(ours, theirs);
-      if (round === 1 && name === 'borg' && typeof theirs === 'number')
-        sizes.push(await sizeAgainstBorg(path, join(folder, 'borg')));
+      if (round === 1 && name === 'borg')
+        sizes.push(
+          await sizeAgainstBorg(path, typeof theirs === 'number' ? join(folder, 'borg') : undefined),
+        );
     }
     await changeDisk(node, vmid);
     next.push(await backUp(parts, storage));
@@ -178,19 +180,21 @@ async function stores(parts: BackupBench): Promise<Measured[]> {
   ];
 }
 
-async function sizeAgainstBorg(datastore: string, repository: string): Promise<Measured> {
+/** `repository` is undefined if borg has failed. */
+async function sizeAgainstBorg(datastore: string, repository: string | undefined): Promise<Measured> {
   const megabytes = async (path: string) =>
     Number.parseInt((await run('du', ['--summarize', '--block-size=1', path])).stdout, 10) / 1e6;
-  const [ours, raw] = [await megabytes(datastore), await megabytes(repository)];
-  return {
+  const ours = await megabytes(datastore);
+  const alone: Measured = {
     name: 'size of a full deduplicated backup / borg',
     unit: 'MB',
     ours: single(ours),
-    raw: single(raw),
-    comparison: asRatio(ours / raw),
-    target: { text: 'at most ×1.1', met: ours <= 1.1 * raw },
     row: { id: 'backup-size', baseline: 'borg' },
   };
+  if (repository === undefined) return alone;
+  const raw = await megabytes(repository);
+  const target = { text: 'at most ×1.1', met: ours <= 1.1 * raw };
+  return { ...alone, raw: single(raw), comparison: asRatio(ours / raw), target };
 }
 
 type OtherTool = (typeof otherTools)[number];
@@ -261,13 +265,7 @@ const slowLimitKiBps = 20 * 1024;
 
 async function latency({ node, admin, folder, note }: BackupBench): Promise<Measured> {
   note('a slow backup');
-  await node.addStorage({
-    storage: 'slow',
-    type: 'dir',
-    path: join(folder, 'slow'),
-    content: 'backup',
-    deduplicate: 1,
-  });
+  await addDatastore(node, folder, 'slow');
   await qmp(node.guestSocket(vmid, 'qmp'), 'cont');
   const writes = async () => (await statsOf(node))?.stats.wr_operations ?? 0;
   await waitFor(async () => (await writes()) > 100, { timeout: 60, what: 'the guest to write' });

@@ -21,6 +21,7 @@ import {
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, type Measured, single } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { addDatastore } from '../lib/storages.ts';
 
 const chunkMib = 4;
 const slowSource = { bwlimit: Math.round(100e6 / 8 / 1024) };
@@ -29,8 +30,7 @@ export function differentialRestore(context: BenchContext): Promise<Measured[]> 
   return withDataBench(context, async (bench) => {
     const { node, ends, folder, note } = bench;
     const mib = numberFromEnv('RYOKAN_BENCH_MIB', 2048);
-    const path = join(folder, 'store');
-    await node.addStorage({ storage: 'store', type: 'dir', path, content: 'backup', deduplicate: 1 });
+    await addDatastore(node, folder, 'store');
     const [vm, smallVm] = [await prepareVm(bench, 100, mib), await prepareVm(bench, 101, mib / 10)];
     note('differential restores');
     await smallVm.change();

@@ -26,6 +26,7 @@ import {
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, type Measured, single } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { addDatastore } from '../lib/storages.ts';
 import type { RowId } from '../page/rows.ts';
 
 const [vmid, restoredVmid] = [100, 101];
@@ -73,13 +74,7 @@ async function measure(bench: DataBench, count: number, isPublished: boolean): P
   const memory = trackPeakMemory(await node.daemonPid(), 'ryokan-worker');
   for (let round = 1; round <= rounds; round++) {
     const storage = `store${round}`;
-    await node.addStorage({
-      storage,
-      type: 'dir',
-      path: join(folder, storage),
-      content: 'backup',
-      deduplicate: 1,
-    });
+    await addDatastore(node, folder, storage);
     const env = { HOME: folder, RESTIC_PASSWORD: 'x', RESTIC_REPOSITORY: join(folder, `restic${round}`) };
     const restic = (cwd: string, ...args: string[]) =>
       run('/usr/bin/restic', ['--quiet', ...args], { ...longRun, env, cwd });

@@ -14,6 +14,7 @@ import { powerOff } from '../../test/support/vm/power-off.ts';
 import { qmp } from '../../test/support/vm/qmp.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from '../lib/figure.ts';
 import { assertIncrement, changeDisk } from '../lib/increment.ts';
+import { addDatastore } from '../lib/storages.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 
 const vmid = 100;
@@ -25,8 +26,7 @@ export async function backupRestart({ note }: BenchContext): Promise<Measured[]>
   let ends: TaskEnds | undefined;
   try {
     ends = await TaskEnds.open(await node.admin(), node.url);
-    const path = join(folder, 'store');
-    await node.addStorage({ storage: 'store', type: 'dir', path, content: 'backup', deduplicate: 1 });
+    await addDatastore(node, folder, 'store');
     await createVm(node, ends, folder);
     return [await measure(node, ends, note)];
   } finally {

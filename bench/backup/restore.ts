@@ -23,6 +23,7 @@ import {
   writeSampleData,
 } from '../lib/data-path.ts';
 import { asSize, type BenchContext, type Measured } from '../lib/figure.ts';
+import { addDatastore } from '../lib/storages.ts';
 
 const [vmid, restoredVmid] = [100, 200];
 /** A minimal installation has little more than this in /usr, so larger disks repeat the sample. */
@@ -68,13 +69,7 @@ async function createFilledVm(bench: DataBench, mib: number): Promise<string> {
 async function backUp(bench: DataBench): Promise<string> {
   const { node, ends, folder } = bench;
   const storage = 'store';
-  await node.addStorage({
-    storage,
-    type: 'dir',
-    path: join(folder, storage),
-    content: 'backup',
-    deduplicate: 1,
-  });
+  await addDatastore(node, folder, storage);
   await ends.run('POST', `${node.path}/vzdump`, { vmid, storage });
   const [archive = ''] = await backupsOf(bench, storage, vmid);
   return archive;

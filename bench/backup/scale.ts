@@ -3,7 +3,6 @@
  * two runs gives the cost per GiB without the fixed cost of a task. RYOKAN_BENCH_MIB sets the smaller amount.
  */
 import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
 import { qmp } from '../../test/support/vm/qmp.ts';
 import {
   appendCopies,
@@ -20,6 +19,7 @@ import {
 } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, CannotMeasure, type Measured, single } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { addDatastore } from '../lib/storages.ts';
 import { serialThreadFigure, type ThreadTime, threadTimes } from '../lib/thread-times.ts';
 
 const factor = 10;
@@ -101,8 +101,8 @@ async function measure(bench: DataBench, vmid: number, sample: string, copies: n
       qemu: sum(({ program }) => program === `vm-${vmid}`),
     });
   };
-  const [storage, path] = [`store${vmid}`, join(folder, `store${vmid}`)];
-  await node.addStorage({ storage, type: 'dir', path, content: 'backup', deduplicate: 1 });
+  const storage = `store${vmid}`;
+  const path = await addDatastore(node, folder, storage);
   await record('VMA archive', 'vzdump', { vmid, storage: 'local', zstd: 2 });
   await record('deduplicated backup', 'vzdump', { vmid, storage });
   const [archive = ''] = await backupsOf(bench, storage, vmid);

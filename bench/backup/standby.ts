@@ -23,6 +23,7 @@ import {
 } from '../lib/data-path.ts';
 import { asRatio, asSize, type BenchContext, type Measured, single, spread } from '../lib/figure.ts';
 import { trackPeakMemory } from '../lib/processes.ts';
+import { addDatastore } from '../lib/storages.ts';
 
 const chunkBytes = 4 * 1024 ** 2;
 const restoredVmid = 200;
@@ -39,10 +40,8 @@ export function standby(context: BenchContext): Promise<Measured[]> {
 async function measure(sites: Sites): Promise<Measured[]> {
   const { main, second } = sites;
   const mib = numberFromEnv('RYOKAN_BENCH_MIB', 4096);
-  const datastore = { type: 'dir', content: 'backup', deduplicate: 1 };
-  for (const { node } of [main, second])
-    await node.addStorage({ storage: 'store', path: join(main.folder, 'store'), ...datastore });
-  await second.node.addStorage({ storage: 'points', path: join(second.folder, 'points'), ...datastore });
+  for (const { node } of [main, second]) await addDatastore(node, main.folder, 'store');
+  await addDatastore(second.node, second.folder, 'points');
   const small = await followVm(sites, 101, mib / 10);
   const vm = await followVm(sites, 100, mib);
   const speed = new Comparison('standby update / full restore', 15);

@@ -17,14 +17,16 @@ const maxRatio = 1.5;
 /** Lets the spare worker become ready again, as it would be in real use. */
 const settleMs = 700;
 
+/** podman's default runtime, crun, refuses a host with both cgroup versions. */
+const needsRunc = () => existsSync('/sys/fs/cgroup/unified');
+
 /** Runs podman with its own store. It gets no network, so that it leaves the machine's firewall alone. */
 async function openPodman(folder: string, archive: string): Promise<() => Promise<number>> {
   const podman = (...args: string[]) =>
     run('podman', [
       ...['root', 'runroot', 'tmpdir'].map((name) => `--${name}=${join(folder, name)}`),
       ...['--storage-driver=overlay', '--storage-opt=overlay.skip_mount_home=true'],
-      // crun refuses a host with both cgroup versions.
-      ...(existsSync('/sys/fs/cgroup/unified') ? ['--runtime=runc'] : []),
+      ...(needsRunc() ? ['--runtime=runc'] : []),
       ...['--cgroup-manager=cgroupfs', '--events-backend=none', ...args],
     ]);
   const image = (await podman('pull', '--quiet', `oci-archive:${archive}`)).stdout.trim();
@@ -98,7 +100,7 @@ export async function application({ note }: BenchContext): Promise<Measured[]> {
   return [
     {
       ...figure('start of nginx until it listens, without a network', times.start, times.podman, true),
-      row: { id: 'application', baseline: '`podman run`' },
+      row: { id: 'application', baseline: needsRunc() ? '`podman run` with runc' : '`podman run`' },
     },
     figure('the same with an address from DHCP', times.dhcp, []),
     figure('launch from the cached image, with a new disk and DHCP', times.launch, times.podman),

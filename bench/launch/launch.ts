@@ -2,7 +2,7 @@
 import { type ImageServer, startImageServer } from '../../test/support/images/image-server.ts';
 import { startNode } from '../../test/support/node/node.ts';
 import { sleep } from '../../test/support/node/wait.ts';
-import { asDifference, type BenchContext, type Measured, pairwise, spread } from '../lib/figure.ts';
+import { type BenchContext, type Measured, overhead } from '../lib/figure.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 
 const rounds = 5;
@@ -37,16 +37,11 @@ export async function launch({ note }: BenchContext): Promise<Measured[]> {
       }
       await admin.run('DELETE', vm);
     }
-    const overheadMs = pairwise(ours, raw, (a, b) => a - b);
     return [
       {
         name: 'launch from a cached image until the VM runs / start of the existing VM',
         row: { id: 'launch' },
-        unit: 'ms',
-        ours: spread(ours),
-        raw: spread(raw),
-        comparison: asDifference(overheadMs, 'ms'),
-        target: { text: `at most ${maxOverheadMs} ms on top`, met: overheadMs <= maxOverheadMs },
+        ...overhead(ours, raw, maxOverheadMs),
       },
     ];
   } finally {

@@ -1,10 +1,9 @@
 /** Shared by the benchmarks that move data: a node with a scratch folder, test data, timing and comparisons. */
-import { mkdir, mkdtemp, readFile, rm, stat } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
 import { withNewImage } from '@ryokan/server/storage/images/image-writer.ts';
-import { writeBusyboxTemplate } from '../../test/support/images/busybox-template.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../../test/support/node/node.ts';
 import { sleep } from '../../test/support/node/wait.ts';
@@ -17,6 +16,7 @@ import {
   type RowLabel,
   spread,
 } from './figure.ts';
+import { addBusyboxTemplate } from './storages.ts';
 import { TaskEnds } from './task-ends.ts';
 
 export interface DataBench extends BenchContext {
@@ -171,9 +171,7 @@ export async function createContainer(
   vmid: number,
   minGib: number,
 ): Promise<void> {
-  const cache = join(node.dataDir, 'storage/template/cache');
-  await mkdir(cache, { recursive: true });
-  await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
+  await addBusyboxTemplate(node.dataDir);
   const ostemplate = 'local:vztmpl/busybox.tar.gz';
   await ends.run('POST', `${node.path}/lxc`, {
     vmid,

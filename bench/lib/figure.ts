@@ -93,3 +93,19 @@ export const asSize = (mib: number): string => (mib % 1024 === 0 ? `${mib / 1024
 export const asRatio = (value: number): string => `×${value.toFixed(2)}`;
 export const asDifference = (value: number, unit: string, decimals = 0): string =>
   `${value < 0 ? '−' : '+'}${Math.abs(value).toFixed(decimals)} ${unit}`;
+
+/** Compares the durations of paired rounds. The target is that Ryokan takes at most `maxMs` longer. */
+export function overhead(
+  ours: readonly number[],
+  raw: readonly number[],
+  maxMs: number,
+): Omit<Measured, 'name'> {
+  const overheadMs = pairwise(ours, raw, (a, b) => a - b);
+  return {
+    unit: 'ms',
+    ours: spread(ours),
+    raw: spread(raw),
+    comparison: asDifference(overheadMs, 'ms'),
+    target: { text: `at most ${maxMs} ms on top`, met: overheadMs <= maxMs },
+  };
+}

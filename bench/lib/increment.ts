@@ -7,6 +7,8 @@ import type { TestNode } from '../../test/support/node/node.ts';
 import { qmp } from '../../test/support/vm/qmp.ts';
 
 const changedMib = 64;
+/** The changes replace existing data, so that the next full backup has the same size as the first. */
+const offsetMib = 256;
 
 /** Writes new data that compresses to about half its size. A repeated pattern would be stored as one tiny chunk. */
 export async function changeDisk(node: Pick<TestNode, 'guestSocket'>, vmid: number): Promise<void> {
@@ -17,7 +19,7 @@ export async function changeDisk(node: Pick<TestNode, 'guestSocket'>, vmid: numb
     // QEMU runs as another user.
     await chmod(folder, 0o711);
     await chmod(data, 0o644);
-    for (const command of [`write -s ${data} 2G ${changedMib}M`, 'flush'])
+    for (const command of [`write -s ${data} ${offsetMib}M ${changedMib}M`, 'flush'])
       await qmp(node.guestSocket(vmid, 'qmp'), 'human-monitor-command', {
         'command-line': `qemu-io -d scsi0 "${command}"`,
       });

@@ -6,14 +6,12 @@
  * on the machine affects them equally.
  */
 import { spawn } from 'node:child_process';
-import { mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { writeBusyboxTemplate } from '../../test/support/images/busybox-template.ts';
 import { createNamespace, type NetworkNamespace } from '../../test/support/network/network-namespace.ts';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 import { startNode, type TestNode } from '../../test/support/node/node.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, quantile, spread } from '../lib/figure.ts';
+import { addBusyboxTemplate } from '../lib/storages.ts';
 
 const rounds = 120;
 /** Duration of one turn, in ms. */
@@ -129,9 +127,7 @@ export async function network({ note }: BenchContext): Promise<Measured[]> {
   try {
     const admin = await node.admin();
     await admin.call('PUT', '/cluster/firewall/options', { enable: 1 });
-    const cache = join(node.dataDir, 'storage/template/cache');
-    await mkdir(cache, { recursive: true });
-    await writeBusyboxTemplate(join(cache, 'busybox.tar.gz'));
+    await addBusyboxTemplate(node.dataDir);
     note(`two containers with ${fewRules} rules, two with ${manyRules}`);
     const few = await containers(node, admin, [100, 101], fewRules);
     const many = await containers(node, admin, [102, 103], manyRules);

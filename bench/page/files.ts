@@ -8,8 +8,8 @@ import { renderPage } from './render.ts';
 
 export const dataPath = 'docs/generated/performance.json';
 
-export function publishedRun(): Run | undefined {
-  const text = readTextIfPresent(inProject(dataPath));
+export function readRun(path: string): Run | undefined {
+  const text = readTextIfPresent(inProject(path));
   return text === undefined ? undefined : (JSON.parse(text) as Run);
 }
 
@@ -24,6 +24,6 @@ export function performancePages(run: Run): Array<[string, string]> {
 }
 
 export function publishedPages(): Array<[string, string]> {
-  const run = publishedRun();
+  const run = readRun(dataPath);
   return run ? performancePages(run) : [];
 }

@@ -61,7 +61,7 @@ export const sections = [
       { id: 'standby', bench: 'standby', work: 'Update of a standby, with 1 % of its chunks changed' },
     ],
     notes: [
-      'In `backup`, `restore` and `s3`, the data consists of programs and libraries. In `backup`, each tool reads the disk with an empty page cache. In `restore`, both read from the page cache. Restores include flushing the result to disk.',
+      'In `backup`, `restore` and `s3`, the data consists of programs and libraries. In `backup`, the VM is paused, so that it takes no CPU time, and each tool reads the disk with an empty page cache. In `restore`, both read from the page cache. Restores include flushing the result to disk.',
       'borg uses chunks of 4 MiB and zstd. restic and rclone use their defaults, so restic also encrypts, and rclone copies the data as one file without compressing it.',
       "The container's files have up to 4 KB each. Only Ryokan's times include creating and mounting its volume.",
       'The bucket is an in-memory server behind a proxy that adds 30 ms to each round trip.',

@@ -9,7 +9,7 @@ import { git, uncommittedChanges } from '../../scripts/test/changed.ts';
 import { isSource } from '../../scripts/test/source-tree.ts';
 import { dataPath, performancePages } from '../page/files.ts';
 import { gapsOf } from '../page/render.ts';
-import type { Run } from './run.ts';
+import type { Result, Run } from './run.ts';
 
 const maxBusyShare = 0.25;
 
@@ -36,14 +36,37 @@ async function busyShare(): Promise<number> {
   return (busyMs() - before) / sampleMs / cpus().length;
 }
 
-/** Returns the published run without the benchmarks that left a gap on the page. `current` is about to start. */
-export function resumed(published: Run | undefined, current: Run): Run {
-  if (!published) throw new Problem('no run has been published; omit --resume');
-  if (published.productTree !== current.productTree || !isDeepStrictEqual(published.machine, current.machine))
-    throw new Problem('the product or the machine has changed since the published run; omit --resume');
-  const incomplete = gapsOf(published).map(({ bench }) => bench);
-  return { ...published, results: published.results.filter(({ bench }) => !incomplete.includes(bench)) };
+/** After `requirePublishable`, only documents can be uncommitted, such as those that an earlier run has written. */
+export const committedVersion = (version: string): string => version.replace(/\.dirty\d+$/, '');
+
+/**
+ * Returns the run that `current` continues. That is the `saved` one if it was started with --publish and is not older
+ * than the published one, because it may have been interrupted.
+ */
+export function resumed(published: Run | undefined, current: Run, saved?: Run): Run {
+  const earlier = saved?.productTree && saved.time >= (published?.time ?? '') ? saved : published;
+  if (!earlier) throw new Problem('there is no run to resume; omit --resume');
+  if (earlier.productTree !== current.productTree || !isDeepStrictEqual(earlier.machine, current.machine))
+    throw new Problem('the product or the machine has changed since the last run; omit --resume');
+  return earlier;
 }
+
+/** Returns the benchmarks among `names` that have not run, or have left a gap on the page. */
+export const pendingBenches = (run: Run, names: readonly string[]): string[] =>
+  names.filter(
+    (name) =>
+      !run.results.some(({ bench }) => bench === name) || gapsOf(run).some(({ bench }) => bench === name),
+  );
+
+/** Adds a result. It replaces an earlier one of its benchmark, unless the page would then show fewer figures. */
+export function withResult(run: Run, result: Result): Run {
+  const earlier = run.results.find(({ bench }) => bench === result.bench);
+  if (earlier && shownCount(earlier) > shownCount(result)) return run;
+  return { ...run, results: [...run.results.filter((other) => other !== earlier), result] };
+}
+
+const shownCount = ({ figures }: Result): number =>
+  figures.reduce((sum, { row, raw }) => sum + (row ? 1 : 0) + (row?.baseline && raw ? 1 : 0), 0);
 
 export function publish(run: Run): void {
   const write = (path: string, text: string) => {

@@ -6,16 +6,24 @@ import { installedVersion } from '@ryokan/server/host/version.ts';
 import { inProject } from '../../scripts/checkout.ts';
 import { type Machine, machineText } from '../lib/machine.ts';
 import { tableOf } from '../lib/report.ts';
-import { publishedRun } from '../page/files.ts';
+import { dataPath, readRun } from '../page/files.ts';
 import { gapsOf, renderPage } from '../page/render.ts';
 import { type Job, openPlatform, type Platform, runJob } from './platform.ts';
-import { publish, requirePublishable, resumed } from './publish.ts';
+import {
+  committedVersion,
+  pendingBenches,
+  publish,
+  requirePublishable,
+  resumed,
+  withResult,
+} from './publish.ts';
 import type { Request } from './request.ts';
 import { failure, type Outcome, type Result, type Run, secondsOf } from './run.ts';
 import { limitSeconds, selection } from './selection.ts';
 
 export const describeFlag = '--describe';
 export const measureFlag = '--measure';
+const savedPath = 'test-output/bench.json';
 
 /** Returns the exit code, which is 1 if a benchmark has failed, but not if it has missed a target. */
 export async function runAll(request: Request): Promise<number> {
@@ -31,11 +39,12 @@ export async function runAll(request: Request): Promise<number> {
   const { signal } = interruption;
   const machine = await runJob<Machine>(platform, { name: 'machine', args: [describeFlag], signal });
   const time = new Date().toISOString();
-  let run: Run = { version: installedVersion(), productTree, time, machine, against, results: [] };
-  if (request.resumes) run = resumed(publishedRun(), run);
+  const version = request.publishes ? committedVersion(installedVersion()) : installedVersion();
+  let run: Run = { version, productTree, time, machine, against, results: [] };
+  if (request.resumes) run = resumed(readRun(dataPath), run, readRun(savedPath));
   printLine(`${machineText(machine)}\nmedian (lowest–highest)`);
   const startedAt = performance.now();
-  for (const name of names.filter((name) => !run.results.some(({ bench }) => bench === name))) {
+  for (const name of pendingBenches(run, names)) {
     const plan = selection[name];
     const job = { name, args: [measureFlag, name, against ?? ''], peers: plan?.peers, signal };
     const limit =
@@ -43,9 +52,9 @@ export async function runAll(request: Request): Promise<number> {
     const result = await runBench(platform, job, limit);
     if (signal.aborted) return 130;
     printResult(result, against);
-    run = { ...run, results: [...run.results, result] };
+    run = withResult(run, result);
     // An interrupted run keeps the benchmarks that it has finished.
-    await writeFile(inProject('test-output', 'bench.json'), `${JSON.stringify(run, null, 2)}\n`);
+    await writeFile(inProject(savedPath), `${JSON.stringify(run, null, 2)}\n`);
     if (against === undefined) await writeFile(inProject('test-output', 'performance.md'), renderPage(run));
   }
   printSummary(run, isSelection);

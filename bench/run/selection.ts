@@ -17,7 +17,12 @@ export const selection: Readonly<Record<string, Plan>> = {
   'vm-start': { seconds: 90 },
   launch: { seconds: 35 },
   lxc: { seconds: 70 },
-  application: { seconds: 90, peers: ['podman'], assets: ['test/support/images/application-images.ts'] },
+  // podman installs only crun, which refuses a host with both cgroup versions.
+  application: {
+    seconds: 90,
+    peers: ['podman', 'runc'],
+    assets: ['test/support/images/application-images.ts'],
+  },
   migration: { seconds: 150 },
   failover: { seconds: 260 },
   standby: { seconds: 150 },

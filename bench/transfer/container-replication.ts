@@ -10,12 +10,12 @@ import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../test/support/cluster/cluster.ts';
 import { rootHeaders } from '../../test/support/cluster/lab-login.ts';
-import { writeBusyboxTemplate } from '../../test/support/images/busybox-template.ts';
 import { ApiSession } from '../../test/support/node/api-session.ts';
 import { waitFor } from '../../test/support/node/wait.ts';
 import { writeFiles } from '../backup/many-files.ts';
 import { longRun, numberFromEnv, roundCount, timed } from '../lib/data-path.ts';
 import { asRatio, type BenchContext, type Measured, pairwise, spread } from '../lib/figure.ts';
+import { addBusyboxTemplate } from '../lib/storages.ts';
 import { TaskEnds } from '../lib/task-ends.ts';
 
 const fileCount = numberFromEnv('RYOKAN_BENCH_FILES', 100_000);
@@ -51,8 +51,7 @@ export async function containerReplication({ note }: BenchContext): Promise<Meas
     await source.cli('pvecm', 'create', 'bench');
     await joinCluster(target, source);
     await source.cli('pvesm', 'add', 'btrfs', 'pool', '--path', pool(source), '--content', 'rootdir,images');
-    mkdirSync(join(source.data, 'storage/template/cache'), { recursive: true });
-    await writeBusyboxTemplate(join(source.data, 'storage/template/cache/busybox.tar.gz'));
+    await addBusyboxTemplate(source.data);
     const url = `https://${source.address}:8006`;
     admin = new ApiSession(url, await rootHeaders({ url, cli: (args) => source.cli(...args) }));
     ends = await TaskEnds.open(admin, url);
