@@ -105,6 +105,7 @@ async function restoreVolumes(
   let isComplete = true;
   // If errors are ignored, tar may skip a file that would be filled later.
   const deferred = ignoresErrors ? undefined : [];
+  const onProgress = (fraction: number) => task.progress(fraction, msg`[lxc.extracting] extracting`);
   const change = { set: wanted, delete: [], revert: [], force: false };
   const values = await provisionContainer(
     services,
@@ -122,7 +123,7 @@ async function restoreVolumes(
       },
       ...(typeof source === 'string'
         ? { archive: source }
-        : { archive: source.name, content: storedFiles(source, { deferred }), deferred }),
+        : { archive: source.name, content: storedFiles(source, { deferred, onProgress }), deferred }),
     },
     task,
   );

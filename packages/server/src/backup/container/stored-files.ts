@@ -20,16 +20,33 @@ export async function openPxar(
   return [await stream('root.pxar.didx')];
 }
 
-/**
- * Returns the files of a deduplicated backup as a tar stream. See `filesAsTar` for `findsAllHoles`. With `deferred`, large files
- * have no data in the stream, and are added to that list as the stream is read.
- */
+interface StoredFilesOptions {
+  /** See `filesAsTar`. */
+  readonly findsAllHoles?: boolean;
+  /** If given, large files have no data in the stream, and are added to this list as the stream is read. */
+  readonly deferred?: DeferredFile[] | undefined;
+  /** Called with the fraction of the backup that has been read. The calls continue while `deferred` files are read. */
+  readonly onProgress?: (fraction: number) => void;
+}
+
+/** Returns the files of a deduplicated backup as a tar stream. */
 export async function* storedFiles(
   backup: StoredBackup,
-  { findsAllHoles = true, deferred }: { findsAllHoles?: boolean; deferred?: DeferredFile[] | undefined } = {},
+  { findsAllHoles = true, deferred, onProgress }: StoredFilesOptions = {},
 ): AsyncGenerator<Buffer> {
   const pxar = await openPxar(backup);
-  if (!pxar) return yield* readStream(backup, await readIndex(backup, 'root.tar.didx'));
-  const files = readPxar(...pxar);
-  yield* filesAsTar(deferred ? deferLargeFiles(files, deferred) : files, findsAllHoles);
+  if (!pxar) {
+    const index = await readIndex(backup, 'root.tar.didx');
+    let doneBytes = 0;
+    for await (const chunk of readStream(backup, index)) {
+      yield chunk;
+      doneBytes += chunk.length;
+      onProgress?.(doneBytes / index.size);
+    }
+    return;
+  }
+  const [archive, contents] = pxar;
+  if (onProgress) StoredStream.reportProgress(contents ? [archive, contents] : [archive], onProgress);
+  const files = readPxar(archive, contents);
+  yield* filesAsTar(deferred ? deferLargeFiles(backup.name, files, deferred) : files, findsAllHoles);
 }

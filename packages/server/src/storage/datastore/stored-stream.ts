@@ -40,6 +40,7 @@ export class StoredStream {
   private current: { readonly number: number; readonly start: number; readonly data: Buffer } | undefined;
   /** Number of chunks to read ahead. It grows while the stream is read sequentially. */
   private readAhead = 0;
+  private onPartDone: ((part: Part) => void) | undefined;
 
   constructor(
     private readonly backup: Pick<StoredBackup, 'chunk' | 'zeros'>,
@@ -52,6 +53,22 @@ export class StoredStream {
       return part;
     });
     this.size = start;
+  }
+
+  /**
+   * Calls `onProgress` with the fraction of the data in `streams` that has been read, in whatever order. A chunk counts once,
+   * when the reader has finished with it. Holes take no time and do not count.
+   */
+  static reportProgress(streams: readonly StoredStream[], onProgress: (fraction: number) => void): void {
+    const unread = new Set(streams.flatMap((stream) => stream.parts.filter((part) => !stream.isZero(part))));
+    const totalBytes = [...unread].reduce((sum, { start, end }) => sum + end - start, 0);
+    let doneBytes = 0;
+    for (const stream of streams)
+      stream.onPartDone = (part) => {
+        if (!unread.delete(part)) return;
+        doneBytes += part.end - part.start;
+        onProgress(doneBytes / totalBytes);
+      };
   }
 
   /** Reads `length` bytes at `offset`. Rejects if the range extends past the end of the stream. */
@@ -103,6 +120,7 @@ export class StoredStream {
         if (data.length < part.end - part.start) throw new Error('the archive is damaged');
         const from = Math.max(offset, part.start);
         await visit(from - offset, data.subarray(from - part.start, Math.min(end, part.end) - part.start));
+        this.onPartDone?.(part);
       }),
     );
   }
@@ -145,6 +163,7 @@ export class StoredStream {
   private async load(number: number): Promise<Buffer> {
     const { current, requested } = this;
     if (current?.number === number) return current.data;
+    if (current) this.onPartDone?.(this.parts[current.number] as Part);
     this.readAhead = current?.number === number - 1 ? Math.min(maxChunksInFlight - 1, this.readAhead + 2) : 0;
     this.requested = new Map();
     const request = ({ digest }: Part) => {

@@ -7,16 +7,24 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { partial } from '@ryokan/api/testing/partial.ts';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { registerGuest } from '../../../guests/core/guest-store.ts';
 import type { DeferredFile } from '../../../guests/lxc/template/deferred-files.ts';
 import { type UnpackOptions, unpackTemplate } from '../../../guests/lxc/template/unpack.ts';
+import { testServices, testTask } from '../../../node/testing/services.ts';
 import type { StoredBackup } from '../../../storage/datastore/datastore.ts';
 import { FolderDatastore } from '../../../storage/datastore/folder-datastore.ts';
 import { StreamWriter } from '../../../storage/datastore/stream.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
-import { storedFiles } from '../stored-files.ts';
+import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
+import { containerRestorer } from '../restore-container.ts';
+import { openPxar, storedFiles } from '../stored-files.ts';
 import { tarOptions } from '../write-tar.ts';
 import { Catalog } from './catalog.ts';
+import { deferLargeFiles } from './large-files.ts';
+import { type FoundFile, filesAsTar, readPxar } from './reader.ts';
 import { writePxar } from './writer.ts';
 
 const mib = 1024 ** 2;
@@ -140,4 +148,82 @@ test('refuses to write through a link that has replaced a large file', async () 
   const deferred: DeferredFile[] = [{ entry, read: (write) => write(0, Buffer.from('lost')) }];
   await expect(restore(root, { deferred })).rejects.toThrow('more than once');
   expect(fs.readFileSync(outside, 'utf8')).toBe('kept');
+});
+
+/** Restores the backup followed by a copy of the entry `var/table` with the given changes. */
+async function restoreWithCopy(changes: Partial<FileEntry>, more: Partial<UnpackOptions> = {}) {
+  async function* files(): AsyncGenerator<FoundFile> {
+    const pxar = await openPxar(backup);
+    const copies: FoundFile[] = [];
+    for await (const file of pxar ? readPxar(...pxar) : []) {
+      yield file;
+      const entry = { ...file.entry, ...changes };
+      if (file.entry.path === 'var/table')
+        copies.push(entry.type === 'file' ? { ...file, entry } : { entry });
+    }
+    yield* copies;
+  }
+  const deferred: DeferredFile[] = [];
+  const content = filesAsTar(deferLargeFiles('backup', files(), deferred));
+  return restore(newRoot(), { ...more, content, deferred });
+}
+
+test.each<[string, Partial<FileEntry>]>([
+  ['another large file', {}],
+  ['a setuid file', { mode: 0o4755 }],
+  ['a hard link to a file', { type: 'hardlink', link: 'setuid', size: 0 }],
+])('refuses a backup that replaces a large file with %s of the same size', async (_kind, changes) => {
+  await expect(restoreWithCopy(changes)).rejects.toThrow("the name '/var/table' more than once");
+});
+
+test('does not try to fill a large file that tar has skipped', async () => {
+  await expect(restoreWithCopy({ path: 'etc/vzdump' }, { exclude: ['./etc/vzdump'] })).resolves.toBeDefined();
+});
+
+describe.skipIf(!fs.existsSync('/dev/loop-control'))('a restore to ext4', { timeout: 120_000 }, () => {
+  /** The 12 MiB of data fit on the volume, but not into half of it. */
+  async function restoreContainer(reservedPercent: number) {
+    const bed = await Testbed.make();
+    onTestFinished(() => bed.cleanup());
+    const { store, storage } = bed.services;
+    await registerGuest(store, 'lxc', 'pve1', 100, 'lock: create\n', 'test');
+    const rootfs = await storage.allocate('local', { vmid: 100, format: 'raw', size: 20 * mib });
+    execFileSync('mkfs.ext4', ['-q', '-m', String(reservedPercent), await storage.path(rootfs)]);
+    const source: StoredBackup = Object.create(backup);
+    source.blob = async () => Buffer.from('rootfs: local:100/vm-100-disk-9.raw,size=1G\nunprivileged: 1\n');
+    const [fractions, warnings]: [number[], string[]] = [[], []];
+    const task = testTask({
+      progress: (fraction) => void fractions.push(fraction),
+      warn: (line) => void warnings.push(String(line)),
+    });
+    const options = { source, changes: { rootfs }, limit: {} };
+    await containerRestorer.restoreVolumes(testServices(bed.services), 100, partial(options), task);
+    return { fractions, warnings };
+  }
+
+  test('reports rising progress that ends at 100 %, and does not warn', async () => {
+    const { fractions, warnings } = await restoreContainer(5);
+    expect(fractions.filter((fraction) => fraction < 1).length).toBeGreaterThan(3);
+    expect(fractions).toEqual(fractions.toSorted((a, b) => a - b));
+    expect(fractions.at(-1)).toBe(1);
+    expect(warnings).toEqual([]);
+  });
+
+  test('warns if the large files have left only reserved blocks', async () => {
+    const { warnings } = await restoreContainer(50);
+    expect(warnings).toEqual([expect.stringContaining("the volume at '/' has no free space")]);
+  });
+});
+
+test('counts the data of a large file as progress only when it is written', async () => {
+  const deferred: DeferredFile[] = [];
+  let fraction = 0;
+  const onProgress = (value: number) => {
+    fraction = value;
+  };
+  for await (const _piece of storedFiles(backup, { deferred, onProgress }));
+  const before = fraction;
+  for (const { read } of deferred) await read(async () => {});
+  expect(before).toBeLessThan(0.9);
+  expect(fraction).toBeCloseTo(1);
 });

@@ -3,6 +3,7 @@
  * stores the config.
  */
 
+import { statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
@@ -27,7 +28,7 @@ import { ContainerTree } from '../setup/tree.ts';
 import { programOptions } from '../template/oci-program.ts';
 import { type UnpackOptions, unpackTemplate } from '../template/unpack.ts';
 import { withoutFilledVolumes } from '../volumes/filled-volumes.ts';
-import { containerVolumes, withVolumes } from '../volumes/task-mount.ts';
+import { containerVolumes, mountedVolumes, withVolumes } from '../volumes/task-mount.ts';
 import { formatVolume, newVolumeRequest, parseVolume, volumeKind } from '../volumes/volume-value.ts';
 import { prepareVolume, type VolumeOwner } from '../volumes/volumes.ts';
 import { assertRootHasFiles, discardUnpackedRoot } from './host-root.ts';
@@ -173,7 +174,7 @@ async function populateVolumes(
       onProgress: (fraction) => context.progress?.(fraction, msg`[lxc.extracting] extracting`),
       log: (line) => context.log(line),
     });
-    if (restores) return;
+    if (restores) return warnOfFullVolumes(vmid, root, context);
     const tree = new ContainerTree(root, ids);
     if (program) Object.assign(values, programOptions(services.store, values, program.settings, tree, image));
     const found = detectSystem(tree);
@@ -198,6 +199,18 @@ async function populateVolumes(
     });
   };
   await withVolumes(owner, volumes, context, populate, { flushesEarly: restores });
+}
+
+/**
+ * Large files are written by root of the node (deferred-files.ts), who can use the blocks that ext4 reserves. The container
+ * then cannot write at all. All data has been restored, and a resize is much faster than a second restore, so this is no error.
+ */
+async function warnOfFullVolumes(vmid: number, root: string, context: ChangeContext): Promise<void> {
+  for (const point of new Set(await mountedVolumes(root)))
+    if ((await statfs(point)).bavail === 0)
+      context.warn(
+        msg`[backup.volumeFull] the volume at '${point.slice(root.length) || '/'}' has no free space after the restore, so programs in CT ${vmid} cannot write to it. Enlarge it with 'pct resize'`,
+      );
 }
 
 /** Returns the storages of the container's volumes. */

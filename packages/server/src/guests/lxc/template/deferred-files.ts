@@ -3,14 +3,13 @@
  * holes of a file before its data, which would mean reading the backup twice, and it writes a sparse file in steps of 512 bytes.
  */
 import type { FileHandle } from 'node:fs/promises';
-import { msg } from '@ryokan/api/text.ts';
 import { isNoSpace, writeAllAt } from '../../../host/files.ts';
 import { setModifiedTime } from '../../../host/native/modified-time.ts';
 import { type MustWait, spaceWaiter } from '../../../host/process/pause-when-full.ts';
 import type { IdRange } from '../../../host/process/user-namespace.ts';
 import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
 import { ContainerTree } from '../setup/tree.ts';
-import { backupTooLarge, damagedBackup } from './unpack-errors.ts';
+import { backupTooLarge, repeatedName } from './unpack-errors.ts';
 
 export interface DeferredFile {
   readonly entry: Pick<FileEntry, 'path' | 'size' | 'time'>;
@@ -44,14 +43,11 @@ export async function fillDeferredFiles(
     });
   };
   for (const { entry, read } of files) {
+    signal.throwIfAborted();
     const file = await tree.openForWriting(entry.path);
     try {
-      // A later member of the archive has replaced the file.
-      if (!file || (await file.stat()).size !== entry.size)
-        throw damagedBackup(
-          name,
-          msg`[backup.nameRepeated] it has the name '/${entry.path.slice(0, 200)}' more than once`,
-        );
+      // `deferLargeFiles` refuses repeated names, but the tree is untrusted and must be checked too.
+      if (!file || (await file.stat()).size !== entry.size) throw repeatedName(name, entry.path);
       await read((offset, data) => write(file, offset, data));
       await setModifiedTime(file, entry.time);
     } finally {

@@ -53,6 +53,9 @@ export const damagedBackup = (name: string, problem: AnyText): RyokanError =>
     msg`[backup.notUnpackable] the backup '${name}' cannot be unpacked: ${problem}. Restore another backup, or use --ignore-unpack-errors to restore the remaining files`,
   );
 
+export const repeatedName = (name: string, path: string): RyokanError =>
+  damagedBackup(name, msg`[backup.nameRepeated] it has the name '/${path.slice(0, 200)}' more than once`);
+
 export const diskTooSmall = (name: string): RyokanError =>
   new RyokanError(
     'no-space',

@@ -6,7 +6,7 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
 import { unpackTemplate } from './unpack.ts';
 
@@ -56,4 +56,24 @@ test.each([true, false])('unpacks files in dev only with keepsDev (%s)', async (
   const ids = [{ container: 0, host: 100_000, count: 65_536 }];
   await unpackTemplate({ archive, root, ids, isBackup: true, keepsDev, log() {} });
   expect(await readFile(join(root, 'dev/notes'), 'utf8').catch(() => '')).toBe(keepsDev ? 'kept' : '');
+});
+
+test('reports the real progress under a bandwidth limit', async () => {
+  const folder = await mkdtemp('/tmp/ryokan-unpack-');
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const [root, archive] = [join(folder, 'root'), join(folder, 'a.tar')];
+  await mkdir(root);
+  await writeFile(join(folder, 'data'), Buffer.alloc(1024 ** 2, 1));
+  await run('tar', ['--numeric-owner', '-cf', archive, '-C', folder, './data']);
+  const fractions: number[] = [];
+  await unpackTemplate({
+    archive,
+    root,
+    ids: [{ container: 0, host: 100_000, count: 65_536 }],
+    pace: () => vi.waitUntil(() => fractions.length > 0, 10_000).then(() => {}),
+    onProgress: (fraction) => void fractions.push(fraction),
+    log() {},
+  });
+  expect(fractions[0]).toBeLessThan(0.5);
+  expect(fractions.at(-1)).toBe(1);
 });

@@ -59,7 +59,7 @@ export interface UnpackOptions {
   readonly signal?: AbortSignal;
   /** Pauses the extraction while the target storage is almost full. */
   readonly mustWait?: MustWait;
-  /** Called with the fraction of the archive that has been read, from 0 to 1. */
+  /** Called with the fraction of the archive that has been read, from 0 to 1. For `content`, it only reports the end. */
   readonly onProgress?: (fraction: number) => void;
   readonly log: (line: AnyText) => void;
   /** Archive members to skip. The contents of a skipped directory are still unpacked. */
@@ -128,6 +128,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
   if (options.content) {
     await unpackStream(options.content);
     await fillDeferredFiles(name, options.deferred ?? [], options);
+    options.onProgress?.(1);
     return {};
   }
   const file = await open(archive, 'r').catch((cause: unknown) => {
@@ -143,9 +144,11 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
     if (!(await file.stat()).isFile()) throw unusable(name, 'it is not a regular file');
     const compression = await compressionOf(file);
     const unpack = () =>
-      options.pace
-        ? unpackStream(file.createReadStream({ start: 0, autoClose: false }), compression)
-        : unpackTree(name, file.fd, compression, options);
+      withMeter(file.fd, options.onProgress, () =>
+        options.pace
+          ? unpackStream(file.createReadStream({ autoClose: false }), compression)
+          : unpackTree(name, file.fd, compression, options),
+      );
     const unpacked = options.isBackup ? undefined : await unpackImage(name, options);
     if (!unpacked) await unpack();
     const entries = (await readdir(root)).filter((entry) => entry !== 'lost+found');
@@ -195,12 +198,10 @@ async function unpackImage(name: string, options: UnpackOptions): Promise<Unpack
     onProgress?.(0);
     const tree = await readTree({ maxEntries, verifies: true });
     const content = tree.toTar(ids, (fraction) => onProgress?.(0.3 + fraction * 0.7));
-    // A pipe has no file offset from which the progress could be read.
-    const { onProgress: _onProgress, ...quiet } = options;
     await withStreamPipe(
       stagingPath(scratch),
       options.pace ? paced(content, options.pace) : content,
-      (file) => unpackTree(name, file, undefined, quiet),
+      (file) => unpackTree(name, file, undefined, options),
     );
     return info;
   });
@@ -244,7 +245,6 @@ async function unpackTree(
       if (marker === undefined) handleLine(line, 'stdout');
     },
   };
-  const stopMeter = startMeter(file, options.onProgress);
   try {
     const excluded = (options.exclude ?? []).map((member) => `--exclude=${member}`);
     const args = [
@@ -287,7 +287,6 @@ async function unpackTree(
       options,
     );
   } finally {
-    stopMeter();
     if (lost.warning) (options.onIgnoredError ?? options.log)(lost.warning);
   }
 }
@@ -351,12 +350,13 @@ async function freeBytes(root: string): Promise<number> {
   return bavail * bsize;
 }
 
-/**
- * Reports progress by polling the file offset, which tar shares with this process. Returns a function that
- * stops the polling.
- */
-function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () => void {
-  if (!onProgress) return () => {};
+/** Reports the progress of `work` by polling the offset of a regular file, which tar shares with this process. */
+async function withMeter(
+  file: number,
+  onProgress: UnpackOptions['onProgress'],
+  work: () => Promise<void>,
+): Promise<void> {
+  if (!onProgress) return work();
   const poll = async () => {
     const [info, { size }] = await Promise.all([
       readFile(`/proc/self/fdinfo/${file}`, 'utf8'),
@@ -365,6 +365,6 @@ function startMeter(file: number, onProgress: UnpackOptions['onProgress']): () =
     const position = Number(/^pos:\s*(\d+)$/m.exec(info)?.[1] ?? 0);
     onProgress(Math.min(1, size === 0 ? 1 : position / size));
   };
-  // The file may be closed during a poll.
-  return every('the progress of unpacking', 250, () => poll().catch(() => {})).stop;
+  const meter = every('the progress of unpacking', 250, () => poll().catch(() => {}));
+  await work().finally(meter.stop);
 }
