@@ -27,6 +27,7 @@ import type {
   QemuBlockSource,
   RenameOptions,
   StorageCapabilities,
+  StorageConfig,
   StorageDriver,
   StorageStatus,
   VolumeAttributes,
@@ -378,6 +379,10 @@ export async function assertNoLinkedClones(driver: StorageDriver, name: string):
 /** Returns true if a copy to a new volume may skip zeros. Otherwise it must write, and takes, the full size. */
 export const canSkipZeros = async (driver: StorageDriver): Promise<boolean> =>
   driver.capabilities.thin && ((await driver.zeroesNewBlocks?.()) ?? true);
+
+/** Returns true if a new volume needs only the space of the data that is copied to it. */
+export const staysSparse = async (driver: StorageDriver, { properties }: StorageConfig): Promise<boolean> =>
+  !['falloc', 'full'].includes(properties.preallocation ?? '') && (await canSkipZeros(driver));
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */
 export async function assertNewestSnapshot(

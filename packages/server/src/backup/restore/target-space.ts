@@ -4,7 +4,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { canFitDisk } from '../../storage/images/image-names.ts';
 import type { StorageManager, Volume } from '../../storage/manager.ts';
-import { canSkipZeros } from '../../storage/volumes.ts';
+import { staysSparse } from '../../storage/volumes.ts';
 import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { PlannedVolume } from '../core/strategy.ts';
@@ -21,8 +21,7 @@ export async function findShortage(
     const driver = await storages.driver(id);
     const status = await driver.status();
     const { thin } = driver.capabilities;
-    const { preallocation = '' } = storages.config(id).properties;
-    const isSparse = (await canSkipZeros(driver)) && !['falloc', 'full'].includes(preallocation);
+    const isSparse = await staysSparse(driver, storages.config(id));
     const needed = sum(
       planned
         .filter(({ storage }) => storage === id)

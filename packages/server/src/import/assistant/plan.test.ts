@@ -47,6 +47,21 @@ describe('the plan', () => {
     expectImported(id);
   });
 
+  test('counts the full size on a thin pool that does not zero new blocks', async () => {
+    world.description = { volumes: [{ key: 'scsi0', storage: 'local', size: 8192, used: 1000 }] };
+    const { storage } = world.services;
+    const zeroesNewBlocks = async () => false;
+    vi.spyOn(storage, 'driver').mockResolvedValue({ ...(await storage.driver('local')), zeroesNewBlocks });
+    expect(await plan()).toMatchObject({ needed: 8192 });
+  });
+
+  test('counts the full size on a storage that preallocates its images', async () => {
+    world.description = { volumes: [{ key: 'scsi0', storage: 'local', size: 8192, used: 1000 }] };
+    expect(await plan()).toMatchObject({ needed: 1000 });
+    Object.assign(world.services.storage.config('local').properties, { preallocation: 'falloc' });
+    expect(await plan()).toMatchObject({ needed: 8192 });
+  });
+
   test('leaves the source running if the storage has filled up while the cutover was queued', async () => {
     const id = await world.enqueue();
     await shrinkStorage();

@@ -18,6 +18,7 @@ import { reserveConfig, reserveStart } from '../../guests/core/quota/reserve.ts'
 import { guestDrivers } from '../../guests/drivers.ts';
 import { documentProblems, parseDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall } from '../../network/firewall/documents.ts';
+import { staysSparse } from '../../storage/volumes.ts';
 import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { blocker, describeNote, noteText } from '../conversion/notes.ts';
@@ -305,16 +306,16 @@ async function checkSpace(
     // The translation has already reported a storage that is missing or inactive.
     const driver = await services.storage.driver(storage).catch(() => undefined);
     if (!driver) continue;
-    const { thin } = driver.capabilities;
+    const isSparse = await staysSparse(driver, services.storage.config(storage));
     const own = volumes.filter((volume) => volume.storage === storage);
     let certain = 0;
     for (const volume of own) {
       const { key, size, used = size } = volume;
-      const measure = thin || size === 0 ? 'used' : 'size';
+      const measure = isSparse || size === 0 ? 'used' : 'size';
       const bytes = Math.max(0, { size, used }[measure] - (held.get(key)?.[measure] ?? 0));
       needed.set(volume, bytes);
       // A fully allocated disk may consist mostly of zeros, and the size of a copy's data is only an estimate.
-      if (thin ? used < size && !held.has(key) : size > 0) certain += bytes;
+      if (isSparse ? used < size && !held.has(key) : size > 0) certain += bytes;
     }
     const total = (reserved.get(storage) ?? 0) + sum(own.map((volume) => needed.get(volume) ?? 0));
     reserved.set(storage, total);
