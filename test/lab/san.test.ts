@@ -159,8 +159,8 @@ test('activates a volume group and an md array again that the administrator has 
     until ls /var/lib/ryokan-autoactivate/{vg-other_nvmeof,md-*}; do sleep 5; done`,
     600,
   );
-  // LVM activates a group only once per boot, unless its records are removed.
-  await node.sh(`vgchange --activate n other_nvmeof; mdadm --stop --scan; rm /run/lvm/vgs_online/other_*
+  // LVM activates a group only once per boot, and only on the device number that it saw first. A boot removes both records.
+  await node.sh(`vgchange --activate n other_nvmeof; mdadm --stop --scan; rm /run/lvm/{vgs_online/other_*,pvs_online/*}
     udevadm trigger --action add --settle ${members} /dev/mapper/360014055* /dev/disk/by-id/nvme-uuid.*5`);
   const active = await activeVolumes();
   expect(active).toMatch(/other_nvmeof-pool.*\nmd\d+ : /s);
