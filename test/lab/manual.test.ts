@@ -23,6 +23,11 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/ \/dev\//, 'could erase a disk of this machine: test/lab/disk-replacement.test.ts'],
   [/^ryokan image save /, 'names a guest of the reader: test/integration/vm/save-image.test.ts'],
   [/^ryokan launch /, 'downloads an image: test/lab/launch-debian.test.ts'],
+  [/^ryokan image build /, 'downloads packages from a mirror'],
+  [/^ryokan (logs|update-image) db/, 'needs a registry: test/journeys/application.test.ts'],
+  [/^ryokan (ssh|console) /, 'needs a login: test/journeys/first-run.test.ts and guests-by-name.test.ts'],
+  [/^ryokan (standby|site pair) |--failback/, 'needs another site: test/journeys/second-site.test.ts'],
+  [/^ryokan site add-pve /, 'needs a token: test/integration/backup/sites.test.ts'],
   [/^ryokan selftest(?! --plan)/, 'takes minutes: test/integration/node/selftest.test.ts'],
   [/^ryokan sdn apply|^pvesh set \/cluster\/sdn$/, 'changes the network: test/cluster/sdn.test.ts'],
   [/^pct enter /, 'needs a terminal: consoles.test.ts'],
@@ -67,17 +72,29 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
 const substitutions: readonly (readonly [string, string])[] = [
   ['debian-13-standard_13_amd64.tar.zst', 'busybox.tar.gz'],
   ['/mnt/usb1', '"$BTRFS"'],
+  // test/journeys/class.test.ts has a node whose network can be changed.
+  ['--own-networks --forward-ssh', '--bridge vmbr0'],
+  // The page converts the TPM state of an older VM.
+  ['--tpmstate0 local:1,', '--tpmstate0 local:1,format=raw,'],
   ['local:64', 'local:1'],
   ['local:32', 'local:1'],
   ['local:8', 'local:1'],
   ['fast:32', 'fast:1'],
   ['--memory 2048', '--memory 64'],
   ['/nodes/pve1/', '/nodes/NODE/'],
+  ['--image debian-13 --container', '--image local:vztmpl/busybox.tar.gz --container'],
 ];
+
+/** These commands ask for a confirmation on a terminal. */
+const asksFirst = /^ryokan (remove|class (password|reset|remove)) /;
 
 const vm = 'qm create 100 --name web --memory 64 --scsi0 local:1 --net0 virtio,bridge=vmbr0';
 const ct = 'pct create 101 local:vztmpl/busybox.tar.gz --rootfs local:1 --hostname db --unprivileged 1';
 const backupStorage = 'pvesm add dir backup --path "$HOME/backup" --content backup';
+const siteStorage = (name: string) =>
+  `pvesm add dir ${name} --path "$HOME/${name}" --content backup --deduplicate 1`;
+const certificate =
+  'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test1 -keyout privkey.pem -out fullchain.pem';
 const fastStorage = 'pvesm add btrfs fast --path "$BTRFS" --content rootdir,images';
 const iso = 'pvesm upload local ./debian-13-netinst.iso';
 /** Returns a command that prints the first code block of a language on a page. */
@@ -91,8 +108,11 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     'pvesm set backup --deduplicate 1 --encryption-key autogen',
     'openssl genrsa 3072 | openssl rsa -pubout -out master-public.pem',
   ],
-  certificates: [
-    'openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test1 -keyout privkey.pem -out fullchain.pem',
+  certificates: [certificate],
+  classes: ['pveum user add sato@pve', `printf '%s\\n' login,name ann,Ann bob,Bob > names.csv`],
+  everyday: [
+    fastStorage,
+    'pct create 100 local:vztmpl/busybox.tar.gz --rootfs fast:1 --hostname demo --unprivileged 1',
   ],
   firewall: [vm],
   // Create the files that the reader would have copied from the old node.
@@ -109,6 +129,10 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
   notifications: [
     'pvesh create /cluster/notifications/endpoints/sendmail --name chat --mailto-user root@pam --disable 1',
   ],
+  'oci-images': [
+    `${certificate} && cp fullchain.pem ca.pem`,
+    'umoci init --layout app && umoci new --image app:1.0 && tar -C app -cf app.tar .',
+  ],
   quotas: [
     'pveum pool add web',
     'pveum group add students && pveum user add student@pve --groups students',
@@ -123,6 +147,8 @@ const setupCommands: Readonly<Record<string, readonly string[]>> = {
     'pvesh create /cluster/sdn/vnets --vnet net1 --zone home',
     'pvesh create /cluster/sdn/vnets/net1/subnets --subnet 10.0.0.0/24 --type subnet',
   ],
+  'second-site': [siteStorage('backups')],
+  sites: [siteStorage('vault')],
   snapshots: [vm, ct, fastStorage],
   'storage-reference': [vm, iso, 'pvesm add dir fast --path "$HOME/fast"'],
   templates: [vm],
@@ -185,7 +211,10 @@ async function shell(command: string): Promise<void> {
 
 const adaptCommand = (command: string): string =>
   substitutions
-    .reduce((text, [reader, test]) => text.replaceAll(reader, test), command)
+    .reduce(
+      (text, [reader, test]) => text.replaceAll(reader, test),
+      asksFirst.test(command) ? `${command} --yes` : command,
+    )
     .replaceAll(/\bNODE\b/g, node.name)
     .replaceAll('/mnt/', `${folder}/`)
     .replaceAll('/root/', `${folder}/`);
