@@ -15,6 +15,7 @@ import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
 import { applyQuotaChange, readQuotas, withParents } from '../guests/core/quota/quotas.ts';
 import { canForwardTo } from '../guests/network/port-forwards.ts';
 import { authorizeBridgeUse } from '../network/bridge-access.ts';
+import { privateNetworkProblem } from '../network/sdn/config/private-network.ts';
 import {
   assertHoldsMembers,
   authorizeClass,
@@ -61,6 +62,8 @@ export async function planChange(
     });
   if (isChanged('storage')) authorizeAllocateSpace(caller, plan.storage);
   if (isChanged('bridge')) authorizeBridgeUse(store, caller, plan);
+  const networkProblem = plan['own-networks'] && isChanged('own-networks') && privateNetworkProblem();
+  if (networkProblem) throw new ParameterError({ 'own-networks': networkProblem });
   if (before?.['own-networks'] && !plan['own-networks'] && plan.bridge === undefined)
     throw new ParameterError({
       bridge: msg`[class.bridgeRequired] specify the network to which the guests move from their own networks`,

@@ -1,5 +1,5 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { editAccess, readShadow, readUserConfig } from '../access/access-documents.ts';
 import * as password from '../access/auth/password.ts';
 import { aclNode } from '../access/user-config.ts';
@@ -87,6 +87,18 @@ test.each<[string, Partial<ClassRequest>, string | RegExp]>([
   const before = store.list('');
   const error = await teach({ roster: rosterOf('ann'), ...request }).catch((refusal: Error) => refusal);
   expect(`${error?.message} ${JSON.stringify(error)}`).toMatch(reason);
+  expect(store.list('')).toEqual(before);
+});
+
+test('refuses private networks on a node that cannot have them, before it creates accounts', async () => {
+  const { store, apply } = await setUp();
+  vi.stubEnv('RYOKAN_ETC', '/nonexistent');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const before = store.list('');
+  const error = await apply(poolid, { roster: rosterOf('ann'), 'own-networks': true }).catch(
+    (refusal: Error) => refusal,
+  );
+  expect(JSON.stringify(error)).toContain('private networks need a host network');
   expect(store.list('')).toEqual(before);
 });
 

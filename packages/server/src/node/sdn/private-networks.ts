@@ -1,16 +1,15 @@
 /** Creates, removes and applies private networks without touching the pending changes of other users. */
 import { isDeepStrictEqual } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { capitalized, msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { interfaces, routes } from '../../network/bridge.ts';
-import { readOnlyReason } from '../../network/host/manager.ts';
 import { changeSdn, prepareZones } from '../../network/sdn/config/change.ts';
 import { readHost } from '../../network/sdn/config/cluster-rules.ts';
 import { readPendingConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
 import {
   type NewPrivateNetwork,
   ownerWrites,
+  privateNetworkProblem,
   privateNetworksIn,
   type Site,
   standardMtu,
@@ -20,15 +19,6 @@ import {
 import type { TaskContext } from '../../tasks/task.ts';
 import type { Services } from '../services.ts';
 import { applySdn } from './apply.ts';
-
-/** Returns the reason why this node cannot apply a private network, if there is one. */
-export function privateNetworkProblem(): Text | undefined {
-  const reason = readOnlyReason();
-  return (
-    reason &&
-    msg`[sdnNode.needsIfupdown2] private networks need a host network that ifupdown2 manages. The NAT bridge works without it. ${capitalized(reason)}`
-  );
-}
 
 export async function readSite({ store, settings }: Services): Promise<Site> {
   const members = Object.entries(readMembers(store)?.nodes ?? {})

@@ -19,6 +19,7 @@ import {
   listPrivateNetworks,
   networkProposer,
   ownerWrites,
+  privateNetworkProblem,
   privateNetworksIn,
   requirePrivateNetwork,
   withChangedNetwork,
@@ -27,7 +28,7 @@ import {
 } from '../../../network/sdn/config/private-network.ts';
 import type { SdnConfig } from '../../../network/sdn/model.ts';
 import { assertClientStaysConnected } from '../../../node/sdn/apply.ts';
-import { applyPrivateNetworks, privateNetworkProblem, readSite } from '../../../node/sdn/private-networks.ts';
+import { applyPrivateNetworks, readSite } from '../../../node/sdn/private-networks.ts';
 import type { Services } from '../../../node/services.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { authorizePermissionChange } from '../../authorize.ts';

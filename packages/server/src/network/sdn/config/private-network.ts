@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { formatIp, overlaps, parseNetwork, parseRange } from '@ryokan/api/ip-address.ts';
 import { isIpv6 } from '@ryokan/api/ip-syntax.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { capitalized, msg, type Text } from '@ryokan/api/text.ts';
 import { requirePool } from '../../../access/pools.ts';
 import { parseUserConfig } from '../../../access/user-config.ts';
 import { formatUserConfig } from '../../../access/user-config-text.ts';
@@ -13,6 +13,7 @@ import type { ConfigStore, Write } from '../../../config-store/store.ts';
 import { groupBy } from '../../../util/group-by.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { poolsByVnet } from '../../bridge-owners.ts';
+import { readOnlyReason } from '../../host/manager.ts';
 import { defaultDomain } from '../compiler/dnsmasq.ts';
 import { tunnelOverheadBytes } from '../compiler/vxlan.ts';
 import {
@@ -269,4 +270,13 @@ export function ownerWrites(store: StoreView, poolsById: ReadonlyMap<string, str
     if (pool) pool.networks = [...(pool.networks ?? []), member].sort();
   }
   return [{ path, text: formatUserConfig(config) }];
+}
+
+/** Returns the reason why this node cannot apply a private network, if there is one. */
+export function privateNetworkProblem(): Text | undefined {
+  const reason = readOnlyReason();
+  return (
+    reason &&
+    msg`[sdnNode.needsIfupdown2] private networks need a host network that ifupdown2 manages. The NAT bridge works without it. ${capitalized(reason)}`
+  );
 }
