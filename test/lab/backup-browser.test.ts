@@ -157,7 +157,7 @@ test('a test-only job checks the newest backups, and the page shows guests that 
     .getByRole('row')
     .getByRole('button', { name: /^Warnings/ })
     .waitFor();
-  await page.getByRole('navigation', { name: 'Backups' }).getByRole('link', { name: 'Guests' }).click();
+  await page.getByRole('link', { name: 'Protection status' }).click();
   await page.getByText('Never tested').waitFor();
   await screenshot(page, 'backup/6-guests');
   expect(problems.filter((text) => !/has to be unpacked/.test(text))).toEqual([]);
