@@ -203,7 +203,7 @@ async function populateVolumes(
 
 /**
  * Large files are written by root of the node (deferred-files.ts), who can use the blocks that ext4 reserves. The container
- * then cannot write at all. All data has been restored, and a resize is much faster than a second restore, so this is no error.
+ * then cannot write at all. All data has been restored, and a resize is much faster than a second restore, so the task only warns.
  */
 async function warnOfFullVolumes(vmid: number, root: string, context: ChangeContext): Promise<void> {
   for (const point of new Set(await mountedVolumes(root)))
