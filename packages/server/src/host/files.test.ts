@@ -1,4 +1,4 @@
-import {
+import fs, {
   chmodSync,
   mkdirSync,
   mkdtempSync,
@@ -8,9 +8,10 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { ensureDir, errorCode, readTextIfPresent, writeFileAtomic } from './files.ts';
 
 let folder = '';
@@ -71,4 +72,17 @@ test('readTextIfPresent returns undefined for a missing file and throws on other
   expect(readTextIfPresent(join(folder, 'file', 'below'))).toBeUndefined();
   expect(() => readTextIfPresent(folder)).toThrow('EISDIR');
   expect(errorCode('text')).toBe('');
+});
+
+test('readTextIfPresent treats ENODEV as a missing file only in sysfs', () => {
+  const read = vi.spyOn(fs, 'readFileSync').mockImplementation(() => {
+    throw Object.assign(new Error('ENODEV'), { code: 'ENODEV' });
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    read.mockRestore();
+    syncBuiltinESMExports();
+  });
+  expect(readTextIfPresent('/sys/block/loop7/loop/backing_file')).toBeUndefined();
+  expect(() => readTextIfPresent('/mnt/disk/config')).toThrow('ENODEV');
 });

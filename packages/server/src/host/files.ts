@@ -134,6 +134,8 @@ export function readTextIfPresent(path: string): string | undefined {
     return readFileSync(path, 'utf8');
   } catch (error) {
     if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ENOTDIR') return undefined;
+    // A device or a cgroup can be removed between the open and the read.
+    if (errorCode(error) === 'ENODEV' && path.startsWith('/sys/')) return undefined;
     throw error;
   }
 }

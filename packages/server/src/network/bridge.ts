@@ -84,13 +84,13 @@ export function interfaceExists(name: string): boolean {
 
 /**
  * Reads a sysfs attribute. Returns undefined if the device is gone or being deleted, which happens to the device of
- * another guest at any time. During the deletion, the kernel fails the read with EINVAL or ENODEV.
+ * another guest at any time. During the deletion, the kernel fails the read with EINVAL.
  */
 export function deviceAttribute(device: string, name: string): string | undefined {
   try {
     return readTextIfPresent(`/sys/class/net/${device}/${name}`)?.trim();
   } catch (error) {
-    if (['EINVAL', 'ENODEV'].includes(errorCode(error))) return undefined;
+    if (errorCode(error) === 'EINVAL') return undefined;
     throw error;
   }
 }

@@ -10,13 +10,10 @@ function failDeviceReadsWith(code: string): void {
   });
 }
 
-test.each(['ENODEV', 'EINVAL'])(
-  'skips the device of another guest that is being deleted (%s)',
-  async (code) => {
-    failDeviceReadsWith(code);
-    await expect(removeUnusedVlanBridges()).resolves.toBeUndefined();
-  },
-);
+test('skips the device of another guest that is being deleted', async () => {
+  failDeviceReadsWith('EINVAL');
+  await expect(removeUnusedVlanBridges()).resolves.toBeUndefined();
+});
 
 test('reports other errors from reading a device', async () => {
   failDeviceReadsWith('EMFILE');

@@ -1,7 +1,7 @@
 /** The view of md arrays, btrfs file systems and ZFS pools that the replacement of a disk needs. */
 import { join } from 'node:path';
 import type { MemberState } from '@ryokan/api/methods/storage/disk-replacement.ts';
-import { errorCode, readTextIfPresent } from '../../../host/files.ts';
+import { readTextIfPresent } from '../../../host/files.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 
 export type ReplaceTask = Pick<TaskContext, 'log' | 'warn' | 'progress' | 'signal'>;
@@ -34,15 +34,7 @@ export const isLost = ({ state }: Member): boolean => state === 'failed' || stat
 export const arrayLabel = ({ type, name, mountPoint }: DiskArray): string => `${type} ${mountPoint ?? name}`;
 export const memberId = ({ type, name }: DiskArray, { id }: Member): string => `${type}/${name}/${id}`;
 
-/** Returns '' for a device that is gone. If a replacement removes it between the open and the read, sysfs reports ENODEV. */
-export function sysfsValue(...path: string[]): string {
-  try {
-    return readTextIfPresent(join(...path))?.trim() ?? '';
-  } catch (error) {
-    if (errorCode(error) === 'ENODEV') return '';
-    throw error;
-  }
-}
+export const sysfsValue = (...path: string[]): string => readTextIfPresent(join(...path))?.trim() ?? '';
 
 /** Reads a text such as `12.5% done`. */
 export function fractionDone(text: string): number | undefined {
