@@ -17,7 +17,7 @@ import { fillImage } from './images/qemu-img.ts';
 import type { StorageManager, Volume } from './manager.ts';
 import { copyFile, stagingPath } from './uploads/staging.ts';
 import { stagedFileUndo } from './uploads/undos.ts';
-import { canSkipZeros } from './volumes.ts';
+import { staysSparse } from './volumes.ts';
 
 export interface CopyServices {
   readonly storage: StorageManager;
@@ -89,7 +89,8 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
   const driver = await manager.driver(storage);
   const { available } = await driver.status();
   // On thin storage, holes in the source take no space.
-  const needed = (await canSkipZeros(driver)) ? Math.min(source.used, source.size) : source.size;
+  const isSparse = await staysSparse(driver, manager.config(storage), source.format);
+  const needed = isSparse ? Math.min(source.used, source.size) : source.size;
   if (needed > available) throw noSpace('the copy', storage, needed, available);
   return { source, storage, target };
 }

@@ -380,9 +380,15 @@ export async function assertNoLinkedClones(driver: StorageDriver, name: string):
 export const canSkipZeros = async (driver: StorageDriver): Promise<boolean> =>
   driver.capabilities.thin && ((await driver.zeroesNewBlocks?.()) ?? true);
 
-/** Returns true if a new volume needs only the space of the data that is copied to it. */
-export const staysSparse = async (driver: StorageDriver, { properties }: StorageConfig): Promise<boolean> =>
-  !['falloc', 'full'].includes(properties.preallocation ?? '') && (await canSkipZeros(driver));
+/** Returns true if a new volume needs only the space of the data that is copied to it. A subvolume is never preallocated. */
+export async function staysSparse(
+  driver: StorageDriver,
+  { properties }: StorageConfig,
+  format?: string,
+): Promise<boolean> {
+  const isPreallocated = format !== 'subvol' && ['falloc', 'full'].includes(properties.preallocation ?? '');
+  return !isPreallocated && (await canSkipZeros(driver));
+}
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */
 export async function assertNewestSnapshot(

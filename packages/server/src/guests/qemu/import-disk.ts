@@ -38,9 +38,10 @@ import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { VsphereClient } from '../../storage/vmware/client.ts';
 import { openEsxiDisk } from '../../storage/vmware/served-disk.ts';
-import { canSkipZeros } from '../../storage/volumes.ts';
+import { staysSparse } from '../../storage/volumes.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
+import { bytesToCopy } from '../core/copy/volume-copy.ts';
 import { assertStorageFreeSpace } from '../core/free-space.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { allocateWithinQuota } from '../core/quota/reserve.ts';
@@ -100,7 +101,10 @@ async function copyToNewVolume(
 ): Promise<{ volid: string; size: number }> {
   const { key, source, storage, format, onStaged, onPlaced } = request;
   const { virtual } = origin.size;
-  const isSparse = await canSkipZeros(await services.storage.driver(storage));
+  const isSparse = await staysSparse(
+    await services.storage.driver(storage),
+    services.storage.config(storage),
+  );
   await assertStorageFreeSpace(services, storage, 'the imported disk', isSparse ? origin.size.data : virtual);
   const volid = await allocateWithinQuota(services, storage, {
     vmid,
@@ -163,8 +167,10 @@ async function resolveSource(
   const inside = tryParseArchiveMember(source);
   const volume = await services.storage.info(inside?.archive ?? source);
   if (inside) return memberOf(await services.storage.path(inside.archive), inside.member, source, context);
-  if (volume.content === 'images')
-    return directOrigin(request, await services.storage.imageSource(source), volume.size);
+  if (volume.content === 'images') {
+    const size = { virtual: volume.size, data: await bytesToCopy(services, volume) };
+    return directOrigin(request, await services.storage.imageSource(source), size);
+  }
   // Terraform providers download cloud images into the ISO folder, as .img files.
   if (!['import', 'iso'].includes(volume.content) || !isDiskImageName(source))
     throw notImportableError(request);
@@ -177,13 +183,17 @@ const notImportableError = ({ key, source }: ImportRequest): RyokanError =>
     msg`[qemu.notImportable] ${key}: '${source}' is not a disk image that can be imported`,
   );
 
-function directOrigin({ key, source, sourceFormat }: ImportRequest, from: ImageSource, size: number): Origin {
+function directOrigin(
+  { key, source, sourceFormat }: ImportRequest,
+  from: ImageSource,
+  size: ForeignImageSize,
+): Origin {
   if (sourceFormat !== undefined && sourceFormat !== from.format)
     throw new RyokanError(
       'parameter',
       msg`[qemu.importFormatFixed] ${key}: '${source}' can only be read as ${from.format}. Omit import-format, or copy its content to a file first`,
     );
-  return { size: { virtual: size, data: size }, read: (work) => work(from) };
+  return { size, read: (work) => work(from) };
 }
 
 /** After a snapshot, ESXi writes to files such as `web-000001-sesparse.vmdk` and leaves the flat file unchanged. */
@@ -298,5 +308,6 @@ async function deviceOrigin(request: ImportRequest, context: ChangeContext): Pro
       msg`[qemu.importDeviceInUse] '${source}' is in use on this node, so the copy may be inconsistent. Unless it is only being read, unmount it and import it again`,
     );
   }
-  return directOrigin(request, { source: { driver: 'host_device', filename: source }, format: 'raw' }, size);
+  const device: ImageSource = { source: { driver: 'host_device', filename: source }, format: 'raw' };
+  return directOrigin(request, device, { virtual: size, data: size });
 }

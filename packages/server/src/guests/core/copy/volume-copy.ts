@@ -13,7 +13,7 @@ import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { fillImage, imageSizeOf } from '../../../storage/images/qemu-img.ts';
 import type { Volume } from '../../../storage/manager.ts';
 import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import { canSkipZeros } from '../../../storage/volumes.ts';
+import { staysSparse } from '../../../storage/volumes.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 
@@ -84,8 +84,10 @@ export async function assertSpaceForCopies(
 }
 
 /** Returns the bytes that the copy needs on its target storage. */
-export async function spaceForCopy(services: GuestServices, { storage, source }: CopyPlan): Promise<number> {
-  const isSparse = await canSkipZeros(await services.storage.driver(storage));
+export async function spaceForCopy(services: GuestServices, plan: CopyPlan): Promise<number> {
+  const { storage, source, format } = plan;
+  const driver = await services.storage.driver(storage);
+  const isSparse = await staysSparse(driver, services.storage.config(storage), format);
   return isSparse ? bytesToCopy(services, source) : source.size;
 }
 
@@ -93,7 +95,7 @@ export async function spaceForCopy(services: GuestServices, { storage, source }:
  * Returns an upper bound on the bytes to copy: the space used by the image and its backing chain. Holes are
  * not copied.
  */
-async function bytesToCopy(services: GuestServices, volume: Volume): Promise<number> {
+export async function bytesToCopy(services: GuestServices, volume: Volume): Promise<number> {
   let used = 0;
   for (let layer: Volume | undefined = volume; layer; ) {
     used += layer.used;
