@@ -380,14 +380,16 @@ export async function assertNoLinkedClones(driver: StorageDriver, name: string):
 export const canSkipZeros = async (driver: StorageDriver): Promise<boolean> =>
   driver.capabilities.thin && ((await driver.zeroesNewBlocks?.()) ?? true);
 
+export const preallocates = ({ properties }: StorageConfig): boolean =>
+  ['falloc', 'full'].includes(properties.preallocation ?? '');
+
 /** Returns true if a new volume needs only the space of the data that is copied to it. A subvolume is never preallocated. */
 export async function staysSparse(
   driver: StorageDriver,
-  { properties }: StorageConfig,
+  config: StorageConfig,
   format?: string,
 ): Promise<boolean> {
-  const isPreallocated = format !== 'subvol' && ['falloc', 'full'].includes(properties.preallocation ?? '');
-  return !isPreallocated && (await canSkipZeros(driver));
+  return (format === 'subvol' || !preallocates(config)) && (await canSkipZeros(driver));
 }
 
 /** Throws 'state' if newer snapshots prevent the storage from rolling back to this snapshot. */

@@ -4,8 +4,11 @@
  * "Background jobs" in the QMP reference.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type MustWait, pauseWriterWhile } from '../../../host/process/pause-when-full.ts';
+import type { StorageManager } from '../../../storage/manager.ts';
+import { preallocates } from '../../../storage/volumes.ts';
 import { imageNode, type NodeNames, removeNodes, rootNode, runningDiskSize } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 
@@ -86,9 +89,11 @@ export async function startMirror(
 
 /**
  * Enables discard on a mirror target, regardless of the disk's options, so that holes in the source are
- * preserved. The filter above the image still controls the guest's own discards.
+ * preserved. The filter above the image still controls the guest's own discards. A preallocated target is left as it is,
+ * because the holes would release its space.
  */
-export function sparseTarget(image: JsonObject): JsonObject {
+export function sparseTarget(storages: StorageManager, volid: string, image: JsonObject): JsonObject {
+  if (preallocates(storages.config(parseVolumeId(volid).storage))) return image;
   return { ...image, discard: 'unmap', file: { ...(image.file as JsonObject), discard: 'unmap' } };
 }
 

@@ -81,7 +81,7 @@ async function targetNode(services: GuestServices, volid: string, mirror: Mirror
   const { source, format, key } = await services.storage.imageSource(volid);
   const [name, file] = mirror.nodes;
   const secret = key ? { 'key-secret': key.id } : {};
-  return sparseTarget({
+  return sparseTarget(services.storage, volid, {
     'node-name': name,
     driver: format,
     ...secret,

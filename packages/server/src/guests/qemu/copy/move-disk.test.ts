@@ -5,7 +5,7 @@
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, truncate, writeFile } from 'node:fs/promises';
+import { mkdir, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -66,10 +66,10 @@ afterEach(async () => {
   await bed.cleanup();
 });
 
-async function startVm({ readOnly = false } = {}): Promise<void> {
+async function startVm({ readOnly = false, written = 'write -P 7 0 1M' } = {}): Promise<void> {
   await services.storage.allocate('local', { vmid: 100, format: 'qcow2', size: mib });
   const image = await services.storage.path(source);
-  await run('qemu-io', ['-f', 'qcow2', '-c', 'write -P 7 0 1M', image]);
+  await run('qemu-io', ['-f', 'qcow2', '-c', written, image]);
   const drive = `${source},aio=threads,cache=writeback,ro=${readOnly ? 1 : 0}`;
   await registerGuest(services.store, 'qemu', 'pve1', 100, `scsi0: ${drive}\n`, 'test');
   await mkdir(services.paths.qemuRun, { recursive: true });
@@ -113,6 +113,17 @@ async function failMove(error: RyokanError, minWrites = 1): Promise<void> {
   await expect(move()).rejects.toBe(error);
   await task.rollBack();
 }
+
+test.each([
+  ['off', false],
+  ['falloc', true],
+])('moves the zeros of a disk to a storage with preallocation=%s', async (preallocation, keepsSpace) => {
+  await startVm({ written: 'write -z 0 1M' });
+  expect((await bed.call('PUT', '/storage/local', { preallocation })).status).toBe(200);
+  await move();
+  const { blocks } = await stat(await services.storage.path(target));
+  expect(blocks * 512 >= mib).toBe(keepsSpace);
+});
 
 test('keeps the VM paused until the quorum returns if it was lost at the switch', async () => {
   await startVm();

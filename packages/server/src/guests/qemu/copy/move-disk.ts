@@ -181,7 +181,7 @@ async function targetNodes(
   // The mirror writes to the target even if the disk is read-only. At the switch, QEMU makes the filter
   // read-only, and the nodes below inherit that unless they set the option themselves.
   const writable = (node: JsonObject): JsonObject => ({ ...node, 'read-only': undefined });
-  const image = sparseTarget(root.file as JsonObject);
+  const image = sparseTarget(services.storage, volid, root.file as JsonObject);
   return {
     drive,
     // Enable discard on the filter too, or the copy would not be sparse.
