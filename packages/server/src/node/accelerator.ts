@@ -90,7 +90,7 @@ export const acceleratorCheck = (node: NodeAccelerator): HealthCheck => ({
     const { accelerator, reason } = node.current;
     if (accelerator !== 'tcg') return [];
     const text = msg`[node.noKvm] KVM is not available: guests are emulated (TCG) and run many times slower. ${reason}`;
-    const remedy = msg`[health.kvmRemedy] Turn on virtualization in the firmware, or nested virtualization on the host. Then run 'ryokan accelerator auto'.`;
+    const remedy = msg`[health.kvmRemedy] Correct the cause. Usually, virtualization is off in the firmware, or nested virtualization on the host. Then run 'ryokan accelerator auto'.`;
     return [finding('no-kvm', 'warning', text, { remedy })];
   },
 });

@@ -23,8 +23,11 @@ test('does not roll back a guest that a waiting task started after the rollback 
   const driver = { ...guestDrivers.qemu, lifecycle: { isRunning: () => isRunning, stop } };
   const runningAtRollback: boolean[] = [];
   const undo = () => runningAtRollback.push(isRunning);
-  const task = { signal: new AbortController().signal, user: 'test', undo, keep() {} };
+  const lines: string[] = [];
+  const log = (line: unknown) => lines.push(String(line));
+  const task = { signal: new AbortController().signal, user: 'test', undo, log, keep() {} };
   const services = { store, locks, settings: { node: 'pve1' } };
   await rollbackGuest(testServices(services), partial(driver), 100, 'one', testTask(task));
   expect(runningAtRollback).toEqual([false, false]);
+  expect(lines).toEqual(["VM 100 has been rolled back to the snapshot 'one'"]);
 });

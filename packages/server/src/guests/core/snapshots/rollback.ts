@@ -108,6 +108,9 @@ export async function rollbackGuest(
     }));
     await applyRollback(services, driver, vmid, name, task.user);
     task.keep();
+    task.log(
+      msg`[snapshot.rolledBack] ${driver.label} ${vmid} has been rolled back to the snapshot '${name}'`,
+    );
   });
 }
 

@@ -214,7 +214,7 @@ export const health = {
     'ノードのネットワークにブリッジを追加するか、ryokan nat-bridge create を実行してください。',
   'health.firewallRemedy': '原因を取り除いてから、pve-firewall compile でルールを確認してください。',
   'health.kvmRemedy':
-    'ファームウェアで仮想化支援機能を有効にするか、ホストでネストされた仮想化を有効にしてください。その後、ryokan accelerator auto を実行してください。',
+    '原因を解消してください。多くの場合、ファームウェアの仮想化支援機能か、ホストのネストされた仮想化が無効になっています。その後、ryokan accelerator auto を実行してください。',
   'health.storeSilent': 'このノードの etcd メンバーが応答しないため、その状態は不明です。',
   'health.storeDamaged':
     'etcd がメンバーの設定ストアの破損を検出したため、すべての変更を拒否しています。該当するメンバーは etcd のログで確認できます。',

@@ -63,6 +63,7 @@ export const snapshot = {
   'snapshot.kept': '「{0}」のスナップショットを削除できませんでした: {1}',
   'snapshot.ofOtherGuest': 'ゲスト {1} に同じスナップショットがあるため、「{0}」は変更しません',
   'snapshot.memoryRemoved': 'メモリの状態「{0}」を削除しました',
+  'snapshot.rolledBack': '{0} {1} をスナップショット「{2}」にロールバックしました',
   'snapshot.startedDuringRollback':
     '「{2}」へのロールバックが完了する前に {0} {1} が起動されました。ロックを解除してから、もう一度ロールバックしてください。',
   'snapshot.taken': 'スナップショット「{0}」を取得しました (ディスク: {1})',
