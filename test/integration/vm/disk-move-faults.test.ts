@@ -251,6 +251,7 @@ test('keeps all data on one of the two images when the worker of a move is kille
 
 test('includes concurrent writes in an uninterrupted live move', async () => {
   await startWriter();
+  // On a fast machine, the guest writes faster than this limit.
   await admin.run('POST', qemu(300, '/move_disk'), { ...(await moveParams()), bwlimit: slowBwlimit });
   await assertNoCopyLeftovers();
   await assertDataIntact();
@@ -258,8 +259,6 @@ test('includes concurrent writes in an uninterrupted live move', async () => {
 
 test('clones all disks of a running guest at the same point in time', async () => {
   await startWriter();
-  // The bandwidth limit must exceed the guest's write rate. Both disks share the limit, and the copy finishes
-  // only if it catches up with the guest's writes.
   await admin.run('POST', qemu(300, '/clone'), { newid: 301, full: 1, bwlimit: 8 * slowBwlimit });
   await assertNoCopyLeftovers();
   const { scsi0, scsi1 } = await config(301);

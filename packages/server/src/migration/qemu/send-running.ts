@@ -11,12 +11,13 @@ import {
   startMirror,
   waitForBlockJobs,
 } from '../../guests/qemu/copy/block-jobs.ts';
+import { followDisks, smallBacklogBytes } from '../../guests/qemu/copy/catch-up.ts';
 import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { noLimit, pauseIfEmulated, waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { followDisks, followMemory, maxDowntimeLimitMs, smallBacklogBytes } from './convergence.ts';
+import { followMemory, maxDowntimeLimitMs } from './convergence.ts';
 import { setMemoryChannels } from './memory-channels.ts';
 import { migrationJobName } from './source-cleanup.ts';
 import type { SentMemory } from './summary.ts';

@@ -24,6 +24,7 @@ import {
   startMirror,
   waitForBlockJobs,
 } from './block-jobs.ts';
+import { followDisks } from './catch-up.ts';
 import { endMirrorUndo, resumeUndo } from './copy-undos.ts';
 
 /**
@@ -53,6 +54,7 @@ export async function copyLive(
       }
       await waitForBlockJobs(qmp, mirrors, ['ready'], {
         signal: task.signal,
+        onPoll: followDisks(qmp, mirrors, task),
         onProgress: (fraction) => task.progress(fraction, msg`[task.copying] copying`),
         mustWait: mustWaitFor(
           services.storage,

@@ -43,6 +43,7 @@ import {
   switchOver,
   waitForBlockJobs,
 } from './block-jobs.ts';
+import { followDisks } from './catch-up.ts';
 import { endSwitch, resumeUndo, settleMoveUndo } from './copy-undos.ts';
 
 /** Plans the move. Throws if the disk cannot be moved. */
@@ -122,7 +123,8 @@ async function moveLive(
     await startMirror(qmp, key, { ...filter, file: limited }, mirror, { speed: rateLimit, isZeroed });
     const onProgress = (fraction: number) => task.progress(fraction, msg`[storage.copying] copying ${key}`);
     const mustWait = () => services.storage.mustWait(copy.storage);
-    await waitForBlockJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, mustWait });
+    const onPoll = followDisks(qmp, [mirror], task);
+    await waitForBlockJobs(qmp, [mirror], ['ready'], { signal: task.signal, onProgress, onPoll, mustWait });
     await prepareSwitch(services, qemuDriver, vmid, copy, target, task);
     const wasRunning = await pauseIfRunning(qmp);
     const { diskSwitch } = qemuRunPaths(services.paths, vmid);
