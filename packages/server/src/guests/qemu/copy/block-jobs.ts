@@ -190,11 +190,12 @@ function requireJob(job: Job | undefined, id: string): Job {
 export async function mirrorProgress(
   qmp: QmpClient,
   mirrors: readonly Mirror[],
-): Promise<{ sent: number; remaining: number }> {
-  const sum = { sent: 0, remaining: 0 };
+): Promise<{ sent: number; remaining: number; areReady: boolean }> {
+  const sum = { sent: 0, remaining: 0, areReady: true };
   for (const { job: id } of mirrors) {
     const job = requireJob(await findJob(qmp, id), id);
     assertJobHealthy(job, []);
+    sum.areReady &&= ['ready', 'standby'].includes(job.status);
     sum.sent += job['current-progress'];
     sum.remaining += job['total-progress'] - job['current-progress'];
   }

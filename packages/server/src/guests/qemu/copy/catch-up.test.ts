@@ -6,10 +6,10 @@ import { followDisks } from './catch-up.ts';
 const mib = 1024 ** 2;
 
 /** Polls every 5 s with the given MiB left. Returns the commands that have changed the job, and its last rate limit. */
-async function follow(major: number, speed: number, samples: readonly number[]) {
+async function follow(major: number, speed: number, samples: readonly number[], status = 'running') {
   const now = vi.spyOn(performance, 'now').mockReturnValue(0);
   onTestFinished(() => now.mockRestore());
-  const job = { id: 'disk', device: 'disk', status: 'running', speed };
+  const job = { id: 'disk', device: 'disk', status, speed };
   const changes: string[] = [];
   const execute = vi.fn().mockImplementation(async (command, args) => {
     if (!command.startsWith('query-')) changes.push(command);
@@ -35,6 +35,12 @@ test.each([7, 10])('does not change a mirror of QEMU %i that makes progress', as
 
 test('throttles the writes of a guest that outpaces the mirror', async () => {
   expect((await follow(10, mib, outpaced)).changes).toEqual(['block-job-change']);
+});
+
+test('tolerates a small backlog only after the mirror has become ready', async () => {
+  const small = [1.9, 1.3, 1.7, 0.6, 1.5];
+  expect((await follow(10, mib, small)).changes).toEqual(['block-job-change']);
+  expect((await follow(10, mib, small, 'ready')).changes).toEqual([]);
 });
 
 test('doubles the rate limit at every stall if QEMU cannot throttle the writes', async () => {

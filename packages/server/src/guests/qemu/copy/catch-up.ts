@@ -9,6 +9,8 @@ import { type Mirror, mirrorProgress } from './block-jobs.ts';
 type Log = Pick<TaskContext, 'log'>;
 
 const logIntervalMs = 5000;
+/** The backlog must shrink by this share of the bytes that were sent. */
+const minGain = 0.1;
 /** A mirror that keeps up still lags by the writes of a moment. */
 export const smallBacklogBytes = 2 * 1024 ** 2;
 
@@ -30,14 +32,16 @@ export function followDisks(qmp: QmpClient, mirrors: readonly Mirror[], task: Lo
   let hasReacted = false;
   return async () => {
     if (mirrors.length === 0 || !isLogDue()) return;
-    const { sent, remaining } = await mirrorProgress(qmp, mirrors);
-    // The amount left fluctuates, so only a new minimum counts as progress. A paused mirror is not outpaced.
-    if (remaining < smallest || remaining <= smallBacklogBytes) stalledIntervals = 0;
+    const { sent, remaining, areReady } = await mirrorProgress(qmp, mirrors);
+    // QEMU reports a mirror as ready only when nothing is left, so until then even a small backlog can last forever.
+    const keepsUp = areReady && remaining <= smallBacklogBytes;
+    // The amount left fluctuates, so only a clear new minimum counts as progress. A paused mirror is not outpaced.
+    if (keepsUp || remaining < smallest - minGain * (sent - lastSent)) stalledIntervals = 0;
     else if (sent > lastSent) stalledIntervals++;
     // Until the copy begins, QEMU is still counting what there is to send.
     if (sent > 0) smallest = Math.min(smallest, remaining);
     lastSent = sent;
-    if (remaining <= smallBacklogBytes) return;
+    if (keepsUp) return;
     task.log(
       msg`[migration.diskProgress] disks: transferred ${readableSize(sent)}, ${readableSize(remaining)} remaining`,
     );
