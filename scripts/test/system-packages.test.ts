@@ -2,7 +2,10 @@ import { existsSync } from 'node:fs';
 import * as exec from '@ryokan/server/host/process/exec.ts';
 import { afterEach, expect, test, vi } from 'vitest';
 import * as debian from '../build/debian.ts';
-import { installTestPackages } from './system-packages.ts';
+import { missingProgramPackages, readProgramPackages } from '../check/programs.ts';
+import { importedTestCode, readSource } from './source-tree.ts';
+import { installTestPackages, packagesOf } from './system-packages.ts';
+import { quickFiles } from './tiers.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -15,4 +18,11 @@ test('disables only the new servers, even if apt fails partway', async () => {
   expect(run.mock.calls.map(([, args]) => `${args?.[0]} ${args?.at(-1)}`)).toEqual(
     existsSync('/bin/systemctl') ? ['disable slapd.service'] : [],
   );
+});
+
+test('the quick tier installs every program that its integration tests run', () => {
+  const files = importedTestCode(quickFiles).map((path) => ({ path, text: readSource(path) }));
+  const owners = readProgramPackages(readSource('packaging/programs.txt'));
+  const installed = new Set(packagesOf('quick'));
+  expect(missingProgramPackages(files, owners, { node: installed, tests: installed })).toEqual([]);
 });
