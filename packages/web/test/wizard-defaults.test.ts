@@ -6,7 +6,7 @@
  */
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { copyFile, mkdir } from 'node:fs/promises';
+import { copyFile, mkdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { minIoThreadBackupQemu } from '@ryokan/api/schema/qemu-drive.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -88,11 +88,14 @@ async function diskPath(): Promise<string> {
 
 /** The wizard adds no serial port, so the guest's message is read from the memory of the VGA text screen. */
 async function waitForBoot(): Promise<void> {
+  let screen = '';
   const hasBooted = async () => {
     const cells = (await monitor('xp /16384xh 0xb8000')).match(/\b0x[0-9a-f]{4}\b/g) ?? [];
-    return Buffer.from(cells.map(Number)).includes('ready boot=');
+    screen = Buffer.from(cells.map(Number)).toString('latin1');
+    return screen.includes('ready boot=');
   };
-  await waitFor(hasBooted, { timeout: 150, every: 1000, what: 'the boot of the VM' });
+  const what = () => `the boot of the VM, whose screen shows: ${screen.replace(/[^!-~]+/g, ' ')}`;
+  await waitFor(hasBooted, { timeout: 150, every: 1000, what });
 }
 
 /** Creates a job with the defaults of the job dialog, except for its schedule, and waits for its first run. */
@@ -151,8 +154,12 @@ test('restores and boots a VM and a container that a job has backed up', async (
     ...regions.flatMap((region) => ['-c', `read -q ${region}`]),
     await diskPath(),
   ]);
+  const { size } = await stat(disk);
+  const bootDisk = { driver: 'raw', size, file: { driver: 'qcow2', file: { filename: await diskPath() } } };
+  execFileSync('qemu-img', ['compare', disk, `json:${JSON.stringify(bootDisk)}`]);
   // Without the CD, the VM can only boot from the restored disk.
-  await admin.call('PUT', vmPath('/config'), { ide2: 'none,media=cdrom' });
+  // Under emulation on a busy machine, Linux sometimes gets no timer interrupts on its second CPU and hangs.
+  await admin.call('PUT', vmPath('/config'), { ide2: 'none,media=cdrom', cores: 1 });
   await admin.run('POST', vmPath('/status/start'));
   await lab.power(container, 'start');
   expect(await lab.inside(container, 'cat /root/only-copy')).toBe(secret);
