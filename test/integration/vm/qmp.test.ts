@@ -1,5 +1,6 @@
 /** Tests the QMP client against a real QEMU process and the agent client against a real guest agent. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chownSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -73,7 +74,8 @@ describe('connectQmp', () => {
   it('connects despite a stale socket left by a killed QEMU', async () => {
     const first = await start();
     first.qemu.kill('SIGKILL');
-    await first.qmp.closed;
+    // The listening socket can outlive the connection, and would accept the next client.
+    await once(first.qemu, 'exit');
     expect(existsSync(socketPath())).toBe(true);
     const { qmp } = await start();
     expect(await qmp.execute('query-status')).toMatchObject({ status: 'prelaunch' });
