@@ -43,6 +43,7 @@ export async function runReplication(
   if (job.removal) return removeCopy(services, job, task);
   await services.locks.with(runLock(job.vmid), () => runJob(services, id, task, options), {
     timeout: runLockTimeoutMs,
+    isRunLock: true,
     signal: task.signal,
   });
 }

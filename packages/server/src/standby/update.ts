@@ -56,7 +56,11 @@ export function withJobLock<T>(
 ): Promise<T> {
   const holder = locks.holder(jobLockName(job.id));
   if (holder) task.log(msg`[standby.waitsForUpdate] waiting for the job's running task to end (${holder})`);
-  return locks.with(jobLockName(job.id), work, { signal: task.signal, timeout: 7 * 24 * 3600_000 });
+  return locks.with(jobLockName(job.id), work, {
+    signal: task.signal,
+    timeout: 7 * 24 * 3600_000,
+    isRunLock: true,
+  });
 }
 
 /**

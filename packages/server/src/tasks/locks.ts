@@ -16,6 +16,11 @@ export interface LockOptions {
    * ends or, if the worker dies, until its undos have run. A reservation never interrupts a background holder.
    */
   readonly reserves?: boolean | undefined;
+  /**
+   * Marks a lock that makes long runs take turns, such as backups or downloads. Run locks come before guest locks: a
+   * caller that holds or has reserved a guest does not wait for one, because the guest would be blocked for hours.
+   */
+  readonly isRunLock?: boolean | undefined;
 }
 
 /**
@@ -26,7 +31,8 @@ export interface LockOptions {
 export interface Locks {
   /**
    * Runs `work` while holding the lock `name` (`qemu-100`, `storage-local`). After the timeout, rejects with a
-   * RyokanError 'locked' that names the holder.
+   * RyokanError 'locked' that names the holder. Rejects at once if waiting would break the order of `isRunLock`, or if
+   * the holder is waiting, directly or through others, for a lock of the caller.
    */
   with<T>(name: string, work: () => Promise<T>, options?: LockOptions): Promise<T>;
   /** Returns the holder (a UPID or `daemon`), or undefined if the lock is free or held in the background. */
@@ -44,3 +50,5 @@ export interface Locks {
 
 /** Take this lock only through `guestLock` (guests/core/guest-lock.ts). */
 export const guestLockName = (type: string, vmid: number): string => `${type}-${vmid}`;
+
+export const isGuestLockName = (name: string): boolean => /^(qemu|lxc)-\d+$/.test(name);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { NodeDb } from './node-db.ts';
 import { NodeLocks } from './node-locks.ts';
 
@@ -60,4 +60,39 @@ test('the reservation of a dead worker lasts until the daemon has run its undos'
   const start = user.with('qemu-100', async () => db.newestUndo('job'));
   await new NodeLocks(db, () => 'daemon').with('qemu-100', async () => db.clearUndos('job'));
   expect(await start).toBeUndefined();
+});
+
+describe('waits that could deadlock', () => {
+  const nothing = async () => {};
+  const anHour = { timeout: 3600_000 };
+
+  test.each([{}, { reserves: true }])('refuses to wait for a run lock with a guest (%o)', async (options) => {
+    const { job, user } = twoTasks();
+    const run = job.with('vzdump', () => sleep(100));
+    const backUp = () => user.with('vzdump', nothing, { ...anHour, isRunLock: true });
+    await expect(user.with('lxc-100', backUp, options)).rejects.toThrow(/held by job.*'lxc-100'/);
+    await run;
+    await user.with('lxc-100', backUp, options);
+  });
+
+  test('fails one of three tasks that wait in a circle, and lets the others finish', async () => {
+    const { db } = twoTasks();
+    const cross = (own: string, other: string, delayMs: number) => {
+      const locks = new NodeLocks(db, () => own);
+      return locks.with(own, () => sleep(delayMs).then(() => locks.with(other, nothing, anHour)));
+    };
+    const results = await Promise.allSettled([cross('a', 'b', 10), cross('b', 'c', 20), cross('c', 'a', 30)]);
+    expect(results.map(({ status }) => status)).toEqual(['fulfilled', 'fulfilled', 'rejected']);
+    expect(db.lockNames('')).toEqual([]);
+  });
+
+  test('does not mistake the concurrent branches of a task for a circle', async () => {
+    const { job, user } = twoTasks();
+    const results = await Promise.allSettled([
+      job.with('qemu-100', () => sleep(150)),
+      user.with('qemu-101', () => sleep(50).then(() => user.with('qemu-100', nothing))),
+      job.with('qemu-101', nothing),
+    ]);
+    expect(results.filter(({ status }) => status === 'rejected')).toEqual([]);
+  });
 });

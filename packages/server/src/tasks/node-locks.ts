@@ -6,7 +6,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { every } from '../host/every.ts';
 import { isAlive, processStat } from '../host/process/procfs.ts';
 import { waitUntil } from '../util/wait-until.ts';
-import type { LockOptions, Locks } from './locks.ts';
+import { heldLocks, whileHolding } from './held-locks.ts';
+import { isGuestLockName, type LockOptions, type Locks } from './locks.ts';
 import type { LockOwner, NodeDb } from './node-db.ts';
 import { deferredPrefix } from './undo.ts';
 
@@ -17,6 +18,7 @@ import { deferredPrefix } from './undo.ts';
 const initialPollDelayMs = 10;
 const maxPollDelayMs = 250;
 
+const defaultTimeoutMs = 10_000;
 /** Minimum time that a background holder gets to clean up and release the lock. */
 const giveWayTimeoutMs = 60_000;
 const wantedPollIntervalMs = 100;
@@ -29,6 +31,8 @@ const wantedRow = (name: string): string => `${name}:wanted`;
 const reservedRow = (name: string): string => `${name}:reserved`;
 /** A waiter holds this row while a reservation delays it, so that it goes before the next reservation. */
 const queuedRow = (name: string): string => `${name}:queued`;
+/** A waiter adds a row with this prefix for each lock that it holds. The row ends with the lock that it waits for. */
+const awaitsPrefix = (held: string): string => `${held}:awaits:`;
 const markPrefix = (name: string): string => `${name}:mark:`;
 /** Maximum wait for a reservation. Merging a large snapshot takes many minutes. */
 const reservationTimeoutMs = 3600_000;
@@ -50,7 +54,9 @@ export class NodeLocks implements Locks {
     if (options.reserves) return this.whileReserved(name, me, work, options);
     await this.acquire(name, me, options);
     try {
-      return await (options.onWanted ? this.inBackground(name, me, work, options.onWanted) : work());
+      return await (options.onWanted
+        ? this.inBackground(name, me, work, options.onWanted)
+        : whileHolding(name, work));
     } finally {
       this.release(name, me);
     }
@@ -122,23 +128,23 @@ export class NodeLocks implements Locks {
     name: string,
     me: LockOwner,
     work: () => Promise<T>,
-    { timeout = 10_000, signal }: LockOptions,
+    options: LockOptions,
   ): Promise<T> {
-    let holder: LockOwner | undefined;
+    const deadline = performance.now() + (options.timeout ?? defaultTimeoutMs);
     const tryReserve = () => {
-      holder =
+      const holder =
         this.db.lock(name, me) ??
         this.livingHolder(backgroundRow(name)) ??
         this.livingHolder(queuedRow(name)) ??
         this.otherReservation(name, me) ??
         this.db.lock(reservedRow(name), me);
       this.release(name, me);
-      return !holder;
+      if (holder && performance.now() >= deadline) throw lockedError(name, holder);
+      return holder;
     };
-    await waitUntil(tryReserve, { intervalMs: maxPollDelayMs, timeoutMs: timeout, signal });
-    if (holder) throw lockedError(name, holder);
+    await this.waitFor(name, me, options, tryReserve);
     try {
-      return await work();
+      return await whileHolding(name, work);
     } finally {
       this.release(reservedRow(name), me);
     }
@@ -169,7 +175,7 @@ export class NodeLocks implements Locks {
   }
 
   private async acquire(name: string, me: LockOwner, options: LockOptions): Promise<void> {
-    const { timeout = 10_000, signal, allowsBackground } = options;
+    const { timeout = defaultTimeoutMs, allowsBackground } = options;
     let deadline = performance.now() + timeout;
     let hasAsked = false;
     let isQueued = false;
@@ -185,7 +191,7 @@ export class NodeLocks implements Locks {
         deadline = Math.min(performance.now() + timeout, latestDeadline);
       } else if (!holder) {
         holder = allowsBackground ? undefined : this.livingHolder(backgroundRow(name));
-        if (!holder || taskOf(holder) === taskOf(me)) return true;
+        if (!holder || taskOf(holder) === taskOf(me)) return undefined;
         // Do not keep the lock while waiting, because the background holder may need it to clean up.
         this.release(name, me);
         this.db.lock(wantedRow(name), me);
@@ -193,14 +199,53 @@ export class NodeLocks implements Locks {
         hasAsked = true;
       }
       if (performance.now() >= deadline) throw lockedError(name, holder);
-      return false;
+      return holder;
     };
     try {
-      await waitUntil(tryAcquire, { intervalMs: initialPollDelayMs, maxIntervalMs: maxPollDelayMs, signal });
+      await this.waitFor(name, me, options, tryAcquire);
     } finally {
       if (isQueued) this.release(queuedRow(name), me);
       if (hasAsked) this.release(wantedRow(name), me);
     }
+  }
+
+  /** Polls `attempt`, which returns the holder until it has taken the lock. Never waits where that could deadlock. */
+  private async waitFor(
+    name: string,
+    me: LockOwner,
+    { signal, isRunLock }: LockOptions,
+    attempt: () => LockOwner | undefined,
+  ): Promise<void> {
+    const nestedIn = heldLocks();
+    // The caller's own reservation keeps all others out.
+    const held = nestedIn.includes(name) ? [] : nestedIn;
+    const rows = new Set<string>();
+    const isTaken = () => {
+      const holder = attempt();
+      if (!holder) return true;
+      const blocked = (isRunLock && held.find(isGuestLockName)) || this.awaitedBy(name, held);
+      if (blocked) throw wouldDeadlockError(name, holder, blocked);
+      for (const row of held.map((lock) => awaitsPrefix(lock) + name)) {
+        this.db.lock(row, me);
+        rows.add(row);
+      }
+      return false;
+    };
+    try {
+      await waitUntil(isTaken, { intervalMs: initialPollDelayMs, maxIntervalMs: maxPollDelayMs, signal });
+    } finally {
+      for (const row of rows) this.release(row, me);
+    }
+  }
+
+  /** Returns the lock among `held` that the holder of `name` waits for, directly or through other holders. */
+  private awaitedBy(name: string, held: readonly string[]): string | undefined {
+    if (held.length === 0) return undefined;
+    const reached = new Set([name]);
+    for (const lock of reached)
+      for (const row of this.db.lockNames(awaitsPrefix(lock)))
+        if (this.livingHolder(row)) reached.add(row.slice(awaitsPrefix(lock).length));
+    return held.find((lock) => reached.has(lock));
   }
 }
 
@@ -208,5 +253,12 @@ const lockedError = (name: string, holder: LockOwner): RyokanError =>
   new RyokanError(
     'locked',
     msg`[task.locked] can't lock '${name}' - got timeout: held by ${taskOf(holder)}. Wait for that task to finish, or stop it`,
+    { context: { name, holder: holder.owner } },
+  );
+
+const wouldDeadlockError = (name: string, holder: LockOwner, held: string): RyokanError =>
+  new RyokanError(
+    'locked',
+    msg`[task.wouldDeadlock] can't lock '${name}': it is held by ${taskOf(holder)}, which may be waiting for this task's lock '${held}'. Try again when that task has ended`,
     { context: { name, holder: holder.owner } },
   );

@@ -34,7 +34,7 @@ export async function whileLocked<T>(
 ): Promise<T> {
   assertGuestUnlocked(loadLocalGuest(services, type, vmid).config.properties, type);
   const holder = services.locks.holder(guestLockName(type, vmid));
-  if (holder !== undefined)
+  if (holder !== undefined && holder !== task.upid)
     task.log(msg`[backup.waitsForTask] waiting for another task of the guest to end (${holder})`);
   const withConfigLock = async (guest: LockedGuest) => {
     await settleOwnership(services, vmid);

@@ -18,6 +18,7 @@ import { assertBackupsCopyable, copyBackups } from '../keep/copy-backups.ts';
 import { backupGuest } from './backup-guest.ts';
 import { type OpenRun, withJobHooks } from './job-hooks.ts';
 import { type DueBackups, dueBackups, recordFailedRun } from './job-runs/unfinished-runs.ts';
+import { withNodeBackupLock } from './node-lock.ts';
 import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
 import { recordCopy } from './records.ts';
 import { type RunOutcome, reportRun } from './report.ts';
@@ -68,7 +69,7 @@ async function performRun(
   if (options['test-only']) return performTests(services, plan, guests, outcome, task);
   let failures: readonly GuestFailure[] = [];
   let copyProblem: AnyText | undefined;
-  await withNodeBackupLock(services, options.lockwait ?? defaultOptions.lockwait, task, (releaseLock) =>
+  await withNodeBackupLock(services.locks, { waitMinutes: options.lockwait }, task, (releaseLock) =>
     withJobHooks(services, plan, task, async (run) => {
       failures = await backUpGuests(services, { ...run, request, guests }, outcome.results, task);
       // Tests and copies can take days and need no lock. But `job-end` may unmount the storage of the next run.
@@ -238,29 +239,6 @@ async function copyTo(
   }
   for (const vmid of vmids) await recordCopy(services, to, { vmid, problem }, task);
   return problem;
-}
-
-/**
- * Allows only one run at a time per node, because concurrent runs would just compete for disk I/O. `work` can release
- * the lock before it ends.
- */
-async function withNodeBackupLock(
-  { locks }: BackupServices,
-  minutes: number,
-  task: TaskContext,
-  work: (releaseLock: () => void) => Promise<void>,
-): Promise<void> {
-  const holder = locks.holder('vzdump');
-  if (holder !== undefined)
-    task.log(msg`[backup.waitsForOther] INFO: waiting for another backup of this node to end (${holder})`);
-  let done = Promise.resolve();
-  const untilReleased = () =>
-    new Promise<void>((release) => {
-      done = work(release);
-      done.then(release, () => release());
-    });
-  await locks.with('vzdump', untilReleased, { timeout: minutes * 60_000, signal: task.signal });
-  await done;
 }
 
 /** Wraps a task so that the progress of one guest is scaled to that guest's share of the whole run. */

@@ -79,7 +79,7 @@ export function withDownloadLock<T>(
   const lock = `image-${name}`;
   if (locks.holder(lock))
     task.log(msg`[launch.waitingForDownload] waiting for another task that downloads ${name}`);
-  return locks.with(lock, work, { timeout: 7 * 86_400_000, signal: task.signal });
+  return locks.with(lock, work, { timeout: 7 * 86_400_000, signal: task.signal, isRunLock: true });
 }
 
 /** Returns the VMID of the template. No server is contacted if the image is cached, unless `refresh` is set. */
