@@ -4,9 +4,12 @@
  * @module-tag safety
  */
 
-import { readFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../../support/containers/containers.ts';
 import { busyboxApplication, serve } from '../../support/images/busybox-application.ts';
@@ -14,6 +17,7 @@ import { logIn } from '../../support/node/api-session.ts';
 import { waitFor } from '../../support/node/wait.ts';
 
 let lab: ContainerLab;
+let smallDisk: string;
 let btrfs: Awaited<ReturnType<typeof mountBtrfs>>;
 
 const image = (name: string, script: string) => busyboxApplication(lab, name, script);
@@ -26,12 +30,16 @@ const eventually = (check: () => Promise<boolean>, what: string) => waitFor(chec
 
 beforeAll(async () => {
   btrfs = await mountBtrfs();
+  smallDisk = await mkdtemp(join(tmpdir(), 'ryokan-small-'));
+  await run('mount', ['-t', 'tmpfs', '-o', 'size=80m,mode=755', 'tmpfs', smallDisk]);
   lab = await openContainerLab('apps');
   await cli('pvesm', 'add', 'btrfs', 'snap', '--path', btrfs.path, '--content', 'rootdir,vztmpl,backup');
 });
 afterAll(async () => {
   await lab?.close();
   await btrfs?.remove();
+  await run('umount', ['--lazy', smallDisk]);
+  await rm(smallDisk, { recursive: true });
 });
 
 test('merges the settings at each start, fills a new volume, and logs the output', async () => {
@@ -156,6 +164,43 @@ test('limits the log, the image settings and the update to the privileges of the
     await update({ reference: '127.0.0.1:1/app', storage: 'snap' }),
   ];
   expect(responses.map(({ status }) => status)).toEqual([200, 200, 400, 403, 403, 403, 403, 403]);
+});
+
+test('keeps the program running while its update waits for a backup job that includes it', async () => {
+  const [script, gate] = ['wait.sh', 'gate'].map((name) => join(lab.node.dataDir, name)) as [string, string];
+  const wait = `[ "$1" != job-start ] || { touch ${gate}; while [ -e ${gate} ]; do sleep 0.1; done; }`;
+  await writeFile(script, `#!/bin/sh\n${wait}\n`, { mode: 0o755 });
+  onTestFinished(() => rm(gate, { force: true }));
+  await lab.create(106, { ostemplate: await image('early', serve), start: 1 });
+  const job = cli('vzdump', '106', '--storage', 'local', '--mode', 'stop', '--script', script);
+  await eventually(async () => existsSync(gate), 'the job');
+  const params = { ostemplate: await image('late', serve), wait: 0 };
+  const upid = String(await lab.admin.call('POST', lab.path(106, '/image'), params));
+  const taskState = (part: string) =>
+    cli('pvesh', 'get', `/nodes/${lab.node.name}/tasks/${upid}/${part}`, '--output-format', 'json');
+  await eventually(async () => (await taskState('log')).includes('waiting for another backup'), 'the wait');
+  expect(await lab.inside(106, 'echo $V')).toBe('early');
+  // A waiting update must not delay the shutdown of its container.
+  await lab.power(106, 'shutdown');
+  await lab.power(106, 'start');
+  await rm(gate);
+  await job;
+  await eventually(async () => (await taskState('status')).includes('exitstatus'), 'the update');
+  expect(await lab.inside(106, 'echo $V')).toBe('late');
+  await lab.power(106, 'stop');
+});
+
+test('refuses an update before the shutdown if there is no space to go back', async () => {
+  await cli('pvesm', 'add', 'dir', 'small', '--path', smallDisk, '--content', 'rootdir');
+  const mp0 = 'small:0.07,mp=/data,backup=1';
+  await lab.create(107, { ostemplate: await image('large', serve), mp0, start: 1 });
+  await lab.inside(107, 'busybox dd if=/dev/urandom of=/data/file bs=1M count=45 conv=fsync');
+  expect(await failing('update-image', '107', await image('larger', 'exit 1'))).toContain(
+    'could not go back',
+  );
+  expect([await cli('logs', '107'), (await lab.config(107)).unused0]).toEqual(['', undefined]);
+  await lab.power(107, 'stop');
+  await cli('pvesm', 'set', 'small', '--disable', '1');
 });
 
 describe.each([

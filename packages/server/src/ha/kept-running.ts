@@ -20,6 +20,15 @@ export function setShuttingDown(paths: DataPaths, isOn: boolean): void {
 
 export const isShuttingDown = (paths: DataPaths): boolean => existsSync(shutdownMarker(paths));
 
+/**
+ * Returns a function that tells whether a shutdown has begun since this call. The node is still marked after
+ * 'ryokan shutdown-guests' if the machine stays up, and guests may start then.
+ */
+export function detectShutdown(paths: DataPaths): () => boolean {
+  const wasShuttingDown = isShuttingDown(paths);
+  return () => !wasShuttingDown && isShuttingDown(paths);
+}
+
 export function guestsKeptRunning({
   store,
   paths,

@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { imageSource } from '../../../guests/lxc/application/image-settings.ts';
 import { containerPermissions } from '../../../guests/lxc/permissions.ts';
+import { detectShutdown } from '../../../ha/kept-running.ts';
 import { plannedBackup, propertiesOf } from '../../../launch/lxc/image-update/restore-point.ts';
 import {
   assertUpdatable,
@@ -80,12 +81,20 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
     async run(params, task) {
       const { vmid, wait: waitSeconds = defaultWaitSeconds, 'keep-data': keepsData = true } = params;
       if (params.resume) return resumeImageUpdate(services, vmid, task);
+      const hasShutdownBegun = detectShutdown(services.paths);
       const image = await provideNewImage(services, params, task);
       const { digest } = imageSource(propertiesOf(services, vmid));
       // A reference that the user names is always applied, which also gives the container a clean root.
       if (params.reference === undefined && digest !== undefined && digest === image.source.digest)
         return task.log(msg`[application.upToDate] CT ${vmid} already has the newest image with its tag`);
-      const request = { vmid, ...image, backupStorage: params['backup-storage'], waitSeconds, keepsData };
+      const request = {
+        vmid,
+        ...image,
+        backupStorage: params['backup-storage'],
+        waitSeconds,
+        keepsData,
+        hasShutdownBegun,
+      };
       await updateImage(services, request, withSteps(table, services, task));
     },
   });

@@ -13,7 +13,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
-import { guestsKeptRunning, isShuttingDown } from '../../../ha/kept-running.ts';
+import { detectShutdown, guestsKeptRunning } from '../../../ha/kept-running.ts';
 import { assertRecoverable, forbidThaw, recoverGuests } from '../../../ha/manual-recovery.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
 import { trialSeconds } from '../../../network/host/trial/state.ts';
@@ -36,9 +36,7 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   table.onTask(nodeStartall, {
     check: (params, call) => authorizeGuests(call, vmids(params.vms), 'VM.PowerMgmt'),
     run: (params, task) => {
-      // The node is still marked after 'ryokan shutdown-guests' if the machine stays up. Guests may start then.
-      const wasShuttingDown = isShuttingDown(services.paths);
-      const hasShutdownBegun = () => !wasShuttingDown && isShuttingDown(services.paths);
+      const hasShutdownBegun = detectShutdown(services.paths);
       const force = params.force === true;
       return startInOrder(services, { only: vmids(params.vms), force, hasShutdownBegun }, task);
     },

@@ -10,6 +10,7 @@ import type { ConfigProperties, GuestConfigFile } from '../../../guests/core/con
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget, assertSpaceForCopies, planCopy } from '../../../guests/core/copy/volume-copy.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
+import type { GuestDisk } from '../../../guests/core/driver.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
@@ -93,6 +94,30 @@ export async function takeRestorePoint(
     'failed',
     msg`[application.noBackup] CT ${vmid} was not backed up, so its image was not updated. See the task log`,
   );
+}
+
+/** Throws if the storages lack the space for the volumes that `goBack` creates. */
+export async function assertSpaceToGoBack(
+  services: GuestServices,
+  { vmid, keepsData }: Pick<UpdateRecord, 'vmid' | 'keepsData'>,
+  usesBackup: boolean,
+): Promise<void> {
+  const properties = propertiesOf(services, vmid);
+  const mounts = writableMounts(properties).filter((mount) => (usesBackup ? isBackedUp(mount) : keepsData));
+  const disks: GuestDisk[] = mounts.flatMap(({ key, value }) =>
+    volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : [],
+  );
+  // A backup can only be restored as a whole.
+  if (usesBackup && disks.length > 0)
+    disks.push(...rules.disksOf(properties).filter(({ key }) => key === 'rootfs'));
+  const plans = await Promise.all(disks.map((disk) => planCopy(services, lxcDriver, disk, {})));
+  await assertSpaceForCopies(services, plans).catch((cause: unknown) => {
+    throw new RyokanError(
+      'no-space',
+      msg`[application.noSpaceToGoBack] CT ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,
+      { cause },
+    );
+  });
 }
 
 /**

@@ -1,7 +1,7 @@
 /**
  * Updates the image of an application container (decision 25):
  *
- * 1. Unpack the image into a new volume, while the program still runs.
+ * 1. Wait for other backups, unpack the image into a new volume and check the space, while the program still runs.
  * 2. Shut down, take a snapshot or backup, and make the new volume the root in one config write.
  * 3. Start and watch the new program. If it exits, go back.
  *
@@ -12,6 +12,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { ociImageFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { withNodeBackupLock } from '../../../backup/take/node-lock.ts';
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
@@ -40,7 +41,15 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { LaunchTask } from '../../steps.ts';
 import { readRecord, removeRecord, saveRecord, type UpdateRecord } from './record.ts';
-import { goBack, imageOptions, propertiesOf, takeRestorePoint, withImageOptions } from './restore-point.ts';
+import {
+  assertSpaceToGoBack,
+  goBack,
+  imageOptions,
+  plannedBackup,
+  propertiesOf,
+  takeRestorePoint,
+  withImageOptions,
+} from './restore-point.ts';
 
 const rules = lxcDriver.config;
 
@@ -52,6 +61,7 @@ export interface UpdateRequest {
   readonly backupStorage: string | undefined;
   readonly waitSeconds: number;
   readonly keepsData: boolean;
+  readonly hasShutdownBegun: () => boolean;
 }
 
 /** Throws if the image cannot be updated. Returns the root volume. */
@@ -91,13 +101,32 @@ const reserved = (
 /** Canceling the task ends the update, and must not also cancel the way back. */
 const uncancelable = (task: TaskContext): TaskContext => ({ ...task, signal: new AbortController().signal });
 
-export function updateImage(
+export async function updateImage(
   services: GuestServices,
   request: UpdateRequest,
   task: LaunchTask,
 ): Promise<void> {
+  if (!(await plannedBackup(services, request.vmid, request.backupStorage)))
+    return updateReserved(services, request, task);
+  // The container is not reserved during this wait, so it can be backed up, stopped or moved.
+  await withNodeBackupLock(services.locks, { reserves: true }, task, (releaseBackupLock) =>
+    updateReserved(services, request, task, releaseBackupLock),
+  );
+}
+
+function updateReserved(
+  services: GuestServices,
+  request: UpdateRequest,
+  task: LaunchTask,
+  onSwitched?: () => void,
+): Promise<void> {
   const { vmid } = request;
   return reserved(services, vmid, task, async () => {
+    if (request.hasShutdownBegun())
+      throw new RyokanError(
+        'state',
+        msg`[application.nodeShutsDown] CT ${vmid} was not updated, because the node is shutting down. Repeat the update afterwards`,
+      );
     const staged = await locked(services, vmid, task, () => stage(services, request, task));
     let { record } = staged;
     try {
@@ -109,6 +138,7 @@ export function updateImage(
       await finish(services, record, uncancelable(task));
       throw error;
     }
+    onSwitched?.();
     await settle(services, record, task);
   });
 }
@@ -144,6 +174,8 @@ async function stage(services: GuestServices, request: UpdateRequest, task: Task
   const wasRunning = isRunning(services.paths, vmid);
   const wasRestarting = awaitsRestart(services, vmid);
   const { volid, settings } = await unpackNewRoot(ownerOf(services, vmid), properties, archive, task);
+  const backup = await plannedBackup(services, vmid, request.backupStorage);
+  await assertSpaceToGoBack(services, { vmid, keepsData }, backup !== undefined);
   const { uid } = identityOf(properties);
   const record = await saveRecord(services.paths, {
     vmid,
@@ -181,6 +213,8 @@ async function switchRoot(
   const options = { 'oci-config': staged.settings, ...(origin === '' ? {} : { 'oci-image': origin }) };
   await locked(services, vmid, task, async () => {
     await carryOverVolumes(ownerOf(services, vmid), propertiesOf(services, vmid), newRoot, task);
+    // The backup and the new root may have taken the space that was free before the shutdown.
+    await assertSpaceToGoBack(services, record, record.backup !== undefined);
     task.signal.throwIfAborted();
     await updateGuestConfigFile(services, vmid, task.user, (file) =>
       withImageOptions(moveToVolume(rules, dropVolume(rules, file, newRoot), oldRoot, newRoot), options),

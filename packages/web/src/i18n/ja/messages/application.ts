@@ -26,6 +26,10 @@ export const application = {
   'application.noBackup':
     'CT {0} をバックアップできなかったため、イメージは更新していません。タスクログを確認してください。',
   'application.dataKept': '{0}: 新しいプログラムが残したデータは、未使用のボリューム「{1}」にあります',
+  'application.nodeShutsDown':
+    'ノードがシャットダウン中のため、CT {0} は更新されませんでした。後でもう一度更新してください。',
+  'application.noSpaceToGoBack':
+    '更新に失敗しても元に戻せないため、CT {0} は更新されませんでした: {1}。空き容量を増やすか、ボリュームを別のストレージに移動してください。',
   'application.cannotKeepData': 'ロールバックすると {0} の新しいデータが失われます: {1}',
   'application.rootNotReplaceable':
     'CT {0} はテンプレートであるか、ルートがストレージのボリュームではないため、イメージを更新できません。',
