@@ -149,7 +149,7 @@ test('restores a Proxmox VE archive with its owners, extended attributes and cap
   expect(config).toMatchObject({ hostname: 'old', unprivileged: 1, memory: 64, ostype: 'unmanaged' });
   expect(config.rootfs).toMatch(/^local:350\/vm-350-disk-0\.raw,size=128M$/);
   expect(config.net0).toContain('hwaddr=BC:24:11:00:01:05');
-  await lab.set(350, { mp0: 'local:0.05,mp=/srv/data,backup=1', mp1: 'local:0.05,mp=/srv/cache' });
+  await lab.set(350, { mp0: 'local:0.05,mp=/srv/data', mp1: 'local:0.05,mp=/srv/cache,backup=0' });
   await lab.power(350, 'start');
   await lab.inside(
     350,
@@ -275,7 +275,7 @@ test('backs up a read-only volume of a running container, and keeps a volume tha
 
 test('a forced restore keeps the volumes that the backup does not contain', async () => {
   await createPlain(355);
-  await lab.set(355, { mp0: 'local:0.05,mp=/excluded' });
+  await lab.set(355, { mp0: 'local:0.05,mp=/excluded,backup=0' });
   const { volid } = await backUp(355);
   await lab.set(355, { mp1: 'local:0.05,mp=/added,backup=1' });
   await lab.power(355, 'start');

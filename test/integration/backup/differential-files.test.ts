@@ -150,8 +150,8 @@ test('writes only changed files, even if their size and time are unchanged', asy
 });
 
 test('keeps all that the backup has excluded, and a volume that was added since', async () => {
-  const included = await addVolume('mp0', ',mp=/data,backup=1');
-  const excluded = await addVolume('mp1', ',mp=/scratch');
+  const included = await addVolume('mp0', ',mp=/data');
+  const excluded = await addVolume('mp1', ',mp=/scratch,backup=0');
   const bound = join(pool.path, '../bound');
   put('kept', 'old', bound);
   await ct.configure({ mp2: `${bound},mp=/bound` });

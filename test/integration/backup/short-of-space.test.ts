@@ -229,7 +229,7 @@ test('removes the replaced disk only when a forced live restore is complete', as
 
 test('resumes a container before its incremental backup is uploaded', async () => {
   await rm(join(small(), 'images/110'), { recursive: true, force: true });
-  await lab.create(120, { rootfs: 'small:0.0625', mp0: 'small:0.01,mp=/srv' });
+  await lab.create(120, { rootfs: 'small:0.0625', mp0: 'small:0.01,mp=/srv,backup=0' });
   await lab.power(120, 'start');
   await backUp(120);
   await lab.inside(120, 'head -c 25000000 /dev/urandom > /noise && echo kept > /srv/file');
@@ -261,7 +261,7 @@ test('removes a root volume first only if the files fit, and keeps the excluded 
 }, 120_000);
 
 test('uses a snapshot although an excluded mount point supports none', async () => {
-  await lab.create(121, { rootfs: 'pool:0.1', mp0: 'local:0.01,mp=/srv' });
+  await lab.create(121, { rootfs: 'pool:0.1', mp0: 'local:0.01,mp=/srv,backup=0' });
   await lab.power(121, 'start');
   expect(await backUp(121)).not.toMatch(/mode failure/);
 });

@@ -45,7 +45,7 @@ export const rootfsFields = Type.Object(rootfsProperties);
 export const mountPointFields = Type.Object({
   ...rootfsProperties,
   mp: Format('pve-lxc-mp-string', { description: 'Mount path in the container.' }),
-  backup: flag('Include the mount point in backups; no effect on bind mounts.'),
+  backup: flag('Include the mount point in backups; no effect on bind mounts.', { default: true }),
   keepattrs: flag('Apply the owner and mode of the mount directory to a new volume.', {
     default: false,
   }),

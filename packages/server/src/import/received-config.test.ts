@@ -116,3 +116,10 @@ test.each(['qemu', 'lxc'] as const)(
     expect(accepted).toBeGreaterThan(500);
   },
 );
+
+test('excludes a mount point that arrives without data, so that a failback cannot bring back an empty volume', () => {
+  const text = 'rootfs: local:subvol-1-disk-0,size=1G\nmp0: local:subvol-1-disk-1,mp=/srv,size=1G\n';
+  const { properties, backedUp } = receivedConfig('lxc', text, site);
+  expect(backedUp).toEqual(['rootfs']);
+  expect(properties.mp0).toContain('backup=0');
+});

@@ -4,6 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { addedFlagsIn, withAddedFlagsRecord } from '../backup/container/portable-config.ts';
 import { configForBackup, configFromBackup, type MappedDisk } from '../backup/vm/disk-map.ts';
 import {
   type ConfigProperties,
@@ -86,7 +87,12 @@ export function receivedConfig(type: GuestType, text: string, receiving: Receivi
     backedUp: disks.map(({ key }) => key),
     omitted: entries.map(([key]) => key).filter((key) => !(key in properties) || reduced.includes(key)),
     format: (final) =>
-      type === 'qemu' ? configForBackup(final, disks) : serializeConfigFile(newConfigFile(final), type),
+      type === 'qemu'
+        ? configForBackup(final, disks)
+        : withAddedFlagsRecord(
+            serializeConfigFile(newConfigFile(final), type),
+            addedFlagsIn(text).filter((key) => disks.some((disk) => disk.key === key)),
+          ),
   };
 }
 
@@ -153,11 +159,13 @@ function receivedMount(key: string, text: string, site: ReceivingSite): Received
   if (!mount || volumeKind(mount) !== 'volume') return undefined;
   const storage = site.storageFor(storageIn(mount.volume));
   const options = Object.entries(mount).filter(([name]) => mountOptions.test(name));
+  const hasData = key === 'rootfs' || mount.backup === true;
   const value = formatVolume(key, {
     ...Object.fromEntries(options),
+    // The volume starts empty here. A failback must not bring it back in place of the full one.
+    ...(hasData ? {} : { backup: false }),
     volume: placeholder(storage, site.vmid, key),
   });
-  const hasData = key === 'rootfs' || mount.backup === true;
   return {
     text: value,
     ...(hasData ? { disk: { key, device: key, storage, format: 'raw' } } : {}),

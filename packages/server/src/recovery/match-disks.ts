@@ -20,8 +20,8 @@ export function matchDisks(
   present: ConfigProperties,
   saved: ConfigProperties,
 ): { readonly matches: Matches; readonly uncertain: readonly string[] } {
-  const { driver, writer, restorer } = backupStrategies[type];
-  const { included } = writer.coverage(saved);
+  const { driver, restorer } = backupStrategies[type];
+  const included = restorer.disksWithData(saved);
   const attached = attachedVolumesIn(present, driver.config);
   const fits = (key: string, old: GuestDisk) =>
     (key === 'rootfs') === (old.key === 'rootfs') &&

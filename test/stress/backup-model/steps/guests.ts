@@ -36,8 +36,8 @@ function newContainer({ random, environment }: Simulation) {
     ostemplate: busyboxTemplate,
     unprivileged: random.below(2),
     rootfs: volume,
-    ...(random.chance(0.6) ? { mp0: `${volume},mp=${mountPaths.mp0},backup=1` } : {}),
-    ...(random.chance(0.7) ? { mp1: `${volume},mp=${mountPaths.mp1}` } : {}),
+    ...(random.chance(0.6) ? { mp0: `${volume},mp=${mountPaths.mp0}` } : {}),
+    ...(random.chance(0.7) ? { mp1: `${volume},mp=${mountPaths.mp1},backup=0` } : {}),
     // A bind mount rules out snapshots, so it is rarer on the storage that supports them.
     ...(random.chance(storage === 'files' ? 0.7 : 0.25)
       ? { mp2: `${environment.paths.shared},mp=/shared` }

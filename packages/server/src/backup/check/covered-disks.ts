@@ -1,7 +1,9 @@
 /** Lists which disks of a guest a backup includes. */
 import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
+import { volumesIn } from '../core/replaced-volumes.ts';
 import { backupStrategies } from '../strategies.ts';
 
 export interface CoveredDisk {
@@ -30,3 +32,21 @@ export function coveredDisks(store: ConfigStore, type: GuestType, node: string, 
 
 export const coveredBytes = (store: ConfigStore, type: GuestType, node: string, vmid: number): number =>
   coveredDisks(store, type, node, vmid).reduce((sum, { included, size }) => sum + (included ? size : 0), 0);
+
+/** Names all data of a guest that a backup lacks. `withoutFiles` has the keys of included disks of which it has nothing. */
+export function disksLeftOut(
+  type: GuestType,
+  properties: ConfigProperties,
+  withoutFiles: ReadonlySet<string>,
+): string[] {
+  const { driver, writer } = backupStrategies[type];
+  const { included, excluded, hostPaths = [] } = writer.coverage(properties);
+  const unused = volumesIn(driver, properties).filter(({ key }) => driver.config.unusedKeys.includes(key));
+  const disks = [
+    ...included.filter(({ key }) => withoutFiles.has(key)),
+    ...excluded,
+    ...hostPaths,
+    ...unused,
+  ];
+  return [...new Set(disks.map(({ key, volid }) => `${key} (${volid})`))];
+}

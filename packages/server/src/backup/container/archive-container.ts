@@ -19,7 +19,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
 import { chownToContainerRoot } from './archived-config.ts';
-import { hiddenVolumes, hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
+import { hiddenVolumes, hostMountsIn, volumesToBackUp } from './backed-up-volumes.ts';
 import { findExcludedVolumes } from './excluded-volumes.ts';
 import { readVolumes } from './read-volumes.ts';
 import { writeTrees } from './write-tar.ts';
@@ -33,7 +33,7 @@ export async function archiveContainer(
   task: TaskContext,
 ): Promise<void> {
   const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
-  const { included, excluded } = volumesInBackup(properties);
+  const { included, excluded } = volumesToBackUp(properties, options.omitted);
   if (!included.some(({ key }) => key === 'rootfs')) {
     const problem = msg`[backup.rootNotVolume] CT ${vmid}: the root file system is not backed up, because it is not a storage volume. Back up its files on the node`;
     // An empty backup must not take the place of a complete one in the retention.
@@ -91,7 +91,7 @@ async function reportExcludedVolumes(
   }
   for (const key of await findExcludedVolumes(vmid, { root, volumes }, exclude, asTree)) {
     task.warn(
-      msg`[backup.volumeAllExcluded] ${key}: all files of this volume are excluded from the backup. Check 'exclude-path' and the .pxarexclude files, or remove backup=1 from the mount point`,
+      msg`[backup.volumeAllExcluded] ${key}: all files of this volume are excluded from the backup. Check 'exclude-path' and the .pxarexclude files, or set backup=0 on the mount point`,
     );
     onVolumeExcluded?.(key);
   }

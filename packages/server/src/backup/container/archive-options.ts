@@ -17,6 +17,8 @@ export interface ArchiveContainerOptions {
   readonly limit: RateLimit;
   /** Patterns of files to exclude from the backup. */
   readonly exclude: readonly string[];
+  /** See `WriteRequest`. */
+  readonly omitted?: readonly string[] | undefined;
   /** Called with the config key of each volume whose files are all excluded, or hidden by another volume. */
   readonly onVolumeExcluded?: ((key: string) => void) | undefined;
   /** Preferred directory for the temporary copy of a running container. */

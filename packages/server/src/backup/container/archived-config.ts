@@ -12,7 +12,8 @@ import { guestFirewall } from '../../network/firewall/documents.ts';
 import { stagingPath } from '../../storage/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { containerConfigText } from './portable-config.ts';
+import { includedByDefault } from './backed-up-volumes.ts';
+import { containerConfigText, withAddedFlagsRecord, withBackupFlag } from './portable-config.ts';
 
 /** Directory inside the archive that contains the config. */
 export const configFolder = 'etc/vzdump';
@@ -23,6 +24,7 @@ const omittedConfigKeys: ReadonlySet<string> = new Set(['lock', 'parent', 'snapt
 export function containerDocuments(
   services: GuestServices,
   vmid: number,
+  omitted: readonly string[] = [],
 ): { readonly name: 'pct.conf' | 'pct.fw'; readonly text: string }[] {
   const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
   const kept = Object.entries(properties).filter(
@@ -30,7 +32,9 @@ export function containerDocuments(
   );
   const members = readMembers(services.store);
   const isPortable = members === undefined || everyNodeHas(members, 'hardware-comment');
-  const text = containerConfigText(Object.fromEntries(kept), isPortable);
+  const added = includedByDefault(properties).flatMap(({ key }) => (omitted.includes(key) ? [] : key));
+  const saved = withBackupFlag(Object.fromEntries(kept), added, true);
+  const text = withAddedFlagsRecord(containerConfigText(saved, isPortable), added);
   const firewall = services.store.get(guestFirewall(vmid))?.text;
   return [
     { name: 'pct.conf', text },
@@ -39,11 +43,15 @@ export function containerDocuments(
 }
 
 /** Writes the config files to a staging directory in the layout of the archive and returns its path. */
-export async function writeConfig({ services, vmid, ids }: VolumeOwner, task: TaskContext): Promise<string> {
+export async function writeConfig(
+  { services, vmid, ids }: VolumeOwner,
+  task: TaskContext,
+  omitted?: readonly string[],
+): Promise<string> {
   const folder = stagingPath(services.paths.run);
   task.undo(stagedFileUndo, { path: folder });
   await mkdir(join(folder, configFolder), { recursive: true, mode: 0o755 });
-  for (const { name, text } of containerDocuments(services, vmid))
+  for (const { name, text } of containerDocuments(services, vmid, omitted))
     await writeFile(join(folder, configFolder, name), text, { mode: 0o644 });
   await chownToContainerRoot(folder, ids);
   return folder;

@@ -1,21 +1,47 @@
-/** Decides which volumes of a container belong in its backup. */
+/**
+ * Decides which volumes of a container belong in its backup.
+ *
+ * A mount point without the option `backup` has two meanings. In the config of a container, it is backed up. In the
+ * config inside a backup, it has no data, as in Proxmox VE and earlier releases. portable-config.ts converts between them.
+ */
 
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { type ContainerVolume, containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
+import { readableSize } from '../../util/readable-size.ts';
 
-/**
- * Splits the volumes into included and excluded ones. A backup includes the root file system and mount points
- * with `backup=1`.
- */
-export function volumesInBackup(properties: ConfigProperties): {
+export interface SplitVolumes {
   readonly included: readonly ContainerVolume[];
   readonly excluded: readonly ContainerVolume[];
-} {
+}
+
+function split(properties: ConfigProperties, includes: (mount: ContainerVolume) => boolean): SplitVolumes {
   const volumes = containerVolumes(properties);
-  const isIncluded = ({ key, value }: ContainerVolume) => key === 'rootfs' || value.backup === true;
+  const isIncluded = (volume: ContainerVolume) => volume.key === 'rootfs' || includes(volume);
   return { included: volumes.filter(isIncluded), excluded: volumes.filter((volume) => !isIncluded(volume)) };
+}
+
+/** Splits the volumes of an existing container for a new backup. `omitted` has the keys of those that do not fit. */
+export const volumesToBackUp = (
+  properties: ConfigProperties,
+  omitted: readonly string[] = [],
+): SplitVolumes => split(properties, ({ key, value }) => value.backup !== false && !omitted.includes(key));
+
+/** Splits the volumes in the config of a backup by whether the backup has their data. */
+export const volumesInBackup = (saved: ConfigProperties): SplitVolumes =>
+  split(saved, ({ value }) => value.backup === true);
+
+/** Returns the mount points of an existing container that are backed up only because that is the default. */
+export const includedByDefault = (properties: ConfigProperties): ContainerVolume[] =>
+  containerVolumes(properties).filter(({ key, value }) => key !== 'rootfs' && value.backup === undefined);
+
+/** Formats the option `size` of a mount point. */
+export function volumeSizeText(size: string | undefined): AnyText {
+  const bytes = parseSize(size ?? '');
+  return bytes ? readableSize(bytes) : msg`[backup.noSizeLimit] no size limit`;
 }
 
 /**

@@ -21,7 +21,7 @@ import { nestedSubvolumeWithFiles } from '../../storage/tools/btrfs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { nameToLatin1 } from '../../util/file-name.ts';
 import type { ArchiveContainerOptions, TreeSteps } from './archive-options.ts';
-import { volumesInBackup } from './backed-up-volumes.ts';
+import { volumesToBackUp } from './backed-up-volumes.ts';
 import { rulesFor } from './excludes.ts';
 import { CopyFilter } from './suspend/copy-filter.ts';
 import { readSuspended } from './suspend/read-suspended.ts';
@@ -72,12 +72,12 @@ export async function readVolumes(
 export async function canSnapshot(
   services: GuestServices,
   properties: ConfigProperties,
-  options: Pick<ArchiveContainerOptions, 'exclude' | 'asTree'>,
+  options: Pick<ArchiveContainerOptions, 'exclude' | 'asTree' | 'omitted'>,
   task: Pick<TaskContext, 'log'>,
 ): Promise<boolean> {
   const filter = new CopyFilter(rulesFor(options));
   try {
-    for (const { key, value } of volumesInBackup(properties).included) {
+    for (const { key, value } of volumesToBackUp(properties, options.omitted).included) {
       await assertContainerSupportsSnapshots(services, { [key]: properties[key] ?? '' });
       if ((await services.storage.info(value.volume)).format !== 'subvol') continue;
       const isExcluded = (path: string) =>

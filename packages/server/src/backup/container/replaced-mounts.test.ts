@@ -5,7 +5,7 @@
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { expect, test } from 'vitest';
-import { restoredMounts } from './replaced-mounts.ts';
+import { restoredMounts, retainedMounts } from './replaced-mounts.ts';
 
 const backup = { rootfs: 'local:subvol-100-disk-0', mp0: 'local:subvol-100-disk-1,mp=/srv/data,backup=1' };
 
@@ -25,4 +25,13 @@ test.each<Record<string, string>>([
   { mp1: '/dev/sdb,mp=/srv/data/' },
 ])('refuses %j, which would hide restored files', (changes) => {
   expect(() => restoredMounts(backup, changes)).toThrow(ParameterError);
+});
+
+test.each([
+  ['the same mount point', { mp0: 'local:subvol-100-disk-7,mp=/srv' }, 'local:subvol-100-disk-7,mp=/srv'],
+  ['another key', { mp3: 'local:subvol-100-disk-7,mp=/srv' }, 'local:subvol-100-disk-7,mp=/srv'],
+  ['another path', { mp0: 'local:subvol-100-disk-1,mp=/new' }, 'local:subvol-100-disk-1,mp=/srv'],
+  ['an unrelated volume', { mp0: 'local:subvol-100-disk-7,mp=/new' }, undefined],
+])('finds the present volume for a mount point without data: %s', (_name, current, expected) => {
+  expect(retainedMounts(current, { mp0: 'local:subvol-100-disk-1,mp=/srv' }, {}).mp0).toBe(expected);
 });

@@ -35,19 +35,25 @@ import type { BackupRestorer, RestoredGuest, RestoreOptions } from '../core/stra
 import { hiddenVolumes, volumesInBackup } from './backed-up-volumes.ts';
 import { isolatedContainerConfig } from './isolated-config.ts';
 import { findMounts } from './mount-paths.ts';
+import { addedFlagsIn, withBackupFlag, withoutAddedFlagsRecord } from './portable-config.ts';
 import { readContainerConfig } from './read-config.ts';
-import { pathOf, restoredMounts } from './replaced-mounts.ts';
+import { pathOf, restoredMounts, retainedMounts } from './replaced-mounts.ts';
 import { storedFiles } from './stored-files.ts';
 import { verifyRestore } from './verify-restore.ts';
 
 export const containerRestorer: BackupRestorer = {
-  readConfig: (source, signal) => readContainerConfig(source, 'pct.conf', signal),
+  async readConfig(source, signal) {
+    const text = await readContainerConfig(source, 'pct.conf', signal);
+    return text && withoutAddedFlagsRecord(text);
+  },
   parseConfig: (text) => salvageConfigFile(text).file.properties,
+  disksWithData: (saved) =>
+    volumesInBackup(saved).included.map(({ key, value }) => ({ key, volid: value.volume })),
   restoreVolumes,
   replacesVolume(key, current, saved) {
     if (key === 'rootfs') return true;
-    const mount = salvageVolume(key, current);
-    return mount?.backup === true && mount.mp === salvageVolume(key, saved)?.mp;
+    const [present, backedUp] = [salvageVolume(key, current), salvageVolume(key, saved)];
+    return backedUp?.backup === true && present?.backup !== false && present?.mp === backedUp.mp;
   },
 };
 
@@ -127,8 +133,10 @@ async function restoreVolumes(
     },
     task,
   );
+  const isChosen = (key: string) => salvageVolume(key, changes[key] ?? '')?.backup !== undefined;
+  const added = addedFlagsIn(text).filter((key) => !isChosen(key));
   return {
-    config: newConfigFile({ ...values, ...retained }),
+    config: newConfigFile({ ...withBackupFlag(values, added, undefined), ...retained }),
     // The present volumes may hold the files or attributes that could not be unpacked, so they are not replaced.
     backedUp: isComplete ? backedUp : {},
     readFirewall: () =>
@@ -207,28 +215,6 @@ function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigPropert
     return isSameMount ? [[key, formatVolume(key, { ...saved, ...value })]] : [];
   });
   return { ...changes, ...Object.fromEntries(merged) };
-}
-
-/**
- * Returns the container's mount points that appear in the backup's config with the same key and path, but
- * whose data was not backed up. These volumes stay attached. If empty volumes replaced them, the container
- * would start as if the data were lost.
- */
-export function retainedMounts(
-  current: ConfigProperties,
-  backup: ConfigProperties,
-  changes: ConfigProperties,
-): ConfigProperties {
-  const reassigned = volumesIn(lxcDriver, changes).map(({ volid }) => volid);
-  const retained: Record<string, string> = {};
-  for (const { key, value } of volumesInBackup(backup).excluded) {
-    const text = current[key];
-    if (text === undefined || key in changes) continue;
-    const volid = lxcDriver.config.volumeOf(key, text);
-    if (volid === undefined || reassigned.includes(volid)) continue;
-    if (salvageVolume(key, text)?.mp === value.mp) retained[key] = text;
-  }
-  return retained;
 }
 
 const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;

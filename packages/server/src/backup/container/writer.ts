@@ -8,10 +8,12 @@ import type { BackupWriter, WriteRequest } from '../core/strategy.ts';
 import { targetFolder } from '../core/target-folder.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';
-import { hostMountsIn, volumesInBackup } from './backed-up-volumes.ts';
+import { hostMountsIn, includedByDefault, volumesToBackUp } from './backed-up-volumes.ts';
 import { standardExcludes } from './excludes.ts';
 import { canSnapshot } from './read-volumes.ts';
 import { storeContainer } from './store-container.ts';
+
+const asDisk = ({ key, value }: ContainerVolume) => ({ key, volid: value.volume });
 
 export const containerWriter: BackupWriter = {
   archiveExtension: 'tar',
@@ -19,10 +21,14 @@ export const containerWriter: BackupWriter = {
   readsInChildProcesses: true,
 
   coverage(properties) {
-    const { included, excluded } = volumesInBackup(properties);
-    const asDisk = ({ key, value }: ContainerVolume) => ({ key, volid: value.volume });
-    const skipped = hostMountsIn(properties).filter(({ value }) => value.backup);
-    return { included: included.map(asDisk), excluded: [...excluded, ...skipped].map(asDisk) };
+    const { included, excluded } = volumesToBackUp(properties);
+    const hostMounts = hostMountsIn(properties);
+    return {
+      included: included.map(asDisk),
+      excluded: [...excluded, ...hostMounts.filter(({ value }) => value.backup)].map(asDisk),
+      optional: includedByDefault(properties).map(asDisk),
+      hostPaths: hostMounts.filter(({ value }) => !value.backup).map(asDisk),
+    };
   },
 
   supportsSnapshotMode: (services, properties, settings, asTree) =>
@@ -52,7 +58,7 @@ const patternsOf = ({ exclude, usesStandardExcludes }: BackupSettings): readonly
 
 async function archiveOptions(
   { storage }: GuestServices,
-  { settings, hooks, onVolumeExcluded }: WriteRequest,
+  { settings, hooks, omitted, onVolumeExcluded }: WriteRequest,
 ): Promise<ArchiveContainerOptions> {
   const { mode, rate, tmpdir } = settings;
   return {
@@ -62,6 +68,7 @@ async function archiveOptions(
     targetFolder: await targetFolder(storage, settings.destination),
     scratch: tmpdir,
     hooks,
+    omitted,
     onVolumeExcluded,
   };
 }

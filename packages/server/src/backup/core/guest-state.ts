@@ -76,6 +76,8 @@ export interface BackupState {
   readonly excluded?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
   /** Config keys of the disks that the backup with the ID `volume` has covered. Absent for those of older releases. */
   readonly included?: { readonly volume: string; readonly keys: readonly string[] } | undefined;
+  /** By storage ID, the newest backups with the volumes that later ones had no space for. Retention keeps them. */
+  readonly lastCopies?: Readonly<Record<string, readonly string[]>>;
   readonly adopted?: Adoption | undefined;
   readonly lineage?: Lineage;
   /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
@@ -208,10 +210,17 @@ export function backupsInUse(store: ConfigStore) {
     inUse: states.flatMap(({ value }) =>
       [value?.liveRestore?.archive ?? [], value?.restoringFrom ?? []].flat(),
     ),
+    lastCopies: states.flatMap(({ value }) => Object.values(value?.lastCopies ?? {}).flat()),
     mayBeInUse: ({ vmid, volid }: { readonly vmid?: number | undefined; readonly volid: string }) =>
       damaged.some((other) => other === vmid) ||
       (mayHaveOverlay && isDeduplicated(volid) && isVmBackup(volid)),
   };
+}
+
+/** Like `backupsInUse`, plus the backups that only retention must keep. The user may remove those. */
+export function exemptBackups(store: ConfigStore) {
+  const { inUse, lastCopies, mayBeInUse } = backupsInUse(store);
+  return { inUse: [...inUse, ...lastCopies], mayBeInUse };
 }
 
 /** Lets retention prune the backups that a restore of the guest has needed. */

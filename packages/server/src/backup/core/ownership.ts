@@ -22,7 +22,7 @@ import {
 import {
   adoptionOf,
   backupState,
-  backupsInUse,
+  exemptBackups,
   inspectState,
   type Lineage,
   updateBackupState,
@@ -53,7 +53,7 @@ export const instanceOf = ({ rtime }: GuestIdentity): number => rtime ?? without
 
 /** Returns the records that every prune has to respect. */
 export const pruneRecords = (site: Site) => ({
-  ...backupsInUse(site.store),
+  ...exemptBackups(site.store),
   adoptionOf: (vmid: number) => adoptionOf(site.store, vmid),
   ownershipOf: (vmid: number) => ownershipOf(site, vmid),
 });

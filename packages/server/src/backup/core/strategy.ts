@@ -53,6 +53,7 @@ export interface BackupWriter {
   readonly datastoreType: 'vm' | 'ct';
   /** True if child processes read the guest's data. They then need the backup's I/O priority too. */
   readonly readsInChildProcesses: boolean;
+  /** Takes the config of an existing guest. For the config in a backup, see `disksWithData`. */
   coverage(properties: ConfigProperties): DiskCoverage;
   /** Returns false if the `snapshot` mode falls back to `suspend` for this running guest. Defaults to true. */
   supportsSnapshotMode?(
@@ -80,6 +81,10 @@ export interface BackupWriter {
 export interface DiskCoverage {
   readonly included: readonly GuestDisk[];
   readonly excluded: readonly GuestDisk[];
+  /** The part of `included` that the user has not asked for. A backup that does not fit is repeated without them. */
+  readonly optional?: readonly GuestDisk[];
+  /** Directories and devices of the node that nobody expects in a backup. They do not count as a gap. */
+  readonly hostPaths?: readonly GuestDisk[];
 }
 
 export interface WriteRequest {
@@ -88,6 +93,8 @@ export interface WriteRequest {
   readonly begin: Date;
   /** True if the guest was shut down for this backup. The writer may restart it before the backup is complete. */
   readonly restart: boolean;
+  /** Config keys of the `optional` disks to leave out. */
+  readonly omitted?: readonly string[];
   /** Called with the config key of each volume whose files are all excluded. */
   readonly onVolumeExcluded?: (key: string) => void;
   /** The writer calls these if the guest is running. The caller runs the phases that remain due at the end. */
@@ -102,6 +109,8 @@ export interface BackupRestorer {
   readConfig(source: BackupSource, signal: AbortSignal): Promise<string | undefined>;
   /** Parses the result of `readConfig` and skips invalid lines. */
   parseConfig(text: string): ConfigProperties;
+  /** Returns the disks in the config of a backup whose data is in that backup. */
+  disksWithData(saved: ConfigProperties): readonly GuestDisk[];
   /**
    * Allocates new volumes and fills them from the backup. Changes neither the guest's config nor its existing
    * volumes. The caller must hold the guest lock.

@@ -13,7 +13,8 @@ import { loadLocalGuest } from '../../guests/guest.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import { backupLogOf } from '../../storage/backup-log.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { GuestResult } from '../core/guest-result.ts';
+import { disksLeftOut } from '../check/covered-disks.ts';
+import { type GuestResult, leftOutText } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { WriteRequest } from '../core/strategy.ts';
@@ -24,6 +25,7 @@ import { whileLocked } from './guest-lock.ts';
 import { GuestLog, guestLogFolder } from './guest-log.ts';
 import { type HookGuest, pauseHooks } from './hook.ts';
 import type { OpenRun } from './job-hooks.ts';
+import { keepLastCopies, type WrittenBackup, writeWhatFits } from './reduced-backup.ts';
 import { type GuestPause, guestPause } from './restart-guest.ts';
 
 export async function backupGuest(
@@ -31,7 +33,7 @@ export async function backupGuest(
   guest: BackupGuest,
   run: OpenRun,
   task: TaskContext,
-): Promise<Pick<GuestResult, 'name' | 'size' | 'volid' | 'excluded'>> {
+): Promise<Pick<GuestResult, 'name' | 'size' | 'volid' | 'excluded' | 'leftOut'>> {
   const { type, vmid } = guest;
   const { settings, destination, hook } = run;
   const { label } = guestDrivers[type];
@@ -45,8 +47,8 @@ export async function backupGuest(
   log.log(msg`[backup.guestStarts] Starting Backup of ${label} ${vmid} (${type})`);
   log.log(msg`[backup.guestName] ${label} Name: ${name}`);
   let created: CreatedBackup;
-  const excluded: string[] = [];
-  const onVolumeExcluded = (key: string) => void excluded.push(key);
+  const excluded = new Set<string>();
+  const onVolumeExcluded = (key: string) => void excluded.add(key);
   try {
     await destination.assertBelowLimits?.(guest, task.signal);
     // Only a script needs the prediction, which lists the storage.
@@ -55,11 +57,21 @@ export async function backupGuest(
     await hook('backup-start', facts);
     const pause = guestPause(services, guest, pauseHooks(hook, facts, log), log);
     try {
-      const id = await writeBackup(services, guest, run, pause, { begin, onVolumeExcluded }, log);
+      const { id, omitted } = await writeBackup(
+        services,
+        guest,
+        run,
+        pause,
+        { begin, onVolumeExcluded },
+        log,
+      );
+      omitted.forEach(onVolumeExcluded);
       // The guest need not wait for the retention, unless a script relies on it being stopped in `backup-end`.
       if (settings.script === undefined) await pause.end();
       created = await destination.complete(facts, id, log);
-      if (settings.remove && !keepsAll(settings.retention)) await destination.prune?.(guest, id, log);
+      const mayPrune = await keepLastCopies(services, guest, settings, omitted, log);
+      if (mayPrune && settings.remove && !keepsAll(settings.retention))
+        await destination.prune?.(guest, id, log);
       facts = { ...facts, ...hookFiles(created.target) };
       await hook('backup-end', facts);
     } finally {
@@ -73,6 +85,8 @@ export async function backupGuest(
     await hook('log-end', failed).catch(warnOfFailure);
     throw error;
   }
+  const leftOut = disksLeftOut(type, properties, excluded);
+  if (leftOut.length > 0) log.log(leftOutText(leftOut));
   log.log(
     msg`[backup.guestDone] Finished Backup of ${label} ${vmid} (${duration(Date.now() - begin.getTime())})`,
   );
@@ -81,7 +95,13 @@ export async function backupGuest(
     await writeFileAtomic(facts.log, own.text, { mode: 0o600 }).catch(warnOfFailure);
   else if (volid !== undefined) await destination.saveLog?.(volid, own.text).catch(warnOfFailure);
   await hook('log-end', { ...facts, log: facts.log ?? own.path }).catch(warnOfFailure);
-  return { name, volid, size, ...(excluded.length > 0 ? { excluded } : {}) };
+  return {
+    name,
+    volid,
+    size,
+    ...(excluded.size > 0 ? { excluded: [...excluded] } : {}),
+    ...(leftOut.length > 0 ? { leftOut } : {}),
+  };
 }
 
 /** Returns what the hook script learns about a backup before it is written. */
@@ -116,7 +136,6 @@ const hookFiles = (target: string): Pick<HookGuest, 'target' | 'log'> => ({
 /** Minimum time in ms to wait for the guest lock, so that a short config change can always finish first. */
 const minLockTimeoutMs = 10_000;
 
-/** Returns the ID that the destination has given to the backup. */
 async function writeBackup(
   services: BackupServices,
   guest: BackupGuest,
@@ -124,7 +143,7 @@ async function writeBackup(
   pause: GuestPause,
   details: Pick<WriteRequest, 'begin' | 'onVolumeExcluded'>,
   task: TaskContext,
-): Promise<string> {
+): Promise<WrittenBackup> {
   const { mode } = settings;
   await destination.prepare?.(guest, task);
   const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
@@ -135,7 +154,12 @@ async function writeBackup(
     const restart = isUp && mode === 'stop';
     if (restart) await pause.shutDown(locked, settings.stopWait * 60);
     return readingDisksOf(locked.type, task, () =>
-      destination.write({ guest: locked, settings, ...details, restart, hooks: pause.hooks }, task),
+      writeWhatFits(
+        services,
+        destination,
+        { guest: locked, settings, ...details, restart, hooks: pause.hooks },
+        task,
+      ),
     );
   });
 }

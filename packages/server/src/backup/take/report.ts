@@ -12,7 +12,7 @@ import { hasTemplates } from '../../notifications/templates/message-templates.ts
 import { wording } from '../../notifications/templates/wording.ts';
 import { taskLogPath } from '../../tasks/task-log.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { type GuestResult, hasFailed } from '../core/guest-result.ts';
+import { type GuestResult, hasFailed, leftOutText } from '../core/guest-result.ts';
 import { readableDefaults } from '../core/node-defaults.ts';
 import type { BackupServices } from '../core/services.ts';
 
@@ -163,8 +163,15 @@ function formatRunReport(node: string, { results, warnings, problem }: RunOutcom
         : result.test === 'ok'
           ? msg`[notice.guestBoots] , boots`
           : msg`[notice.guestDoesNotBoot] , DOES NOT BOOT: ${result.test}`;
+    const leftOut = result.leftOut ? ['\n    ', leftOutText(result.leftOut)] : [];
     return joinTexts(
-      [`${result.vmid}${name}: `, end, test, result.volid === undefined ? '' : `\n    ${result.volid}`],
+      [
+        `${result.vmid}${name}: `,
+        end,
+        test,
+        result.volid === undefined ? '' : `\n    ${result.volid}`,
+        ...leftOut,
+      ],
       '',
     );
   });

@@ -34,11 +34,13 @@ import { configFromBackup, type MappedDisk } from './disk-map.ts';
 import { isolatedVmConfig } from './isolated-config.ts';
 import { RestoredDisk } from './restore-disk.ts';
 import { readVmConfig, type VmSource, withVmSource } from './vm-source.ts';
+import { vmWriter } from './writer.ts';
 
 export const vmRestorer: BackupRestorer = {
   readConfig: readVmConfig,
   parseConfig: (text) => configFromBackup(text).properties,
   restoreVolumes: restoreVmDisks,
+  disksWithData: (saved) => vmWriter.coverage(saved).included,
   replacesVolume: (key, current) => salvageDrive(key, current)?.backup !== false,
   async recreateLostDrives(services, vmid, properties, storage, task): Promise<ConfigProperties> {
     const key = cloudInitKey(properties);

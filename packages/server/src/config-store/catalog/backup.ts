@@ -38,6 +38,7 @@ export const backupDocuments = {
       replaced: Type.Optional(Type.Array(Type.Object({ volume: Type.String(), until: Type.Number() }))),
       liveRestore: Type.Optional(Type.Object({ archive: Type.String(), volumes: Type.Array(Type.String()) })),
       restoringFrom: Type.Optional(Type.Array(Type.String())),
+      lastCopies: Type.Optional(Type.Record(Type.String(), Type.Array(Type.String()))),
       adopted: Type.Optional(
         Type.Object({
           guest: Type.Object({ fingerprint: Type.String() }),

@@ -23,8 +23,10 @@ import type { DifferentialOptions, PreparedRestore } from '../../core/strategy.t
 import { configFolder } from '../archived-config.ts';
 import { hostMountsIn, volumesInBackup } from '../backed-up-volumes.ts';
 import { findMounts } from '../mount-paths.ts';
+import { addedFlagsIn, withBackupFlag } from '../portable-config.ts';
 import { readContainerConfig } from '../read-config.ts';
-import { approveRestoredScript, newValues, retainedMounts } from '../restore-container.ts';
+import { retainedMounts } from '../replaced-mounts.ts';
+import { approveRestoredScript, newValues } from '../restore-container.ts';
 import type { UntouchedPaths } from './exclusions.ts';
 import { FileTree } from './file-tree.ts';
 import { FileRestore } from './restore-files.ts';
@@ -72,7 +74,10 @@ export async function prepareContainerDifferential(
   for (const key of Object.keys(allocated))
     if (values[key] !== undefined) values[key] = await prepareVolume(owner, key, values[key], task);
   await approveRestoredScript(services, saved, task);
-  const properties = { ...values, ...reused, ...retained };
+  const properties = {
+    ...withBackupFlag({ ...values, ...reused }, addedFlagsIn(text), undefined),
+    ...retained,
+  };
 
   // The other volumes and the directories of the node are not mounted, so nothing can change them.
   const volumes = containerVolumes(properties, paths).filter(({ key }) => included.includes(key));

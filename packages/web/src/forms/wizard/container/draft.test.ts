@@ -80,7 +80,7 @@ describe('createParams', () => {
     expect(createParams(full)).toMatchObject({
       unprivileged: '0',
       rootfs: 'local:8,acl=1,quota=1,mountoptions=noatime;nosuid',
-      mp0: 'local:2,mp=/srv,backup=1,ro=1',
+      mp0: 'local:2,mp=/srv,ro=1',
       mp1: '/data,mp=/mnt/data',
       net0: 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:00:00:01,ip=192.0.2.5/24,gw=192.0.2.1,ip6=2001:db8::5/64,gw6=2001:db8::1,firewall=1,tag=20,rate=12.5,mtu=1400',
       net1: 'name=eth1,bridge=vmbr1,ip6=auto',

@@ -175,7 +175,7 @@ export function mountText(mount: MountDraft): string {
   return text([
     ['', bind ? mount.directory.trim() : newVolume(mount)],
     ['mp', mount.path.trim()],
-    ['backup', on(mount.backup && !bind)],
+    ['backup', mount.backup || bind ? '' : '0'],
     ['ro', on(mount.ro)],
     // A bind mount inherits its mount options from the host.
     ...(bind ? [] : volumeOptions(mount)),

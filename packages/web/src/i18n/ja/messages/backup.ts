@@ -430,7 +430,14 @@ export const backup = {
   'backup.volumeHidden':
     '{0}: 同じパスまたは親のパスにマウントされた {1} によってファイルが隠れているため、このボリュームはバックアップされません。どちらかのパスを変更してください',
   'backup.volumeAllExcluded':
-    '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントから backup=1 を削除してください',
+    '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントに backup=0 を設定してください',
+  'backup.volumeDoesNotFit':
+    '{0}: ボリューム「{1}」({2}) を含めると容量が足りないため、このボリュームはバックアップされません。空き容量を増やすか、マウントポイントに backup=0 を設定してください。原因: {3}',
+  'backup.lastCopyKept': '「{0}」は、容量不足で除外されたボリュームの最後のバックアップのため、保持します',
+  'backup.lastCopyUnknown':
+    'ボリュームの唯一のコピーが含まれている可能性があるため、古いバックアップは削除しません: {0}',
+  'backup.leftOut': 'このバックアップに含まれないもの: {0}',
+  'backup.noSizeLimit': 'サイズ制限なし',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',

@@ -1,6 +1,8 @@
 /** Japanese messages about converting the config of an imported guest. */
 export const conversion = {
   'conversion.fixedKey': 'このオプションはインポート時には変更できません。',
+  'conversion.addedToBackups':
+    'Proxmox VE と異なり、「{0}」のボリューム ({1}) もバックアップされます。除外するには backup=0 を設定してください。',
   'conversion.hostResource':
     '「{0}」は以前のホストのものです。ゲストはこれを使用できず、その中のデータもありません。',
   'conversion.invalidOverride': '「{0}」はこのオプションの値として正しくありません。',

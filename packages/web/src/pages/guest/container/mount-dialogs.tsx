@@ -35,7 +35,7 @@ export function AddMountDialog({ target, entries, row, onClose }: DeviceDialogPr
     size: '8',
     directory: '',
     path: '',
-    options: { backup: true } as FieldValues,
+    options: {} as FieldValues,
   });
   const isRoot = useSession()?.username === 'root@pam';
   const key = freeKey('mp', new Set(entries.keys()), lxcConfigFields);
