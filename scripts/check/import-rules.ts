@@ -34,29 +34,31 @@ export const serverModules: readonly string[] = [
   'daemon',
   'gateway',
   'api',
+  'procedures',
   'node',
   'console',
   'config-files',
   'status',
   'metrics',
   'standby',
-  'ha',
+  'import',
   'classes',
   'launch',
-  'import',
+  'ha',
   'migration',
   'placement',
-  'recovery',
   'reclaim',
   'snapshot-jobs',
-  'replication',
   'sites',
   'backup',
+  'replication',
   'transfer',
   'ceph',
   'guests',
   'storage',
   'network',
+  'health',
+  'certificates',
   'notifications',
   'access',
   'tasks',
@@ -67,7 +69,17 @@ export const serverModules: readonly string[] = [
 ];
 
 /** The parts of backup/. A part may import only the parts that come after it. */
-const backupParts = ['take/', 'check/', 'keep/', 'restore/', 'strategies.ts', 'vm/', 'container/', 'core/'];
+const backupParts = [
+  'restore/missing/',
+  'take/',
+  'check/',
+  'keep/',
+  'restore/',
+  'strategies.ts',
+  'vm/',
+  'container/',
+  'core/',
+];
 
 /**
  * Unprivileged code that parses untrusted input. Each entry lists the only parts of the server that the code
@@ -129,8 +141,8 @@ const encapsulated = [
   },
   {
     files: 'storage/drivers/',
-    importers: ['storage/registry.ts', 'storage/external-drivers.ts', 'bin/network-storage.ts'],
-    rule: 'only storage/registry.ts and tests import storage drivers',
+    importers: ['storage/core/registry.ts', 'storage/core/external-drivers.ts', 'bin/network-storage.ts'],
+    rule: 'only storage/core/registry.ts and tests import storage drivers',
   },
 ];
 

@@ -35,7 +35,6 @@ export function resolveImport(importer: string, specifier: string): string | und
   return workspace ? `packages/${workspace[1]}/src/${workspace[2]}` : undefined;
 }
 
-/** Matches tests and the code that only tests use: conformance suites, test beds, fixtures and test/. */
+/** Matches tests and the code that only tests use, which is in `test/` and `testing/` folders. */
 export const isTestCode = (path: string): boolean =>
-  /\.(?:test|fixture)\.tsx?$|[/-]conformance[-.]|-testbed\.ts$|(?:^|\/)test(?:ing)?\//.test(path) &&
-  !path.startsWith('scripts/test/');
+  /\.test\.tsx?$|(?:^|\/)test(?:ing)?\//.test(path) && !path.startsWith('scripts/test/');

@@ -1,8 +1,8 @@
 /** Translates the server's notifications with the messages of the Web UI, as the built daemon does. */
 import { msg } from '@ryokan/api/text.ts';
 import { failureEvent } from '@ryokan/server/ha/runtime/failure-report.ts';
+import { eventOf, newFindingsMessage, summaryMessage } from '@ryokan/server/health/messages.ts';
 import { finding } from '@ryokan/server/host/health-check.ts';
-import { eventOf, newFindingsMessage, summaryMessage } from '@ryokan/server/node/health/messages.ts';
 import { testEvent } from '@ryokan/server/notifications/send.ts';
 import { translateEvent } from '@ryokan/server/notifications/templates/translation.ts';
 import { expect, test } from 'vitest';

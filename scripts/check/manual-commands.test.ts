@@ -6,9 +6,9 @@ import { allMethods, type Method } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
 import { validate } from '@ryokan/api/validate.ts';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { FakeDaemon, type ReceivedRequest } from '../../packages/cli/src/daemon-testbed.ts';
 import { buildCliManifest } from '../../packages/cli/src/manifest-build.ts';
 import { runTest } from '../../packages/cli/src/test-support.ts';
+import { FakeDaemon, type ReceivedRequest } from '../../packages/cli/src/testing/daemon-testbed.ts';
 import { manualCommands } from '../../test/support/node/manual-commands.ts';
 
 /** Matches the commands of the CLI. All other commands in the guide are system commands. */

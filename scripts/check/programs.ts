@@ -113,7 +113,7 @@ export function missingProgramPackages(
 ): string[] {
   const problems = new Map<string, string>();
   for (const file of files) {
-    const isTest = /(?:\.test|testbed)\.tsx?$|^(?:test|bench|scripts\/test|packages\/web\/test)\//.test(
+    const isTest = /\.test\.tsx?$|\/testing\/|^(?:test|bench|scripts\/test|packages\/web\/test)\//.test(
       file.path,
     );
     const optional = isTest

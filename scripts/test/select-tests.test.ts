@@ -142,10 +142,10 @@ describe('dueLabs', () => {
 
   test('finds a lab due only if a path that it proves has changed', async () => {
     const dueAfter = (path: string) => dueLabs([san], [`${san} 13 abc`], async () => [path]);
-    expect(await dueAfter('packages/server/src/storage/san/a.ts')).toEqual([san]);
+    expect(await dueAfter('packages/server/src/storage/hardware/san/a.ts')).toEqual([san]);
     expect(await dueAfter(san)).toEqual([san]);
     expect(await dueAfter('test/lab/inside/san.test.ts')).toEqual([san]);
-    expect(await dueAfter('packages/server/src/storage/san/a.test.ts')).toEqual([]);
+    expect(await dueAfter('packages/server/src/storage/hardware/san/a.test.ts')).toEqual([]);
     expect(await dueAfter('packages/server/src/backup/a.ts')).toEqual([]);
   });
 });

@@ -107,7 +107,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   clients: ['test/integration/clients/', 'packages/api/', 'packages/cli/'],
   cluster: [
     ...['test/integration/cluster/', 'test/cluster/', 'packages/guard/', 'packages/admin/src/lab/'],
-    ...server('cluster', 'config-files', 'config-store', 'ha', 'node/join', 'placement', 'replication'),
+    ...server('cluster', 'config-files', 'config-store', 'ha', 'procedures/join', 'placement', 'replication'),
   ],
   containers: ['test/integration/containers/', ...server('guests')],
   installer: [
@@ -125,6 +125,7 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   node: [
     ...['test/integration/node/', 'packages/admin/'],
     ...server('api', 'daemon', 'gateway', 'host', 'metrics', 'node', 'notifications', 'status', 'tasks'),
+    ...server('certificates', 'health', 'procedures'),
   ],
   storage: ['test/integration/storage/', ...server('storage', 'import')],
   vm: ['test/integration/vm/', ...server('guests', 'console', 'snapshot-jobs')],

@@ -33,8 +33,8 @@ export const slowUnitPaths: readonly string[] = [
   ...['backup/container', 'ceph/safety', 'storage/datastore'].map(
     (folder) => `packages/server/src/${folder}/`,
   ),
-  ...server('backup/take/vzdump status/peers guests/ceph-wait node/certificates/adoption tasks/worker-pool'),
-  ...testFiles('packages/server/src/node/updates/rolling', 'run run-failures run-warnings'),
+  ...server('backup/take/vzdump status/peers guests/ceph-wait certificates/adoption tasks/worker-pool'),
+  ...testFiles('packages/server/src/procedures/updates/rolling', 'run run-failures run-warnings'),
 ];
 
 /** The files with which CI tests each safety invariant on every change. */

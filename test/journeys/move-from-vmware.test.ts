@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { ImportQueueEntry } from '../../packages/api/src/methods/migration/import-assistant.ts';
-import { writeVm } from '../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import { writeVm } from '../../packages/server/src/storage/sources/vmware/testing/vm-files.ts';
 import {
   vmwareDebianAddress as address,
   type VmwareDebian,

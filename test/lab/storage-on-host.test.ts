@@ -9,7 +9,7 @@ import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
-import { storageTypes } from '../../packages/server/src/storage/registry.ts';
+import { storageTypes } from '../../packages/server/src/storage/core/registry.ts';
 import { createSubvolume, deleteSubvolume } from '../../packages/server/src/storage/tools/btrfs.ts';
 import { bundleInside } from '../support/lab/kernel-lab.ts';
 import { CephCluster } from '../support/storage/ceph-cluster.ts';

@@ -17,7 +17,7 @@ import {
   scopeOf,
 } from './ip-address.ts';
 import { addressBits, type IpFamily, isIpv4, isIpv4Netmask, isIpv6 } from './ip-syntax.ts';
-import { seededRandom } from './random.fixture.ts';
+import { seededRandom } from './testing/random.fixture.ts';
 
 function valid<T>(value: T | undefined): T {
   if (value === undefined) throw new Error('the input was rejected');

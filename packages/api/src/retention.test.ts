@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from './random.fixture.ts';
 import { markBackups, type Retention, type RetentionCandidate, simulateRetention } from './retention.ts';
+import { seededRandom } from './testing/random.fixture.ts';
 
 /** Creates backups of one guest at the given local times, such as `2026-01-31 23:59`. */
 const backupsAt = (...times: readonly string[]): RetentionCandidate[] =>

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { seededRandom } from './random.fixture.ts';
 import { formatServerEvent, keepAliveComment, readServerEvents, ServerEventParser } from './server-events.ts';
+import { seededRandom } from './testing/random.fixture.ts';
 
 const encode = (text: string) => new TextEncoder().encode(text);
 

@@ -1,7 +1,7 @@
 /** Runs complete command lines against an HTTP server on a real Unix socket. */
 import { describe, expect, it } from 'vitest';
-import { fakeDaemon } from './daemon-testbed.ts';
 import { runTest, type TestRun } from './test-support.ts';
+import { fakeDaemon } from './testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { completionScript, shells } from './completion-scripts.ts';
-import { FakeDaemon } from './daemon-testbed.ts';
 import { runTest } from './test-support.ts';
+import { FakeDaemon } from './testing/daemon-testbed.ts';
 
 const daemon = new FakeDaemon();
 beforeAll(async () => {

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { type IPty, spawn as spawnPty } from '@lydell/node-pty';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { buildCli } from '../build.ts';
-import { FakeDaemon } from './daemon-testbed.ts';
+import { FakeDaemon } from './testing/daemon-testbed.ts';
 
 // Each test spawns processes, which is slow when other tests load the machine.
 vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 });

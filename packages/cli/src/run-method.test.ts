@@ -6,9 +6,9 @@ import { sdnDryRun } from '@ryokan/api/methods/sdn/apply.ts';
 import { sdnControllers } from '@ryokan/api/methods/sdn/routing.ts';
 import { expect, it } from 'vitest';
 import { commandOf } from './command.ts';
-import { fakeDaemon } from './daemon-testbed.ts';
 import { buildCliManifest } from './manifest-build.ts';
 import { runTest } from './test-support.ts';
+import { fakeDaemon } from './testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest([cephSetupPlan], '1.0');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { fakeDaemon } from './daemon-testbed.ts';
+import { fakeDaemon } from './testing/daemon-testbed.ts';
 import { UnixTransport } from './transport.ts';
 
 const daemon = fakeDaemon();

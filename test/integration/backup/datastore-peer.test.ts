@@ -32,7 +32,7 @@ import {
 } from '../../../packages/server/src/storage/datastore/index-file.ts';
 import { BackupServerApi } from '../../../packages/server/src/storage/datastore/pbs/api.ts';
 import { ServerDatastore } from '../../../packages/server/src/storage/datastore/pbs/server-datastore.ts';
-import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
+import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/testing/server-testbed.ts';
 import { StoredStream } from '../../../packages/server/src/storage/datastore/stored-stream.ts';
 import { StreamWriter } from '../../../packages/server/src/storage/datastore/stream.ts';
 import { ByteReader } from '../../../packages/server/src/util/byte-reader.ts';

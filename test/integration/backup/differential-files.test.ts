@@ -8,17 +8,17 @@ import * as fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../../../packages/server/src/api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../packages/server/src/api/handlers/storage/testing/storage-testbed.ts';
 import { ChangeList } from '../../../packages/server/src/backup/container/differential/change-list.ts';
 import { FileComparison } from '../../../packages/server/src/backup/container/differential/compare-files.ts';
 import { Exclusions } from '../../../packages/server/src/backup/container/differential/exclusions.ts';
 import { FileTree } from '../../../packages/server/src/backup/container/differential/file-tree.ts';
-import { contents, createTree } from '../../../packages/server/src/backup/core/files/tree-testbed.ts';
+import { contents, createTree } from '../../../packages/server/src/backup/core/files/testing/tree-testbed.ts';
 import {
   DifferentialBed,
   seededNumbers,
   vmid,
-} from '../../../packages/server/src/backup/restore/differential-testbed.ts';
+} from '../../../packages/server/src/backup/restore/testing/differential-testbed.ts';
 import { registerGuest } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { guestDrivers } from '../../../packages/server/src/guests/drivers.ts';
 import type { FileType } from '../../../packages/server/src/util/tar-stream/file-entry.ts';

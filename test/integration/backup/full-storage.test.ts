@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { loadCertificate } from '../../../packages/server/src/cluster/pki/node-certificate.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
+import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/testing/server-testbed.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { createFillableFileSystem } from '../../support/storage/full-file-system.ts';

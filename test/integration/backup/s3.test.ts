@@ -11,7 +11,7 @@ import { S3Client } from '../../../packages/server/src/storage/datastore/s3/clie
 import {
   listingQuirks,
   runCacheModel,
-} from '../../../packages/server/src/storage/datastore/s3/index-cache/model-testbed.ts';
+} from '../../../packages/server/src/storage/datastore/s3/index-cache/testing/model-testbed.ts';
 import { verifyBackup } from '../../../packages/server/src/storage/datastore/verify.ts';
 import { findWeed, type ObjectStore, startObjectStore } from '../../support/storage/object-store.ts';
 

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Catalog } from '../../../packages/server/src/backup/container/pxar/catalog.ts';
 import { writePxar } from '../../../packages/server/src/backup/container/pxar/writer.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { StandbyBed } from '../../../packages/server/src/standby/standby-testbed.ts';
+import { StandbyBed } from '../../../packages/server/src/standby/testing/standby-testbed.ts';
 import { StreamWriter } from '../../../packages/server/src/storage/datastore/stream.ts';
 import { ByteReader } from '../../../packages/server/src/util/byte-reader.ts';
 

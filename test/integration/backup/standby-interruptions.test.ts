@@ -6,13 +6,13 @@
  */
 import { rm, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
-import { seededNumbers } from '../../../packages/server/src/backup/restore/differential-testbed.ts';
+import { seededNumbers } from '../../../packages/server/src/backup/restore/testing/differential-testbed.ts';
 import {
   hasStandbyMark,
   lockOriginal,
 } from '../../../packages/server/src/guests/core/config/standby-mark.ts';
 import { guestOwner } from '../../../packages/server/src/guests/core/guest-store.ts';
-import { diskOf, StandbyBed } from '../../../packages/server/src/standby/standby-testbed.ts';
+import { diskOf, StandbyBed } from '../../../packages/server/src/standby/testing/standby-testbed.ts';
 
 const seed = Number(process.env.RYOKAN_SEED ?? 1);
 

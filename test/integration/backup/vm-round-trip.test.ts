@@ -7,7 +7,7 @@
 import { mkdir, mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { contents, createTree } from '../../../packages/server/src/backup/core/files/tree-testbed.ts';
+import { contents, createTree } from '../../../packages/server/src/backup/core/files/testing/tree-testbed.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { encodeName } from '../../../packages/server/src/util/file-name.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';

@@ -1,8 +1,8 @@
 /** Managers and metadata servers that fail while Ceph's maps still list them, with real daemons on one node. */
 import type { CephSummary } from '@ryokan/api/methods/ceph/summary.ts';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { fakePrograms } from '../../../packages/server/src/ceph/fake-programs.fixture.ts';
 import { repeatWhileCephIsSlow } from '../../../packages/server/src/ceph/setup/steps.ts';
+import { fakePrograms } from '../../../packages/server/src/ceph/testing/fake-programs.fixture.ts';
 import { assertNotOlderThanCluster } from '../../../packages/server/src/ceph/version.ts';
 import { CephLab, labDisks } from '../../support/ceph/ceph-lab.ts';
 import { tokenSession } from '../../support/node/api-session.ts';

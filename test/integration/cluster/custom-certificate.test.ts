@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test, vi } from 'vitest';
 import { nodeServerName } from '../../../packages/api/src/host-port.ts';
-import { userCertificate } from '../../../packages/server/src/node/certificates/certificates.fixture.ts';
+import { userCertificate } from '../../../packages/server/src/certificates/testing/certificates.fixture.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { oldRelease, oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';

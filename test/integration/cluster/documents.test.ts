@@ -8,7 +8,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { catalog, identifyDocument } from '../../../packages/server/src/config-store/catalog/catalog.ts';
-import { sampleDocuments } from '../../../packages/server/src/config-store/catalog/samples.fixture.ts';
+import { sampleDocuments } from '../../../packages/server/src/config-store/catalog/testing/samples.fixture.ts';
 import { openSqliteStore } from '../../../packages/server/src/config-store/sqlite/store.ts';
 import type { ConfigStore } from '../../../packages/server/src/config-store/store.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';

@@ -9,7 +9,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { EtcdMaintenance } from '../../../packages/server/src/cluster/etcd/maintenance.ts';
 import { openConfigStore } from '../../../packages/server/src/config-store/config-store.ts';
 import { EtcdClient } from '../../../packages/server/src/config-store/etcd/client.ts';
-import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
+import { put } from '../../../packages/server/src/config-store/testing/store-conformance-fixture.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { openSqlite } from '../../../packages/server/src/host/sqlite.ts';
 import { type EtcdServer, startEtcd } from '../../support/cluster/store-etcd-server.ts';

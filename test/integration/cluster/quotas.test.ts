@@ -4,7 +4,7 @@ import { readFile, rmdir, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { seededRandom } from '../../../packages/api/src/random.fixture.ts';
+import { seededRandom } from '../../../packages/api/src/testing/random.fixture.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { type ApiSession, logIn, type Verb } from '../../support/node/api-session.ts';
 

@@ -2,7 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Report } from '../../../packages/server/src/node/selftest/report.ts';
+import type { Report } from '../../../packages/server/src/procedures/selftest/report.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { killWorker } from '../../support/node/kill-worker.ts';
 import { waitFor } from '../../support/node/wait.ts';

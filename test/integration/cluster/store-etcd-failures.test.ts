@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { ConfigStore } from '../../../packages/server/src/config-store/store.ts';
-import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
+import { put } from '../../../packages/server/src/config-store/testing/store-conformance-fixture.ts';
 import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 import { type ClusterNodeOptions, openClusterNode } from '../../support/cluster/store-node.ts';
 import { type FaultyRelay, startRelay } from '../../support/cluster/store-relay.ts';

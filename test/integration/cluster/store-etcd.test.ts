@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { update } from '../../../packages/server/src/config-store/store.ts';
-import { storeConformance } from '../../../packages/server/src/config-store/store-conformance.ts';
-import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
+import { storeConformance } from '../../../packages/server/src/config-store/testing/store-conformance.ts';
+import { put } from '../../../packages/server/src/config-store/testing/store-conformance-fixture.ts';
 import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 import { openClusterNode } from '../../support/cluster/store-node.ts';
 

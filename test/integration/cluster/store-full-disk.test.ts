@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { openSqliteStore } from '../../../packages/server/src/config-store/sqlite/store.ts';
-import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
+import { put } from '../../../packages/server/src/config-store/testing/store-conformance-fixture.ts';
 import { openSqlite } from '../../../packages/server/src/host/sqlite.ts';
 
 let folder: string;

@@ -9,7 +9,7 @@ import { EtcdClient } from '../../../packages/server/src/config-store/etcd/clien
 import { EtcdFollower } from '../../../packages/server/src/config-store/etcd/follower.ts';
 import { openSqliteStore } from '../../../packages/server/src/config-store/sqlite/store.ts';
 import { ConflictError } from '../../../packages/server/src/config-store/store.ts';
-import { put } from '../../../packages/server/src/config-store/store-conformance-fixture.ts';
+import { put } from '../../../packages/server/src/config-store/testing/store-conformance-fixture.ts';
 import { type EtcdServer, etcdMissing, startEtcd } from '../../support/cluster/store-etcd-server.ts';
 
 describe.skipIf(etcdMissing())('conversion of a standalone config store to a cluster store', () => {

@@ -10,7 +10,7 @@ import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { testServices } from '../../../packages/server/src/node/testing/services.ts';
 import { mergeIncrement } from '../../../packages/server/src/replication/target/replica.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { pretendKvm } from '../../support/vm/pretend-kvm.ts';
 import { installBootSector } from '../../support/vm/record-guest.ts';

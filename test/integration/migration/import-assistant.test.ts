@@ -10,7 +10,7 @@ import {
   blockBytes,
   seSparse,
   writeVm,
-} from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+} from '../../../packages/server/src/storage/sources/vmware/testing/vm-files.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';

@@ -9,7 +9,7 @@ import type { Job } from '../../../packages/server/src/import/assistant/job.ts';
 import type { Translation } from '../../../packages/server/src/import/assistant/translate.ts';
 import { prepareFirstBoot } from '../../../packages/server/src/import/inspect/first-boot.ts';
 import { testServices, testTask } from '../../../packages/server/src/node/testing/services.ts';
-import type { ImageSource } from '../../../packages/server/src/storage/driver.ts';
+import type { ImageSource } from '../../../packages/server/src/storage/core/driver.ts';
 
 let folder: string;
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { httpReceiver } from '../../../packages/server/src/notifications/notification-testbed.ts';
+import { httpReceiver } from '../../../packages/server/src/notifications/testing/notification-testbed.ts';
 import { failExt4, shutDownExt4 } from '../../support/node/breakages.ts';
 import { startNode } from '../../support/node/node.ts';
 import { SmallFileSystem } from '../../support/storage/small-file-system.ts';

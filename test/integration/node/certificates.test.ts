@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { nodeServerName } from '../../../packages/api/src/host-port.ts';
+import { userCertificate } from '../../../packages/server/src/certificates/testing/certificates.fixture.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { RemoteCluster } from '../../../packages/server/src/migration/remote/endpoint.ts';
-import { userCertificate } from '../../../packages/server/src/node/certificates/certificates.fixture.ts';
 import {
   AcmeServers,
   dnsApi,

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import type { ResultOf } from '../../../packages/api/src/method.ts';
 import type { healthHistory, healthReport } from '../../../packages/api/src/methods/cluster/health.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { btrfsCheck } from '../../../packages/server/src/storage/disks/pool-health.ts';
+import { btrfsCheck } from '../../../packages/server/src/storage/hardware/disks/pool-health.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
 

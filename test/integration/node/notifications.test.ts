@@ -1,8 +1,8 @@
 /** Tests notifications on a running node, against a real ntfy server and a mock receiver. */
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { httpReceiver } from '../../../packages/server/src/notifications/notification-testbed.ts';
 import { writeQueued } from '../../../packages/server/src/notifications/queue.ts';
+import { httpReceiver } from '../../../packages/server/src/notifications/testing/notification-testbed.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { findNtfy, startNtfy } from '../../support/node/ntfy.ts';

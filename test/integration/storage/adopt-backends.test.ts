@@ -8,7 +8,7 @@ import {
   bed,
   node,
   useTestbed,
-} from '../../../packages/server/src/api/handlers/storage/local-storage-testbed.ts';
+} from '../../../packages/server/src/api/handlers/storage/testing/local-storage-testbed.ts';
 import { readGuest } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { imageOptions } from '../../../packages/server/src/storage/images/qemu-img.ts';

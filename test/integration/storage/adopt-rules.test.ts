@@ -21,7 +21,7 @@ import {
   bed,
   node,
   useTestbed,
-} from '../../../packages/server/src/api/handlers/storage/local-storage-testbed.ts';
+} from '../../../packages/server/src/api/handlers/storage/testing/local-storage-testbed.ts';
 import { readGuest, registerGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { unusedVmid } from '../../../packages/server/src/guests/core/next-vmid.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';

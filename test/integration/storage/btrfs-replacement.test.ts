@@ -4,8 +4,11 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { memberOn, requireArrayOf } from '../../../packages/server/src/storage/disks/replace/plan.ts';
-import { replaceDisk } from '../../../packages/server/src/storage/disks/replace/replace.ts';
+import {
+  memberOn,
+  requireArrayOf,
+} from '../../../packages/server/src/storage/hardware/disks/replace/plan.ts';
+import { replaceDisk } from '../../../packages/server/src/storage/hardware/disks/replace/replace.ts';
 import * as udev from '../../../packages/server/src/storage/tools/udev.ts';
 
 test('mirrors the data that was written while a device was missing, also after a cancelled attempt', async () => {

@@ -13,11 +13,11 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
+import type { ImageSource, StorageDriver } from '../../../packages/server/src/storage/core/driver.ts';
 import { readDiskActivity } from '../../../packages/server/src/storage/deletion/disk-activity.ts';
-import type { ImageSource, StorageDriver } from '../../../packages/server/src/storage/driver.ts';
 import { createRbdDriver } from '../../../packages/server/src/storage/drivers/rbd.ts';
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
 import {
   driverConformance,
   twoNodeChecks,

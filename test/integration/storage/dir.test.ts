@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { build } from 'esbuild';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import type { StorageDriver } from '../../../packages/server/src/storage/core/driver.ts';
 import { createDirDriver } from '../../../packages/server/src/storage/drivers/dir/dir.ts';
 
 const MiB = 1024 * 1024;

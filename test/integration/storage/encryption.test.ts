@@ -12,15 +12,15 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import type { BackendStreams, DriverFactory } from '../../../packages/server/src/storage/driver.ts';
-import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
-import { type StorageType, storageTypes } from '../../../packages/server/src/storage/registry.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
 import {
   receiveVolume,
   sendFormats,
   sendVolume,
-} from '../../../packages/server/src/storage/streams/volume-streams.ts';
+} from '../../../packages/server/src/storage/copy/streams/volume-streams.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
+import type { BackendStreams, DriverFactory } from '../../../packages/server/src/storage/core/driver.ts';
+import { type StorageType, storageTypes } from '../../../packages/server/src/storage/core/registry.ts';
+import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { qmp } from '../../support/vm/qmp.ts';

@@ -14,7 +14,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { sevenZip } from '../../../packages/server/src/storage/uploads/seven-zip.ts';
+import { sevenZip } from '../../../packages/server/src/storage/sources/uploads/seven-zip.ts';
 import {
   admin,
   convert,

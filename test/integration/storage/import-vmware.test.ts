@@ -8,10 +8,16 @@ import { presentedFingerprint } from '../../../packages/server/src/host/net/conn
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import type { ImportSource } from '../../../packages/server/src/import/assistant/source.ts';
 import { openEsxiSource } from '../../../packages/server/src/import/vmware/esxi-source.ts';
-import { VsphereClient, type VsphereLogin } from '../../../packages/server/src/storage/vmware/client.ts';
-import { openEsxiDisk } from '../../../packages/server/src/storage/vmware/served-disk.ts';
-import { element } from '../../../packages/server/src/storage/vmware/soap.ts';
-import { descriptorText, writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import {
+  VsphereClient,
+  type VsphereLogin,
+} from '../../../packages/server/src/storage/sources/vmware/client.ts';
+import { openEsxiDisk } from '../../../packages/server/src/storage/sources/vmware/served-disk.ts';
+import { element } from '../../../packages/server/src/storage/sources/vmware/soap.ts';
+import {
+  descriptorText,
+  writeVm,
+} from '../../../packages/server/src/storage/sources/vmware/testing/vm-files.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../../support/images/tiny-guest.ts';
 import type { ApiSession } from '../../support/node/api-session.ts';

@@ -4,7 +4,7 @@
  *
  * @module-tag safety
  */
-import { thinPools } from '@ryokan/server/storage/scan.ts';
+import { thinPools } from '@ryokan/server/storage/core/config/scan.ts';
 import { expect, it } from 'vitest';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';

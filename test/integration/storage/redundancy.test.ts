@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { smartCheck } from '../../../packages/server/src/storage/disks/smart-health.ts';
+import { smartCheck } from '../../../packages/server/src/storage/hardware/disks/smart-health.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 

@@ -4,10 +4,10 @@ import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { Testbed } from '../../../packages/server/src/api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../packages/server/src/api/handlers/storage/testing/storage-testbed.ts';
 import { changeOptions } from '../../../packages/server/src/config-store/documents/options-document.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { withImage } from '../../../packages/server/src/storage/oci/image.ts';
+import { withImage } from '../../../packages/server/src/storage/sources/oci/image.ts';
 import { type DockerRegistry, startDockerRegistry } from '../../support/containers/docker-registry.ts';
 import { Layout, tarFile } from '../../support/images/image-archives.ts';
 

@@ -12,16 +12,16 @@ import { approveFolders } from '../../../packages/server/src/config-store/docume
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
-import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
-import type { StreamFormat } from '../../../packages/server/src/storage/streams/format.ts';
+import type { StreamFormat } from '../../../packages/server/src/storage/copy/streams/format.ts';
 import {
   receiveVolume,
   type StreamServices,
   sendFormats,
   sendVolume,
-} from '../../../packages/server/src/storage/streams/volume-streams.ts';
+} from '../../../packages/server/src/storage/copy/streams/volume-streams.ts';
+import { authorizeStorageFolders } from '../../../packages/server/src/storage/core/config/allowed-directories.ts';
+import { parseStorageConfig } from '../../../packages/server/src/storage/core/config/storage-config.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
 
 const mib = 1024 ** 2;
 let folder: string;

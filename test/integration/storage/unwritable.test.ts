@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { refusesWrites } from '@ryokan/server/host/hardware/refuses-writes.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { lvmDisksCheck } from '@ryokan/server/storage/disks/lvm-health.ts';
+import { lvmDisksCheck } from '@ryokan/server/storage/hardware/disks/lvm-health.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { shutDownExt4 } from '../../support/node/breakages.ts';
 import { SmallFileSystem } from '../../support/storage/small-file-system.ts';

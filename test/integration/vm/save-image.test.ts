@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type Shell, withAppliance } from '../../../packages/server/src/launch/identity/appliance.ts';
-import type { ServedDisk } from '../../../packages/server/src/storage/nbd/server.ts';
+import type { ServedDisk } from '../../../packages/server/src/storage/images/nbd/server.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { ensureTiny } from '../../support/images/built-in-image.ts';
 import { logIn } from '../../support/node/api-session.ts';

@@ -7,7 +7,7 @@ import {
   bed,
   node,
   useTestbed,
-} from '../../../packages/server/src/api/handlers/storage/local-storage-testbed.ts';
+} from '../../../packages/server/src/api/handlers/storage/testing/local-storage-testbed.ts';
 import { readGuest, usedVmids } from '../../../packages/server/src/guests/core/guest-store.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { adoptGuests } from '../../../packages/server/src/import/adopt/adopt.ts';

@@ -10,22 +10,22 @@ import {
   mountKernelFileSystems,
 } from '../../../packages/installer/src/install/file-systems.ts';
 import type { Machine } from '../../../packages/installer/src/install/machine.ts';
+import { makePlan } from '../../../packages/installer/src/plan/make-plan.ts';
+import type { Plan } from '../../../packages/installer/src/plan/plan.ts';
 import {
   accepted,
   sampleAnswer,
   sampleDisk,
   sampleInventory,
-} from '../../../packages/installer/src/machines.fixture.ts';
-import { makePlan } from '../../../packages/installer/src/plan/make-plan.ts';
-import type { Plan } from '../../../packages/installer/src/plan/plan.ts';
+} from '../../../packages/installer/src/testing/machines.fixture.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { bootLoadersCheck } from '../../../packages/server/src/storage/disks/replace/health.ts';
+import { bootLoadersCheck } from '../../../packages/server/src/storage/hardware/disks/replace/health.ts';
 import {
   listMembers,
   readBootPartitions,
-} from '../../../packages/server/src/storage/disks/replace/inventory.ts';
-import { planReplacement } from '../../../packages/server/src/storage/disks/replace/plan.ts';
-import { replaceDisk } from '../../../packages/server/src/storage/disks/replace/replace.ts';
+} from '../../../packages/server/src/storage/hardware/disks/replace/inventory.ts';
+import { planReplacement } from '../../../packages/server/src/storage/hardware/disks/replace/plan.ts';
+import { replaceDisk } from '../../../packages/server/src/storage/hardware/disks/replace/replace.ts';
 import { waitUntil } from '../../../packages/server/src/util/wait-until.ts';
 
 const MiB = 1024 ** 2;

@@ -2,13 +2,13 @@
  * Child process that runs storage driver calls, so that a test can kill it in the middle of a call. See
  * test/support/storage/driver-kills.ts.
  */
-import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
-import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
+import type { StorageDriver } from '../../../packages/server/src/storage/core/driver.ts';
 import {
   type StorageType,
   type StorageTypes,
   storageTypes,
-} from '../../../packages/server/src/storage/registry.ts';
+} from '../../../packages/server/src/storage/core/registry.ts';
+import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
 import type { DriverDefinition } from '../../support/storage/driver-kills.ts';
 import { minimalDriverHost } from '../../support/storage/storage-subject.ts';
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { Testbed } from '../../../packages/server/src/api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../packages/server/src/api/handlers/storage/testing/storage-testbed.ts';
 import { planRun } from '../../../packages/server/src/backup/core/run-plan.ts';
 import { knownDamage } from '../../../packages/server/src/backup/keep/known-damage.ts';
 import { pruneBackups } from '../../../packages/server/src/backup/keep/prune.ts';

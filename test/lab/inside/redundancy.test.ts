@@ -6,8 +6,11 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { bondsCheck } from '../../../packages/server/src/network/bond-health.ts';
-import { lvmRaidCheck, mdArraysCheck } from '../../../packages/server/src/storage/disks/pool-health.ts';
-import { readBtrfsArrays } from '../../../packages/server/src/storage/disks/replace/btrfs.ts';
+import {
+  lvmRaidCheck,
+  mdArraysCheck,
+} from '../../../packages/server/src/storage/hardware/disks/pool-health.ts';
+import { readBtrfsArrays } from '../../../packages/server/src/storage/hardware/disks/replace/btrfs.ts';
 
 const ip = (...commands: string[]) => run('ip', ['-batch', '-'], { input: `${commands.join('\n')}\n` });
 

@@ -5,13 +5,13 @@ import { MemoryStore } from '../../../packages/server/src/config-store/memory-st
 import { ensureDir, readTextIfPresent } from '../../../packages/server/src/host/files.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { listLuns } from '../../../packages/server/src/node/san/luns.ts';
-import { rescan } from '../../../packages/server/src/node/san/rescan.ts';
 import { testServices, testTask } from '../../../packages/server/src/node/testing/services.ts';
+import { listLuns } from '../../../packages/server/src/procedures/san/luns.ts';
+import { rescan } from '../../../packages/server/src/procedures/san/rescan.ts';
+import { volumeGroups } from '../../../packages/server/src/storage/core/config/scan.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
-import { readReport } from '../../../packages/server/src/storage/san/report.ts';
-import { volumeGroups } from '../../../packages/server/src/storage/scan.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { readReport } from '../../../packages/server/src/storage/hardware/san/report.ts';
 import { minimalDriverHost, storageSubject } from '../../support/storage/storage-subject.ts';
 
 export const store = new MemoryStore();

@@ -14,19 +14,22 @@ import {
   assertCanDisconnect,
   listControllers,
   listIscsiTargets,
-} from '../../../packages/server/src/node/san/connections.ts';
-import { growStorage } from '../../../packages/server/src/node/san/grow.ts';
-import { probe } from '../../../packages/server/src/node/san/probe.ts';
-import { rescan } from '../../../packages/server/src/node/san/rescan.ts';
-import { setUpSan } from '../../../packages/server/src/node/san/setup.ts';
-import { createDefinition, updateDefinition } from '../../../packages/server/src/storage/definitions.ts';
-import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
-import { applyMultipath } from '../../../packages/server/src/storage/san/apply.ts';
-import { sanPathsCheck } from '../../../packages/server/src/storage/san/health.ts';
-import { updateEntry } from '../../../packages/server/src/storage/san/multipath-config.ts';
-import { assertNoQueuedWrites } from '../../../packages/server/src/storage/san/outage.ts';
-import { readReport } from '../../../packages/server/src/storage/san/report.ts';
-import { volumeGroups } from '../../../packages/server/src/storage/scan.ts';
+} from '../../../packages/server/src/procedures/san/connections.ts';
+import { growStorage } from '../../../packages/server/src/procedures/san/grow.ts';
+import { probe } from '../../../packages/server/src/procedures/san/probe.ts';
+import { rescan } from '../../../packages/server/src/procedures/san/rescan.ts';
+import { setUpSan } from '../../../packages/server/src/procedures/san/setup.ts';
+import {
+  createDefinition,
+  updateDefinition,
+} from '../../../packages/server/src/storage/core/config/definitions.ts';
+import { volumeGroups } from '../../../packages/server/src/storage/core/config/scan.ts';
+import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/hardware/disks/group-on-lun.ts';
+import { applyMultipath } from '../../../packages/server/src/storage/hardware/san/apply.ts';
+import { sanPathsCheck } from '../../../packages/server/src/storage/hardware/san/health.ts';
+import { updateEntry } from '../../../packages/server/src/storage/hardware/san/multipath-config.ts';
+import { assertNoQueuedWrites } from '../../../packages/server/src/storage/hardware/san/outage.ts';
+import { readReport } from '../../../packages/server/src/storage/hardware/san/report.ts';
 import { twoNodeChecks } from '../../../packages/server/src/storage/testing/conformance-two-nodes.ts';
 import { driverConformance } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { lvm } from '../../../packages/server/src/storage/tools/lvm.ts';

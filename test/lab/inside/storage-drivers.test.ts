@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { createLogger } from '../../../packages/server/src/host/log.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/disks/group-on-lun.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
 import { createIscsiDriver } from '../../../packages/server/src/storage/drivers/iscsi.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
@@ -19,7 +19,7 @@ import {
 } from '../../../packages/server/src/storage/drivers/network/network-folder.ts';
 import { createNfsImagesDriver } from '../../../packages/server/src/storage/drivers/network/nfs-images.ts';
 import { createZfsDriver } from '../../../packages/server/src/storage/drivers/zfspool.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { ensureVolumeGroupOnLun } from '../../../packages/server/src/storage/hardware/disks/group-on-lun.ts';
 import { snapshotStreamChecks } from '../../../packages/server/src/storage/testing/conformance-streams.ts';
 import {
   driverConformance,

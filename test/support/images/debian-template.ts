@@ -10,7 +10,7 @@ import { cachedAsset, testCacheDir } from './asset-cache.ts';
 import { hostDebian } from './debian-packages.ts';
 
 /** Source file of the template builder. Changing it invalidates the cached template. */
-const recipe = join(projectRoot, 'packages/server/src/storage/templates/distribution.ts');
+const recipe = join(projectRoot, 'packages/server/src/storage/sources/templates/distribution.ts');
 
 /**
  * Returns the path of the template, a tar.zst. On a cache miss, `node` builds it, which takes

@@ -14,6 +14,7 @@ import { withDirectory } from '../../../packages/server/src/access/realms/direct
 import { directorySettings } from '../../../packages/server/src/access/realms/directory/settings.ts';
 import { discover } from '../../../packages/server/src/access/realms/openid/provider.ts';
 import { openIdSettings } from '../../../packages/server/src/access/realms/openid/settings.ts';
+import { acmeRequest } from '../../../packages/server/src/certificates/acme/directory.ts';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { presentedFingerprint } from '../../../packages/server/src/host/net/connector.ts';
 import { withEgressProxy } from '../../../packages/server/src/host/net/egress-proxy.ts';
@@ -24,13 +25,12 @@ import { PveApi } from '../../../packages/server/src/import/pve/api.ts';
 import { ImageFetcher } from '../../../packages/server/src/launch/images/fetch.ts';
 import { sendRequest, tcpExporter } from '../../../packages/server/src/metrics/exporters/transports.ts';
 import { jsonClient } from '../../../packages/server/src/network/sdn/ipam/external/http.ts';
-import { acmeRequest } from '../../../packages/server/src/node/certificates/acme/directory.ts';
 import { requireSection } from '../../../packages/server/src/notifications/config.ts';
 import { createSection, type Values } from '../../../packages/server/src/notifications/edit.ts';
 import { sendTest } from '../../../packages/server/src/notifications/outbox.ts';
 import { BackupServerApi } from '../../../packages/server/src/storage/datastore/pbs/api.ts';
 import { S3Client } from '../../../packages/server/src/storage/datastore/s3/client.ts';
-import { Transport } from '../../../packages/server/src/storage/vmware/transport.ts';
+import { Transport } from '../../../packages/server/src/storage/sources/vmware/transport.ts';
 import { disk, image, startOutsideServers } from './outside-servers.ts';
 
 const [folder = '', server = '', proxy] = process.argv.slice(2);

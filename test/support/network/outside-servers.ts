@@ -11,7 +11,7 @@ import { createServer as createHttpsServer } from 'node:https';
 import { connect, createServer, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
-import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/server-testbed.ts';
+import { TestBackupServer } from '../../../packages/server/src/storage/datastore/pbs/testing/server-testbed.ts';
 
 export const proxyUrl = 'http://node:p%40ss@127.0.0.1:3128';
 /** Larger than the buffer of a bulk download. */

@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
-import type { StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import type { StorageDriver } from '../../../packages/server/src/storage/core/driver.ts';
 import type { ConformanceSubject } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 
 export interface DriverDefinition {

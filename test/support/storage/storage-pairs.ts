@@ -9,18 +9,18 @@ import { join } from 'node:path';
 import { expect } from 'vitest';
 import { withPooledBuffer } from '../../../packages/server/src/host/native/buffer-pool.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import type { VolumeFormat } from '../../../packages/server/src/storage/driver.ts';
-import { withNewImage } from '../../../packages/server/src/storage/images/image-writer.ts';
-import { readsAsZeros } from '../../../packages/server/src/storage/images/new-image.ts';
-import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
-import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
 import {
   receiveFormats,
   receiveVolume,
   type StreamServices,
   sendFormats,
   sendVolume,
-} from '../../../packages/server/src/storage/streams/volume-streams.ts';
+} from '../../../packages/server/src/storage/copy/streams/volume-streams.ts';
+import { parseStorageConfig } from '../../../packages/server/src/storage/core/config/storage-config.ts';
+import type { VolumeFormat } from '../../../packages/server/src/storage/core/driver.ts';
+import { withNewImage } from '../../../packages/server/src/storage/images/image-writer.ts';
+import { readsAsZeros } from '../../../packages/server/src/storage/images/new-image.ts';
+import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import { servicesWithStorages } from './storage-services.ts';
 
 const mib = 1024 ** 2;

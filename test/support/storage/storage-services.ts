@@ -5,9 +5,9 @@ import { approveFolders } from '../../../packages/server/src/config-store/docume
 import type { GuestServices } from '../../../packages/server/src/guests/core/guest-services.ts';
 import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { testServices } from '../../../packages/server/src/node/testing/services.ts';
-import { authorizeStorageFolders } from '../../../packages/server/src/storage/allowed-directories.ts';
-import { parseStorageConfig } from '../../../packages/server/src/storage/storage-config.ts';
-import { createStorageManager } from '../../../packages/server/src/storage/storage-manager.ts';
+import { authorizeStorageFolders } from '../../../packages/server/src/storage/core/config/allowed-directories.ts';
+import { parseStorageConfig } from '../../../packages/server/src/storage/core/config/storage-config.ts';
+import { createStorageManager } from '../../../packages/server/src/storage/core/configured-storages.ts';
 
 /** `text` is the content of storage.cfg, `folder` is a scratch directory, and `documents` holds the storage secrets. */
 export async function servicesWithStorages(

@@ -7,7 +7,7 @@ import type { ImageFormat } from '../../../packages/api/src/schema/volume-id.ts'
 import { withClusterLock } from '../../../packages/server/src/cluster/cluster-lock.ts';
 import { MemoryStore } from '../../../packages/server/src/config-store/memory-store.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import type { DriverHost, StorageDriver } from '../../../packages/server/src/storage/driver.ts';
+import type { DriverHost, StorageDriver } from '../../../packages/server/src/storage/core/driver.ts';
 import { volumeSizeFor } from '../../../packages/server/src/storage/images/luks.ts';
 import { imageOptions } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import type { ConformanceSubject } from '../../../packages/server/src/storage/testing/driver-conformance.ts';

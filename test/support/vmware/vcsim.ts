@@ -7,9 +7,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { VsphereClient } from '../../../packages/server/src/storage/vmware/client.ts';
-import { element, reference } from '../../../packages/server/src/storage/vmware/soap.ts';
-import { type TestVm, writeVm } from '../../../packages/server/src/storage/vmware/testing/vm-files.ts';
+import { VsphereClient } from '../../../packages/server/src/storage/sources/vmware/client.ts';
+import { element, reference } from '../../../packages/server/src/storage/sources/vmware/soap.ts';
+import {
+  type TestVm,
+  writeVm,
+} from '../../../packages/server/src/storage/sources/vmware/testing/vm-files.ts';
 import { cachedAsset, sha256File, testCacheDir } from '../images/asset-cache.ts';
 import { projectRoot } from '../node/node.ts';
 

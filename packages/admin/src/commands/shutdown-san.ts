@@ -1,7 +1,7 @@
 /** Implements `ryokan shutdown-san`, which systemd runs after the guests and the node have stopped. */
 import { isMachineStopping } from '@ryokan/server/host/process/systemd.ts';
-import { stopWaitingForPaths, syncBriefly } from '@ryokan/server/storage/san/shutdown.ts';
-import { readSanDevices } from '@ryokan/server/storage/san/topology.ts';
+import { stopWaitingForPaths, syncBriefly } from '@ryokan/server/storage/hardware/san/shutdown.ts';
+import { readSanDevices } from '@ryokan/server/storage/hardware/san/topology.ts';
 import { note, Problem, parseOptions } from '../terminal.ts';
 
 export async function shutdownSan(args: string[]): Promise<number> {

@@ -1,6 +1,6 @@
 /**
  * Describes each storage type: its content types and its properties, in form order. Drivers, the API, the
- * documentation and the Web UI all use this table. packages/server/src/storage/registry.ts adds the
+ * documentation and the Web UI all use this table. packages/server/src/storage/core/registry.ts adds the
  * implementations.
  */
 import { storageFixedOptions, storageOptions, storageServerOptions } from './storage-options.ts';

@@ -1,10 +1,10 @@
 /** Tests the hand-written `pveum` commands and their output against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { explanation } from '../output/access-presenters.ts';
 import { outputOptions } from '../output/render.ts';
 import type { Session } from '../session.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });

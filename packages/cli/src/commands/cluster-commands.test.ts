@@ -1,9 +1,9 @@
 /** Tests the `pvecm` output that scripts parse, and the prompts of `pvecm`. */
 import { clusterJoin } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 import { type Cluster, statusText } from './cluster-commands.ts';
 
 const daemon = fakeDaemon();

@@ -2,8 +2,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 

@@ -1,7 +1,7 @@
 /** Tests `qm guest exec` and `qm guest passwd` against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { runTest, type TestRun } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 

@@ -1,9 +1,9 @@
 /** Tests the `ha-manager` output that scripts parse. */
 import { haResourceCreate, haResources } from '@ryokan/api/methods/ha/ha.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });

@@ -1,9 +1,9 @@
 /** Tests how `ryokan network apply` obtains confirmation and reports the outcome. */
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { beforeEach, expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { networkStatus } from '../output/network-presenters.ts';
 import { runTest, type TestRun } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const phases: string[] = [];

@@ -1,9 +1,9 @@
 import * as jobs from '@ryokan/api/methods/backup/backup-jobs.ts';
 import * as storages from '@ryokan/api/methods/storage/storage.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest(

@@ -1,7 +1,7 @@
 /** Tests `pvesm prune-backups` against an HTTP server on a real Unix socket. */
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const run = (words: string) => runTest(words.split(' '), { socket: daemon.socket });

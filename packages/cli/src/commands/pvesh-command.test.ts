@@ -8,9 +8,9 @@ import { allMethods, type Method } from '@ryokan/api/method.ts';
 import { userCreate } from '@ryokan/api/methods/access/access.ts';
 import { storageCreate, storageDownload } from '@ryokan/api/methods/storage/storage.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest(allMethods(), '1.2.3');

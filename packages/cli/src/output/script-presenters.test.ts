@@ -1,9 +1,9 @@
 import '@ryokan/api/methods/index.ts';
 import { allMethods } from '@ryokan/api/method.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../daemon-testbed.ts';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';
+import { fakeDaemon } from '../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest(allMethods(), '1.0');

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { accepted, refusalOf, sampleAnswer } from '../machines.fixture.ts';
+import { accepted, refusalOf, sampleAnswer } from '../testing/machines.fixture.ts';
 import { parseAnswer } from './parse.ts';
 
 const toml = `# 設定

@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { type BlockDevice, deviceColumns } from '@ryokan/server/storage/disks/disk.ts';
+import { type BlockDevice, deviceColumns } from '@ryokan/server/storage/hardware/disks/disk.ts';
 import { type Disk, type DiskContent, installedPartitionName } from './inventory.ts';
 import type { UdevDatabase } from './udev.ts';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { accepted, refusalOf, sampleDisk, sampleInventory } from '../machines.fixture.ts';
+import { accepted, refusalOf, sampleDisk, sampleInventory } from '../testing/machines.fixture.ts';
 import type { DiskContent } from './inventory.ts';
 import { parseInventory } from './parse.ts';
 import { hardwareArguments } from './probe.ts';

@@ -10,7 +10,7 @@ import {
   sampleDisk,
   sampleInterface,
   sampleInventory,
-} from '../machines.fixture.ts';
+} from '../testing/machines.fixture.ts';
 import { makePlan } from './make-plan.ts';
 import type { Plan } from './plan.ts';
 import { summarize } from './summary.ts';

@@ -4,11 +4,17 @@
  * @module-tag safety
  */
 import { basename } from 'node:path';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import type { Answer, DiskSelection, DiskSetup } from '../answer/answer.ts';
 import type { Disk } from '../inventory/inventory.ts';
-import { accepted, refusalOf, sampleAnswer, sampleDisk, sampleInventory } from '../machines.fixture.ts';
+import {
+  accepted,
+  refusalOf,
+  sampleAnswer,
+  sampleDisk,
+  sampleInventory,
+} from '../testing/machines.fixture.ts';
 import { matchesPattern } from './filter.ts';
 import { makePlan } from './make-plan.ts';
 import type { Plan } from './plan.ts';

@@ -1,7 +1,7 @@
 import { productVersion } from '@ryokan/api/version.ts';
 import { expect, test } from 'vitest';
 import { InstallError } from '../install/machine.ts';
-import { keys, startScreens, type User } from './screens-testbed.ts';
+import { keys, startScreens, type User } from './testing/screens-testbed.ts';
 
 test.each([
   ['en', 0],

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { InstallError } from '../install/machine.ts';
-import { sampleDisk, sampleInventory } from '../run/live-testbed.ts';
-import { keys, startScreens, type User } from './screens-testbed.ts';
+import { sampleDisk, sampleInventory } from '../run/testing/live-testbed.ts';
+import { keys, startScreens, type User } from './testing/screens-testbed.ts';
 
 const answers: Readonly<Record<string, (user: User) => Promise<void>>> = {
   'System disk': (user) => user.click('nvme1n1'),

@@ -4,9 +4,9 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { userCertificate } from '@ryokan/server/node/certificates/certificates.fixture.ts';
+import { userCertificate } from '@ryokan/server/certificates/testing/certificates.fixture.ts';
 import { expect, onTestFinished, test } from 'vitest';
-import { fakeSystem } from '../run/live-testbed.ts';
+import { fakeSystem } from '../run/testing/live-testbed.ts';
 import { fetchWithRetries } from './http.ts';
 
 test('sends nothing to a server with an unknown certificate unless the fingerprint matches', async () => {

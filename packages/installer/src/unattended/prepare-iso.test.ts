@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { sampleAnswer } from '../run/live-testbed.ts';
+import { sampleAnswer } from '../run/testing/live-testbed.ts';
 import { prepareIso } from './prepare-iso.ts';
 import { parseSettings } from './settings.ts';
 

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Disk, Inventory } from '../inventory/inventory.ts';
 import type { LiveSystem } from '../run/live-system.ts';
-import { fakeSystem, sampleAnswer, sampleDisk, sampleInventory } from '../run/live-testbed.ts';
+import { fakeSystem, sampleAnswer, sampleDisk, sampleInventory } from '../run/testing/live-testbed.ts';
 import { type FetchSettings, formatSettings } from './settings.ts';
 import { installUnattended } from './unattended.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { DelayedStore } from '../config-store/delayed-store.fixture.ts';
 import { runDryRun, withDryRunSupport } from '../config-store/dry-run.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { DelayedStore } from '../config-store/testing/delayed-store.fixture.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
 import { createPool } from './pools.ts';
 

@@ -14,7 +14,7 @@ import { dataPaths } from '../host/paths.ts';
 import { createCall } from './call.ts';
 import { dryRun } from './dry-run.ts';
 import type { Entry } from './handler-table.ts';
-import { accessApi } from './handlers/access/access-api.fixture.ts';
+import { accessApi } from './handlers/access/testing/access-api.fixture.ts';
 
 /**
  * `lead` manages the group `team`. `com` is in `team` and in a second group whose members and ACL entries

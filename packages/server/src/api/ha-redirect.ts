@@ -17,7 +17,7 @@ import { vmidOf } from '../ha/configuration.ts';
 import { assertMovePossible, assertStartPossible, assertStopPossible } from '../ha/request-checks.ts';
 import { assertMigrationAllowed } from '../ha/validation.ts';
 import { migrationStrategies } from '../migration/strategies.ts';
-import { isShared } from '../storage/storage-config.ts';
+import { isShared } from '../storage/core/config/storage-config.ts';
 import type { DaemonServices } from './daemon-services.ts';
 import { lostOptions } from './ha-options.ts';
 

@@ -14,7 +14,7 @@ import { openConfigStore } from '../config-store/config-store.ts';
 import { withGuestHooks } from '../guests/transaction-hooks.ts';
 import { readSettings } from '../host/node-settings.ts';
 import { dataPaths } from '../host/paths.ts';
-import { defaultStorageConfig, storageConfigPath } from '../storage/storage-config.ts';
+import { defaultStorageConfig, storageConfigPath } from '../storage/core/config/storage-config.ts';
 
 const [, , data = '', folder = ''] = process.argv;
 process.title = 'ryokan-config-files';

@@ -1,11 +1,11 @@
 /**
  * Entry point of the import parser, which reads one untrusted file, prints the result as JSON lines and
- * exits. It runs in a sandbox that contains only that file (see storage/import/parser-process.ts).
+ * exits. It runs in a sandbox that contains only that file (see storage/sources/import/parser-process.ts).
  */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { handleQuery } from '../import/parser-queries.ts';
-import type { ParserLine, ParserRequest } from '../storage/import/parser-process.ts';
+import type { ParserLine, ParserRequest } from '../storage/sources/import/parser-process.ts';
 
 /** Writes a line and waits until it is flushed, because the process may exit right afterwards. */
 function writeLine(line: ParserLine): Promise<void> {

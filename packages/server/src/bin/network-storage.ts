@@ -4,8 +4,8 @@
  * with its parent.
  */
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
-import { assertStorageMounted } from '../storage/activation/mount-point.ts';
-import type { StorageConfig } from '../storage/driver.ts';
+import { assertStorageMounted } from '../storage/core/activation/mount-point.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
 import { createDirDriver } from '../storage/drivers/dir/dir.ts';
 import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
 

@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { dataPaths } from '../host/paths.ts';
 import { releasePidFile } from '../host/process/pidfile.ts';
-import { runWitness, witnessPidFile } from '../node/witness.ts';
+import { runWitness, witnessPidFile } from '../procedures/join/witness.ts';
 
 const { values } = parseArgs({
   options: {

@@ -16,7 +16,7 @@ import { chargeBackupsToParent } from '../guests/core/quota/release.ts';
 import { loadGuest } from '../guests/guest.ts';
 import { portRangeOfPool, setPortRange } from '../guests/network/port-ranges.ts';
 import { powerMethods } from '../guests/power-methods.ts';
-import { isOn } from '../storage/storage-config.ts';
+import { isOn } from '../storage/core/config/storage-config.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import { editQuotas, forgetMember, type Member, type StoredClass, saveMember } from './documents.ts';
 import { ownGroupOf } from './enrollment.ts';

@@ -5,8 +5,8 @@ import { aclNode } from '../access/user-config.ts';
 import { changeUser, createUser, removeUser } from '../access/users.ts';
 import { claimGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { readQuotas, updateQuota } from '../guests/core/quota/quotas.ts';
-import { classTestbed, root } from './class.fixture.ts';
 import { provisionClass } from './provision.ts';
+import { classTestbed, root } from './testing/class.fixture.ts';
 
 async function setUp(users: readonly string[]) {
   const bed = await classTestbed(users);

@@ -4,10 +4,10 @@ import { claimGuest, guestPath, registerGuest } from '../guests/core/guest-store
 import { currentIdentity } from '../guests/core/identity.ts';
 import { delegatePool } from './ceiling.ts';
 import type { ClassRequest } from './change.ts';
-import { classTestbed, root } from './class.fixture.ts';
 import { requireClass, savePlan } from './documents.ts';
 import { applyClass } from './reconcile.ts';
 import { planRemoval, removeFromClass, resetMembers } from './removal.ts';
+import { classTestbed, root } from './testing/class.fixture.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

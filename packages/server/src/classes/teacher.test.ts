@@ -12,12 +12,11 @@ import { setPortRange } from '../guests/network/port-ranges.ts';
 import * as natState from '../network/nat-state.ts';
 import * as portRules from '../network/port-rules.ts';
 import * as privateNetworks from '../network/sdn/config/private-network.ts';
-import type { StorageDriver } from '../storage/driver.ts';
-import { withVolumeRules } from '../storage/volumes.ts';
+import type { StorageDriver } from '../storage/core/driver.ts';
+import { withVolumeRules } from '../storage/core/volumes.ts';
 import { extendMembers, replacePasswords } from './actions.ts';
 import { delegatePool } from './ceiling.ts';
 import type { ClassRequest } from './change.ts';
-import { classTestbed, root, rosterOf } from './class.fixture.ts';
 import { requireClass, saveMember } from './documents.ts';
 import { applyGrants } from './grants.ts';
 import type { ClassImages } from './images.ts';
@@ -25,6 +24,7 @@ import { namedMembers } from './ownership.ts';
 import { applyClass } from './reconcile.ts';
 import { planRemoval, removeFromClass, requireRemoval, resetMembers } from './removal.ts';
 import { loginsCsv, memberRows } from './report.ts';
+import { classTestbed, root, rosterOf } from './testing/class.fixture.ts';
 
 // A real hash takes a quarter of a second.
 beforeEach(() => void vi.spyOn(password, 'hashPassword').mockImplementation(async (text) => `hash-${text}`));

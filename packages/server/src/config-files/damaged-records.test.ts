@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { backupState, backupsInUse, restoreRecords, updateBackupState } from '../backup/core/guest-state.ts';
 import { documentsWhere, identifyDocument } from '../config-store/catalog/catalog.ts';
-import { sampleDocuments, storeWith } from '../config-store/catalog/samples.fixture.ts';
+import { sampleDocuments, storeWith } from '../config-store/catalog/testing/samples.fixture.ts';
 import { removeGuest } from '../guests/core/guest-store.ts';
 import { haGuests } from '../guests/core/ha-start.ts';
 import { StatusReader } from '../ha/runtime/status-reader.ts';

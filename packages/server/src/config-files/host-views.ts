@@ -6,8 +6,8 @@ import { quorumLoss } from '../cluster/quorum.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { withAbsolutePathLines, withStoredPathLines } from '../storage/relative-paths.ts';
-import { storageConfigPath } from '../storage/storage-config.ts';
+import { withAbsolutePathLines, withStoredPathLines } from '../storage/core/config/relative-paths.ts';
+import { storageConfigPath } from '../storage/core/config/storage-config.ts';
 
 export interface HostViews {
   /** Read-only files in the top directory, by name. */

@@ -1,5 +1,5 @@
 /** Property-based tests of the readers of all config files. The seeds are fixed, so every run tests the same cases. */
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, test } from 'vitest';
 import { parseUserConfig } from '../access/user-config.ts';
 import { bytesOfText, textOfBytes } from '../config-store/documents/file-content.ts';
@@ -13,9 +13,9 @@ import {
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { salvageConfigFile } from '../guests/core/config/config-file.ts';
 import { parseDocument } from '../network/firewall/document.ts';
-import { isOn, parseStorageConfig } from '../storage/storage-config.ts';
-import { sampleFiles } from './sample-files.fixture.ts';
+import { isOn, parseStorageConfig } from '../storage/core/config/storage-config.ts';
 import { sectionFormats } from './section-formats.ts';
+import { sampleFiles } from './testing/sample-files.fixture.ts';
 import { fileProblems } from './validate.ts';
 
 const runs = 40;

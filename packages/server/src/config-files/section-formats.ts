@@ -9,7 +9,7 @@ import {
 } from '../config-store/catalog/section-schemas.ts';
 import type { SectionSyntax } from '../config-store/documents/section-document.ts';
 import { isValidTimes, parseExpression, parseFieldRule, severities } from '../notifications/match.ts';
-import { storageConfigPath, storageSyntax } from '../storage/storage-config.ts';
+import { storageConfigPath, storageSyntax } from '../storage/core/config/storage-config.ts';
 import type { Fields } from './option-problems.ts';
 
 export interface SectionFormat extends SectionSchema {

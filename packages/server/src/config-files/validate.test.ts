@@ -7,7 +7,7 @@ import { nextVmid } from '../guests/core/next-vmid.ts';
 import { readScheduling, readShutdownPolicy } from '../ha/configuration.ts';
 import { withDatacenterDefaults } from '../migration/migrate.ts';
 import { configFilesCheck } from './health.ts';
-import { sampleFiles } from './sample-files.fixture.ts';
+import { sampleFiles } from './testing/sample-files.fixture.ts';
 import { assertValidDocument, describeProblems, fileProblems, hasReader } from './validate.ts';
 
 const vm = 'nodes/one/qemu-server/100.conf';

@@ -15,7 +15,7 @@ import { fileLines, type LineProblem } from '../config-store/documents/file-text
 import { scanOptions } from '../config-store/documents/options-document.ts';
 import { usedGuestIdProblems } from '../config-store/documents/used-guest-ids.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
-import { overridesProblems } from '../storage/san/multipath-config.ts';
+import { overridesProblems } from '../storage/hardware/san/multipath-config.ts';
 import { parseVzdumpCron } from '../tasks/vzdump-cron.ts';
 import { firewallFields, firewallProblems } from './firewall-problems.ts';
 import { guestProblems } from './guest-problems.ts';

@@ -123,7 +123,7 @@ export async function restoreConfig(paths: DataPaths, backup: string): Promise<s
   return replaced;
 }
 
-/** Exists from any restore until a start has cancelled the pending deletions. See node/restore/documents.ts. */
+/** Exists from any restore until a start has cancelled the pending deletions. See procedures/restore/documents.ts. */
 const restoreMark = (root: string): string => join(root, 'restored-config');
 
 export const markRestored = (root: string, replaced = ''): Promise<void> =>

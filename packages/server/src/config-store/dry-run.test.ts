@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { assertNotDryRun, runDryRun, skipInDryRun, withDryRunSupport } from './dry-run.ts';
 import { MemoryStore } from './memory-store.ts';
 import { update } from './store.ts';
-import { storeConformance } from './store-conformance.ts';
+import { storeConformance } from './testing/store-conformance.ts';
 
 storeConformance('dry-run wrapper outside a dry run', async () => {
   const store = new MemoryStore();

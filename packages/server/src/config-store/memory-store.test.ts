@@ -1,5 +1,5 @@
 import { MemoryStore } from './memory-store.ts';
-import { storeConformance } from './store-conformance.ts';
+import { storeConformance } from './testing/store-conformance.ts';
 
 storeConformance('memory', async () => {
   const store = new MemoryStore();

@@ -38,12 +38,12 @@ import { siteReleaseHandler } from '../api/handlers/sites/release.ts';
 import { diskHandlers } from '../api/handlers/storage/disks.ts';
 import { sanHandlers } from '../api/handlers/storage/san.ts';
 import { osdUndos } from '../ceph/osd/create.ts';
-import { acmeUndos } from '../node/certificates/acme/dns-challenge.ts';
-import { leaveUndos } from '../node/join/interrupted-leave.ts';
-import { joinUndos } from '../node/join/join-task.ts';
-import { sanUndos } from '../node/san/setup.ts';
+import { acmeUndos } from '../certificates/acme/dns-challenge.ts';
 import type { Services } from '../node/services.ts';
-import { diskUndos } from '../storage/disks/prepare.ts';
+import { leaveUndos } from '../procedures/join/interrupted-leave.ts';
+import { joinUndos } from '../procedures/join/join-task.ts';
+import { sanUndos } from '../procedures/san/setup.ts';
+import { diskUndos } from '../storage/hardware/disks/prepare.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import type { Core } from './composition.ts';
 

@@ -65,10 +65,10 @@ import { preserveReplicasOfLostDisks } from '../replication/target/newer-data.ts
 import { promoteReplica } from '../replication/target/promote.ts';
 import { startHold } from '../sites/boot-hold.ts';
 import { followedGuests } from '../standby/records.ts';
-import { loadExternalDrivers } from '../storage/external-drivers.ts';
+import { createStorageManager } from '../storage/core/configured-storages.ts';
+import { loadExternalDrivers } from '../storage/core/external-drivers.ts';
 import { VolumeClaims } from '../storage/images/volume-claims.ts';
-import { createStorageManager } from '../storage/storage-manager.ts';
-import { registerStorageUndos } from '../storage/uploads/undos.ts';
+import { registerStorageUndos } from '../storage/sources/uploads/undos.ts';
 import { ClusterLog } from '../tasks/cluster-log.ts';
 import { NodeDb } from '../tasks/node-db.ts';
 import { NodeLocks } from '../tasks/node-locks.ts';

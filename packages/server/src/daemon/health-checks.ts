@@ -3,6 +3,7 @@
 import { fail2banCheck } from '../access/auth/fail2ban.ts';
 import { initialPasswordCheck } from '../access/health.ts';
 import { nodeDefaultsCheck } from '../backup/core/node-defaults.ts';
+import { certificateCheck } from '../certificates/health.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
 import { etcdMemberCheck } from '../cluster/etcd/member-check.ts';
 import { configFilesCheck } from '../config-files/health.ts';
@@ -18,12 +19,8 @@ import type { FirewallWatch } from '../network/firewall/watch.ts';
 import { foreignFilterCheck } from '../network/foreign-filters/watch.ts';
 import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
-import { certificateCheck } from '../node/certificates/health.ts';
-import { sdnAddressCheck } from '../node/sdn/address-service.ts';
-import { sdnChecks } from '../node/sdn/service.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
-import { clusterUpdateCheck, updatesCheck } from '../node/updates/health.ts';
 import {
   notificationDeliveryCheck,
   notificationLoginsCheck,
@@ -31,6 +28,9 @@ import {
 } from '../notifications/health.ts';
 import { systemMailCheck } from '../notifications/mail/system-mail.ts';
 import { templatesCheck } from '../notifications/templates/message-templates.ts';
+import { sdnAddressCheck } from '../procedures/sdn/address-service.ts';
+import { sdnChecks } from '../procedures/sdn/service.ts';
+import { clusterUpdateCheck, updatesCheck } from '../procedures/updates/health.ts';
 import { storageUsageCheck } from '../storage/health.ts';
 import type { LiveState } from './live-state.ts';
 

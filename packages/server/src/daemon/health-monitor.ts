@@ -18,13 +18,13 @@ import { installedQemuVersion } from '../guests/qemu/qemu-facts.ts';
 import { currentHaState } from '../ha/cluster-state.ts';
 import { capacityCheck, failedGuestsCheck, failoverCheck } from '../ha/health.ts';
 import { recoveriesCheck } from '../ha/runtime/recoveries.ts';
+import { heartbeatCheck } from '../health/heartbeat.ts';
+import { HealthMonitor } from '../health/monitor.ts';
 import { dataFolderCheck } from '../host/health.ts';
 import type { HealthCheck } from '../host/health-check.ts';
 import { runningVersion } from '../host/version.ts';
 import { bondsCheck } from '../network/bond-health.ts';
 import { uplinksCheck } from '../network/uplink-health.ts';
-import { heartbeatCheck } from '../node/health/heartbeat.ts';
-import { HealthMonitor } from '../node/health/monitor.ts';
 import type { Services } from '../node/services.ts';
 import { haStateForFailure, witnessOf } from '../node/witness-status.ts';
 import { notify } from '../notifications/outbox.ts';
@@ -33,13 +33,18 @@ import { sitesCheck } from '../sites/health.ts';
 import { snapshotsCheck } from '../snapshot-jobs/health.ts';
 import { standbyCheck } from '../standby/health.ts';
 import { bucketSettingsCheck } from '../storage/datastore/integrity/risks.ts';
-import { lvmDisksCheck } from '../storage/disks/lvm-health.ts';
-import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from '../storage/disks/pool-health.ts';
-import { bootLoadersCheck } from '../storage/disks/replace/health.ts';
-import { smartCheck } from '../storage/disks/smart-health.ts';
+import { lvmDisksCheck } from '../storage/hardware/disks/lvm-health.ts';
+import {
+  btrfsCheck,
+  lvmRaidCheck,
+  mdArraysCheck,
+  zfsPoolsCheck,
+} from '../storage/hardware/disks/pool-health.ts';
+import { bootLoadersCheck } from '../storage/hardware/disks/replace/health.ts';
+import { smartCheck } from '../storage/hardware/disks/smart-health.ts';
+import { readClusterStatus } from '../storage/hardware/san/cluster-status.ts';
+import { sanInitiatorsCheck, sanPathsCheck } from '../storage/hardware/san/health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
-import { readClusterStatus } from '../storage/san/cluster-status.ts';
-import { sanInitiatorsCheck, sanPathsCheck } from '../storage/san/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */
 export function createHealthMonitor(services: Services, daemon: () => DaemonServices): HealthMonitor {

@@ -4,7 +4,7 @@ import { writeOnlineNodes } from '../config-files/host-views.ts';
 import { publishVm, runningVms } from '../guests/qemu/lifecycle/process.ts';
 import { every } from '../host/every.ts';
 import { linkStorageFolder, setDefaultLxcPath, standardStorageFolder } from '../host/standard-paths.ts';
-import { isWithin } from '../storage/relative-paths.ts';
+import { isWithin } from '../storage/core/config/relative-paths.ts';
 import type { Stop } from './background-service.ts';
 
 const onlinePollIntervalMs = 1000;

@@ -33,8 +33,8 @@ import type { Services } from '../node/services.ts';
 import type { EventHub } from '../status/events.ts';
 import { MetricExport } from '../status/metric-export.ts';
 import { ResourceTable } from '../status/resources.ts';
-import { StorageMeasurements } from '../storage/activation/measurements.ts';
-import type { StorageSummary } from '../storage/manager.ts';
+import { StorageMeasurements } from '../storage/core/activation/measurements.ts';
+import type { StorageSummary } from '../storage/core/manager.ts';
 import { collectSnapshot } from './metric-snapshot.ts';
 
 /** Work that queries guests or runs commands is done only every ten seconds. */

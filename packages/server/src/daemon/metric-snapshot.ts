@@ -13,7 +13,7 @@ import { type TrafficByGuest, trafficByGuest } from '../metrics/guest-traffic.ts
 import type { Sampler } from '../metrics/sampler.ts';
 import type { Services } from '../node/services.ts';
 import type { ResourceTable } from '../status/resources.ts';
-import type { StorageSummary } from '../storage/manager.ts';
+import type { StorageSummary } from '../storage/core/manager.ts';
 
 export interface SnapshotSources {
   readonly guests: GuestIndex;

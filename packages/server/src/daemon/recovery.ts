@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { sweepClaims } from '../guests/core/guest-store.ts';
-import { sweepLeftovers, sweepStorage } from '../storage/leftovers.ts';
-import { stagedFileUndo } from '../storage/uploads/undos.ts';
+import { sweepLeftovers, sweepStorage } from '../storage/deletion/leftovers.ts';
+import { stagedFileUndo } from '../storage/sources/uploads/undos.ts';
 import { retryWhile } from '../util/wait-until.ts';
 import type { Core } from './composition.ts';
 

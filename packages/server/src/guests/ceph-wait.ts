@@ -1,8 +1,8 @@
 /** Delays the start of guests until Ceph serves their disks. After a power failure, that can take minutes. */
 import { msg } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
-import { isReadyForGuests } from '../storage/activation/readiness.ts';
-import { isOn } from '../storage/storage-config.ts';
+import { isReadyForGuests } from '../storage/core/activation/readiness.ts';
+import { isOn } from '../storage/core/config/storage-config.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { GuestServices } from './core/guest-services.ts';

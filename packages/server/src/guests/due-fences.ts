@@ -9,8 +9,12 @@ import { hasFeature } from '../cluster/features.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
-import { completeDueFences, dueFencesOf, dueFenceWrites } from '../storage/activation/due-fence-records.ts';
-import type { VolumeUse } from '../storage/activation/fence-gate.ts';
+import {
+  completeDueFences,
+  dueFencesOf,
+  dueFenceWrites,
+} from '../storage/core/activation/due-fence-records.ts';
+import type { VolumeUse } from '../storage/core/activation/fence-gate.ts';
 import { fileNameOf } from '../storage/deletion/staged-volumes.ts';
 import {
   configLines,
@@ -18,7 +22,7 @@ import {
   isAttached,
   type VolumeUser,
 } from '../storage/deletion/volume-users.ts';
-import { usersOfVolume } from '../storage/san/reservations.ts';
+import { usersOfVolume } from '../storage/hardware/san/reservations.ts';
 import { salvageConfigFile } from './core/config/config-file.ts';
 import { tolerantReader } from './core/copy/tolerated-fences.ts';
 import type { GuestServices } from './core/guest-services.ts';

@@ -7,7 +7,7 @@ import { MemoryStore } from '../config-store/memory-store.ts';
 import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testTask } from '../node/testing/services.ts';
-import { createStorageManager } from '../storage/storage-manager.ts';
+import { createStorageManager } from '../storage/core/configured-storages.ts';
 import { UndoTable } from '../tasks/undo.ts';
 import { settleBaseUndo, settleCopyUndo } from './core/copy/undo-names.ts';
 import type { GuestServices } from './core/guest-services.ts';

@@ -21,8 +21,8 @@ import {
   outermostPaths,
   resolveRealPath,
   storageFolders,
-} from '../storage/allowed-directories.ts';
-import { isWithin } from '../storage/relative-paths.ts';
+} from '../storage/core/config/allowed-directories.ts';
+import { isWithin } from '../storage/core/config/relative-paths.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import { scriptDigest } from './core/hookscript.ts';
 import { dirEntries, mappings } from './core/mappings.ts';

@@ -5,7 +5,7 @@ import { dirMapFields } from '@ryokan/api/schema/mapping.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { changeSections, sectionValues, withValues } from '../config-store/documents/section-document.ts';
-import { grantGuestFolder } from '../storage/allowed-directories.ts';
+import { grantGuestFolder } from '../storage/core/config/allowed-directories.ts';
 import type { GuestServices } from './core/guest-services.ts';
 import {
   assertMappingConsistent,

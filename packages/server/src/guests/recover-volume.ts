@@ -2,15 +2,15 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isShared } from '../storage/core/config/storage-config.ts';
+import type { Volume } from '../storage/core/manager.ts';
 import { assertNoDiskUser } from '../storage/deletion/disk-activity.ts';
+import { createOrphanFilter, type OrphanServices } from '../storage/deletion/orphans.ts';
 import {
   hasSetAsideName,
   type SetAsideRecord,
   SetAsideRecords,
 } from '../storage/deletion/set-aside-records.ts';
-import type { Volume } from '../storage/manager.ts';
-import { createOrphanFilter, type OrphanServices } from '../storage/orphans.ts';
-import { isShared } from '../storage/storage-config.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { addUnused } from './core/copy/volume-switch.ts';
 import { guestLock } from './core/guest-lock.ts';

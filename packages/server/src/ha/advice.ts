@@ -7,7 +7,7 @@ import { type Members, readMembers, votersOf } from '../cluster/members-document
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
-import { usesReservations } from '../storage/san/reservations.ts';
+import { usesReservations } from '../storage/hardware/san/reservations.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
 import {

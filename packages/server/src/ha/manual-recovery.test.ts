@@ -1,14 +1,14 @@
 /** A manual recovery names every requested guest that it does not move. */
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { guestOwner, registerGuest } from '../guests/core/guest-store.ts';
 import { fenceBeforeStart } from '../guests/core/ha-start.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testServices, testTask } from '../node/testing/services.ts';
-import { allDueFences } from '../storage/activation/due-fence-records.ts';
+import { allDueFences } from '../storage/core/activation/due-fence-records.ts';
 import { recoverGuests } from './manual-recovery.ts';
 
 test('warns about requested guests that are not on the failed node', async () => {

@@ -7,7 +7,7 @@ import { createLogger } from '../host/log.ts';
 import { dataPaths } from '../host/paths.ts';
 import { testServices } from '../node/testing/services.ts';
 import { startChecks } from '../placement/start-checks.ts';
-import { createStorageManager } from '../storage/storage-manager.ts';
+import { createStorageManager } from '../storage/core/configured-storages.ts';
 import { withoutStaleLock } from './failover-locks.ts';
 import { preflight, type Target } from './preflight.ts';
 import { AgentLiveness } from './runtime/agent-liveness.ts';

@@ -73,7 +73,7 @@ export interface HealthCheck {
   refresh?(): Promise<void>;
   /**
    * For a check of hardware: returns the devices that the last run has found. A fault then stays open, also across
-   * restarts, until its device reports a state without it. See node/health/device-faults.ts.
+   * restarts, until its device reports a state without it. See health/device-faults.ts.
    */
   devices?(): readonly SeenDevice[];
   /** Returns false for an object that the check skips for now, such as a stopped guest. Its findings are not resolved. */

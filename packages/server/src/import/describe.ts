@@ -8,10 +8,10 @@ import { basename, dirname, extname, join } from 'node:path';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { importMetadata } from '@ryokan/api/methods/storage/storage-import.ts';
 import { type ImportableFormat, isDiskImageName } from '@ryokan/api/schema/volume-id.ts';
-import { checkedMember, queryParser } from '../storage/import/parser-process.ts';
-import type { PublishedFile } from '../storage/import/published-image.ts';
-import type { TarMember } from '../storage/import/tar-index.ts';
-import { describeDisk } from './describe-disk.ts';
+import { describeDisk } from '../storage/sources/import/describe-disk.ts';
+import { checkedMember, queryParser } from '../storage/sources/import/parser-process.ts';
+import type { PublishedFile } from '../storage/sources/import/published-image.ts';
+import type { TarMember } from '../storage/sources/import/tar-index.ts';
 import { withFindings } from './inspect/metadata.ts';
 import type { ImportWarning, RecognizedDisk, RecognizedMachine } from './recognized.ts';
 

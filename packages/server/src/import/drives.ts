@@ -4,7 +4,7 @@ import { isDiskImageName, isPlainFileName } from '@ryokan/api/schema/volume-id.t
 import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isRawDiskName } from '../storage/images/untrusted-image.ts';
-import type { BootNeeds } from './boot-sectors.ts';
+import type { BootNeeds } from '../storage/sources/import/boot-sectors.ts';
 import { itemType, type OvfDisk, type OvfItem, type OvfMachine } from './ovf.ts';
 import type { RecognizedDisk } from './recognized.ts';
 import type { Warnings } from './warnings.ts';

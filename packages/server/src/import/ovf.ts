@@ -6,7 +6,14 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { child, children, childText, descendant, parseXml, type XmlElement } from '../storage/import/xml.ts';
+import {
+  child,
+  children,
+  childText,
+  descendant,
+  parseXml,
+  type XmlElement,
+} from '../storage/sources/import/xml.ts';
 import type { OsHints } from './os-types.ts';
 
 /**

@@ -4,10 +4,10 @@ import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { imageFormatOf, withImageBytes } from '../storage/images/untrusted-image.ts';
-import { checkArchive, openArchive } from '../storage/import/archive.ts';
-import { detectTruncation } from '../storage/import/image-end.ts';
-import { type ParserRequest, parserInput } from '../storage/import/parser-process.ts';
-import { maxDescriptorBytes } from '../storage/import/xml.ts';
+import { checkArchive, openArchive } from '../storage/sources/import/archive.ts';
+import { detectTruncation } from '../storage/sources/import/image-end.ts';
+import { type ParserRequest, parserInput } from '../storage/sources/import/parser-process.ts';
+import { maxDescriptorBytes } from '../storage/sources/import/xml.ts';
 import { parseOvf } from './ovf.ts';
 import { recognizeMachine } from './recognize.ts';
 

@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { expect, test } from 'vitest';
-import { seededNumbers } from '../backup/restore/differential-testbed.ts';
+import { seededNumbers } from '../backup/restore/testing/differential-testbed.ts';
 import { configFromBackup } from '../backup/vm/disk-map.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { ownOptions, type ReceivingSite, receivedConfig } from './received-config.ts';

@@ -15,7 +15,7 @@ import { sshPort } from '../guests/network/connection.ts';
 import { netDevicesOf } from '../guests/network/net-devices.ts';
 import { addPortForward, canForwardTo } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
-import { provideImage } from '../storage/oci/cache.ts';
+import { provideImage } from '../storage/sources/oci/cache.ts';
 import { storeTinyArchive, tinyArchiveName } from './builders/provide.ts';
 import {
   configureClone,

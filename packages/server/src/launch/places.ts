@@ -9,8 +9,8 @@ import { bridges } from '../network/bridge.ts';
 import { bridgeAclPath } from '../network/bridge-access.ts';
 import { bridgeOwners } from '../network/bridge-owners.ts';
 import { natBridge } from '../network/nat-bridge.ts';
-import type { ContentType } from '../storage/driver.ts';
-import { contentOf, isForNode, isOn } from '../storage/storage-config.ts';
+import { contentOf, isForNode, isOn } from '../storage/core/config/storage-config.ts';
+import type { ContentType } from '../storage/core/driver.ts';
 
 export const diskContent = { qemu: 'images', lxc: 'rootdir' } as const;
 

@@ -20,7 +20,7 @@ import { authorizeBridgeUse } from '../network/bridge-access.ts';
 import { natBridge } from '../network/nat-bridge.ts';
 import { isVnet } from '../network/sdn/runtime/vnet-group.ts';
 import { assertBridgeExists, isVlanAware } from '../network/tap.ts';
-import type { ContentType } from '../storage/driver.ts';
+import type { ContentType } from '../storage/core/driver.ts';
 import { cachedBuilds } from './images/cache.ts';
 import { isUrl, settingsOfFile } from './images/files.ts';
 import {

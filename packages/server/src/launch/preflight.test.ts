@@ -1,7 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import { testServices } from '../node/testing/services.ts';
-import type { StorageDriver } from '../storage/driver.ts';
+import type { StorageDriver } from '../storage/core/driver.ts';
 import type { LaunchPlan } from './plan.ts';
 import { assertSpace } from './preflight.ts';
 import type { Offer } from './types.ts';

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import { readGuest, registerGuest } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { testTask } from '../node/testing/services.ts';

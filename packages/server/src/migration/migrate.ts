@@ -28,7 +28,7 @@ import { onLocalStorage, onLocalStorageOf } from '../placement/storages.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import { completePendingFailover } from '../replication/run.ts';
 import { replicaLock } from '../replication/target/replica.ts';
-import { assertNoQueuedWrites } from '../storage/san/outage.ts';
+import { assertNoQueuedWrites } from '../storage/hardware/san/outage.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
 import { restoreBaseImages } from './base-images.ts';

@@ -20,7 +20,7 @@ import { testServices, testTask } from '../node/testing/services.ts';
 import { requireReplicationJob } from '../replication/jobs.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { prepareReplicaVolumes, receiveReplica } from '../replication/target/receive.ts';
-import { createStorageManager } from '../storage/storage-manager.ts';
+import { createStorageManager } from '../storage/core/configured-storages.ts';
 import { releaseSource } from './release.ts';
 import type { OutgoingMigration } from './strategy.ts';
 

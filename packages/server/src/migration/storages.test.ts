@@ -1,7 +1,7 @@
 /** An unused disk that stayed on a failed node does not block later migrations. */
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import { parseConfigFile } from '../guests/core/config/config-file.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
 import { guestDrivers } from '../guests/drivers.ts';

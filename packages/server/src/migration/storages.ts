@@ -8,8 +8,8 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { storagesIn } from '../guests/core/owned-volumes.ts';
 import type { Guest } from '../guests/guest.ts';
 import { isOnNode, isOnThisNode } from '../placement/storages.ts';
+import { isShared } from '../storage/core/config/storage-config.ts';
 import { foreignOwner } from '../storage/deletion/foreign-volumes.ts';
-import { isShared } from '../storage/storage-config.ts';
 import { mapName, type NameMapping } from './name-mapping.ts';
 import type { ProposedMigration } from './strategy.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { dataPaths } from '../host/paths.ts';
-import { backendId } from '../storage/storage-config.ts';
+import { backendId } from '../storage/core/config/storage-config.ts';
 import { renameWrites } from './rename.ts';
 
 const documentsOf = (node: string) => {

@@ -7,8 +7,8 @@ import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import { readTextIfPresent, writeFileAtomic } from '../host/files.ts';
 import type { DataPaths } from '../host/paths.ts';
-import { listDefinitions } from '../storage/definitions.ts';
-import { backendId } from '../storage/storage-config.ts';
+import { listDefinitions } from '../storage/core/config/definitions.ts';
+import { backendId } from '../storage/core/config/storage-config.ts';
 import { NodeDb } from '../tasks/node-db.ts';
 
 /** `renamingTo` in node.json keeps the node from starting until a repeated call has completed the rename. */

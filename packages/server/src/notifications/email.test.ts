@@ -7,8 +7,8 @@ import { createServer } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../host/process/exec.ts';
 import { requireSection } from './config.ts';
-import { mailReceiver, notificationTestbed } from './notification-testbed.ts';
 import { retryDelivery, sendTest } from './outbox.ts';
+import { mailReceiver, notificationTestbed } from './testing/notification-testbed.ts';
 
 /** Sends one email to two addresses, of which the server answers the second with `reply`. */
 async function afterRefusal(reply: string) {

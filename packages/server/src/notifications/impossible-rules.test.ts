@@ -1,7 +1,7 @@
 /** Tests the health warning for matchers whose rules no notification can satisfy. */
 import { expect, test } from 'vitest';
 import { notificationTargetsCheck } from './health.ts';
-import { notificationTestbed } from './notification-testbed.ts';
+import { notificationTestbed } from './testing/notification-testbed.ts';
 
 async function findingsFor(rules: Record<string, unknown>) {
   const bed = await notificationTestbed();

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { updateSection, type Values } from './edit.ts';
 import { formatPair } from './http-request.ts';
-import { notificationTestbed } from './notification-testbed.ts';
+import { notificationTestbed } from './testing/notification-testbed.ts';
 
 const secret = [formatPair('host', 'old.example'), formatPair('key', 'hush')];
 const targets = {

@@ -5,8 +5,8 @@ import { expect, test, vi } from 'vitest';
 import { requireSection } from './config.ts';
 import { removeSection } from './edit.ts';
 import { notificationTargetsCheck } from './health.ts';
-import { httpReceiver, mailReceiver, notificationTestbed } from './notification-testbed.ts';
 import { retryDelivery, sendTest } from './outbox.ts';
+import { httpReceiver, mailReceiver, notificationTestbed } from './testing/notification-testbed.ts';
 
 async function withWebhook() {
   const [bed, server] = await Promise.all([notificationTestbed(), httpReceiver()]);

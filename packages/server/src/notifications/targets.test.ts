@@ -5,8 +5,8 @@ import { membersPath } from '../cluster/members-document.ts';
 import { notificationSections, originOf } from './config.ts';
 import { createSection, removeSection, subscriptionNotes, updateSection } from './edit.ts';
 import { formatPair } from './http-request.ts';
-import { httpReceiver, notificationTestbed } from './notification-testbed.ts';
 import { presetValues } from './presets.ts';
+import { httpReceiver, notificationTestbed } from './testing/notification-testbed.ts';
 
 const setUp = () => Promise.all([notificationTestbed(), httpReceiver()]);
 const awkward = '旅館 "web" \\ {{secrets.path}} <!channel> @everyone [a](b) ``` & \r\nX-Other: 1';

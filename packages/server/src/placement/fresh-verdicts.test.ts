@@ -1,7 +1,7 @@
 /** @module-tag safety */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import * as nodeCalls from '../cluster/rpc/node-calls.ts';
 import { type GuestType, registerGuest } from '../guests/core/guest-store.ts';
 import { loadGuest } from '../guests/guest.ts';

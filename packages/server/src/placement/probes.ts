@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { volumeExists } from '../guests/core/owned-volumes.ts';
-import { isReadyForGuests } from '../storage/activation/readiness.ts';
+import { isReadyForGuests } from '../storage/core/activation/readiness.ts';
 import type { ProbedRequirement } from './requirements.ts';
 
 /** Whether the requirement is met, or the reason why a start check has failed. Undefined after an error. */

@@ -3,7 +3,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { volumeExists } from '../guests/core/owned-volumes.ts';
-import { isForNode, isOn, isShared } from '../storage/storage-config.ts';
+import { isForNode, isOn, isShared } from '../storage/core/config/storage-config.ts';
 
 type StorageServices = Pick<GuestServices, 'storage'>;
 

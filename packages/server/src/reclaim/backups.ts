@@ -13,8 +13,8 @@ import { backupOf } from '../backup/keep/prune.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';
-import type { Volume } from '../storage/manager.ts';
-import type { VolumeCaller } from '../storage/volume-access.ts';
+import type { Volume } from '../storage/core/manager.ts';
+import type { VolumeCaller } from '../storage/core/volume-access.ts';
 import { mapConcurrent } from '../util/map-concurrent.ts';
 import { upcomingPrunes } from './retentions.ts';
 

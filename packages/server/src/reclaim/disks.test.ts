@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import { testServices } from '../node/testing/services.ts';
 import { reclaimableDisks } from './disks.ts';
 

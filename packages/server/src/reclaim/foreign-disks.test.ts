@@ -13,7 +13,7 @@ import type { ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
 import { removeOldVolumes } from '../backup/restore/replaced-guest.ts';
 import { ClusterClient } from '../cluster/rpc/cluster-client.ts';
 import { markNodeRestored } from '../config-store/backup-files.ts';

@@ -14,10 +14,10 @@ import type { ClusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../guests/core/guest-store.ts';
-import type { StorageConfig } from '../storage/driver.ts';
-import { readStorageConfig } from '../storage/relative-paths.ts';
-import { backendId, isForNode, isShared } from '../storage/storage-config.ts';
-import type { VolumeCaller } from '../storage/volume-access.ts';
+import { readStorageConfig } from '../storage/core/config/relative-paths.ts';
+import { backendId, isForNode, isShared } from '../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
+import type { VolumeCaller } from '../storage/core/volume-access.ts';
 import { damagedRecord } from './backups.ts';
 import { oldSnapshots } from './snapshots.ts';
 

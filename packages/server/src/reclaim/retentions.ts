@@ -8,7 +8,7 @@ import { planRun } from '../backup/core/run-plan.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
-import { backendId, isShared } from '../storage/storage-config.ts';
+import { backendId, isShared } from '../storage/core/config/storage-config.ts';
 import { isEnabled, jobs, nextRun } from '../tasks/jobs.ts';
 
 export interface UpcomingPrune {

@@ -8,7 +8,7 @@ import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { ownSnapshots, selectedBy, snapshotGuests, snapshotJobSection } from '../snapshot-jobs/jobs.ts';
-import type { VolumeCaller } from '../storage/volume-access.ts';
+import type { VolumeCaller } from '../storage/core/volume-access.ts';
 import { isEnabled, jobs } from '../tasks/jobs.ts';
 
 export function oldSnapshots(store: ConfigStore, caller: VolumeCaller, minDays: number): ReclaimableItem[] {

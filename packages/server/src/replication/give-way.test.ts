@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { testTask } from '../node/testing/services.ts';
-import { listenForNode, openStream } from '../storage/streams/node-stream.ts';
+import { listenForNode, openStream } from '../storage/copy/streams/node-stream.ts';
 import { ByteReader } from '../util/byte-reader.ts';
 import { RateLimit } from '../util/rate-limit.ts';
 import { backgroundRun, GaveWayError } from './give-way.ts';

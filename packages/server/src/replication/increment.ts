@@ -5,8 +5,8 @@
  * JSON.
  */
 
-import type { NbdClient } from '../storage/nbd/client.ts';
-import { streamTruncatedError } from '../storage/streams/format.ts';
+import { streamTruncatedError } from '../storage/copy/streams/format.ts';
+import type { NbdClient } from '../storage/images/nbd/client.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
 import { takeRecordBuffer } from './record-buffers.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';

@@ -1,6 +1,6 @@
 /** Reads the line of JSON with which each node starts a replication connection. */
 
-import { streamTruncatedError } from '../storage/streams/format.ts';
+import { streamTruncatedError } from '../storage/copy/streams/format.ts';
 import type { ByteReader } from '../util/byte-reader.ts';
 
 const maxLineBytes = 1024 ** 2;

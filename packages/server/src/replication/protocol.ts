@@ -3,8 +3,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
+import type { VolumeFormat } from '../storage/core/driver.ts';
 import type { SetAsideRecord } from '../storage/deletion/set-aside-records.ts';
-import type { VolumeFormat } from '../storage/driver.ts';
 import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 export interface ReplicaVolume {

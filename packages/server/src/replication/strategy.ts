@@ -2,7 +2,7 @@
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { LockedGuest } from '../guests/guest.ts';
-import type { StreamAddress } from '../storage/streams/node-stream.ts';
+import type { StreamAddress } from '../storage/copy/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { ReplicationJob, ReplicationState } from './jobs.ts';
 import type { ReplicaOffer, ReplicaVolume } from './protocol.ts';

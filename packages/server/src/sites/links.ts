@@ -7,9 +7,13 @@ import { catalog } from '../config-store/catalog/catalog.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { withTimeLimit } from '../host/net/sockets.ts';
+import {
+  createDefinition,
+  type DefinitionContext,
+  removeDefinition,
+} from '../storage/core/config/definitions.ts';
+import { readStorageConfig } from '../storage/core/config/relative-paths.ts';
 import { SiteClient, type SiteLink } from '../storage/datastore/site/client.ts';
-import { createDefinition, type DefinitionContext, removeDefinition } from '../storage/definitions.ts';
-import { readStorageConfig } from '../storage/relative-paths.ts';
 import { unusedName } from '../util/text/unused-name.ts';
 import { assertAllNodesSupportSites, linkNames, requireLink, sha256Hex } from './documents.ts';
 import { decodePairingCode } from './pairing-code.ts';

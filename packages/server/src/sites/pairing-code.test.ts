@@ -1,5 +1,5 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, test } from 'vitest';
 import { decodePairingCode, encodePairingCode } from './pairing-code.ts';
 

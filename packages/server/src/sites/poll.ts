@@ -9,9 +9,9 @@ import {
 import type { SiteSummary } from '@ryokan/api/methods/sites/values.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { retainedKeyPath } from '../storage/core/driver-host.ts';
 import { formatKeyFile, parseKeyFile } from '../storage/datastore/data-key.ts';
 import { SiteClient, type SiteLink } from '../storage/datastore/site/client.ts';
-import { retainedKeyPath } from '../storage/driver-host.ts';
 import { requireLink } from './documents.ts';
 import { pollPve } from './pve.ts';
 import { currentReport, hashOfReport } from './reports.ts';

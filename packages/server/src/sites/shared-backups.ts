@@ -6,12 +6,12 @@ import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { readStorageConfig } from '../storage/core/config/relative-paths.ts';
+import { isOn } from '../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
+import { retainedKeyPath } from '../storage/core/driver-host.ts';
 import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import { manifestFile } from '../storage/datastore/manifest.ts';
-import type { StorageConfig } from '../storage/driver.ts';
-import { retainedKeyPath } from '../storage/driver-host.ts';
-import { readStorageConfig } from '../storage/relative-paths.ts';
-import { isOn } from '../storage/storage-config.ts';
 import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
 import { requirePartner } from './documents.ts';
 

@@ -9,7 +9,7 @@ import {
 } from '@ryokan/api/methods/sites/partner.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withTimeLimit } from '../host/net/sockets.ts';
-import type { StorageConfig } from '../storage/driver.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { printable } from '../util/text/printable.ts';
 import { retryWhile, waitUntil } from '../util/wait-until.ts';

@@ -8,7 +8,7 @@ import { guestDrivers } from '../guests/drivers.ts';
 import { listOf } from '../host/health-check.ts';
 import { replicationJobs } from '../replication/jobs.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
-import { isShared } from '../storage/storage-config.ts';
+import { isShared } from '../storage/core/config/storage-config.ts';
 import type { SnapshotGuest } from './jobs.ts';
 
 type Services = Pick<GuestServices, 'store' | 'storage'>;

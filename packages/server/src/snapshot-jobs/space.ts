@@ -2,7 +2,7 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { guestDrivers } from '../guests/drivers.ts';
-import type { StorageStatus } from '../storage/driver.ts';
+import type { StorageStatus } from '../storage/core/driver.ts';
 import type { SnapshotGuest } from './jobs.ts';
 
 /** After a snapshot, every overwrite takes new space, and the guests on a full pool lose writes. */

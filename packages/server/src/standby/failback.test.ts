@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { lockOriginal } from '../guests/core/config/standby-mark.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
 import { unlockGuest } from './failover.ts';
-import { diskOf, StandbyBed } from './standby-testbed.ts';
+import { diskOf, StandbyBed } from './testing/standby-testbed.ts';
 
 let site: StandbyBed;
 afterEach(() => site?.cleanup());

@@ -6,11 +6,11 @@ import { membersPath } from '../cluster/members-document.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { lockOriginal } from '../guests/core/config/standby-mark.ts';
 import { haPaths } from '../ha/configuration.ts';
+import type { StorageConfig } from '../storage/core/driver.ts';
 import { SiteClient } from '../storage/datastore/site/client.ts';
-import type { StorageConfig } from '../storage/driver.ts';
 import { idleReasons } from './idle.ts';
 import { followedGuests, nowSeconds, updateRecord } from './records.ts';
-import { diskOf, StandbyBed } from './standby-testbed.ts';
+import { diskOf, StandbyBed } from './testing/standby-testbed.ts';
 
 let site: StandbyBed;
 afterEach(() => site?.cleanup());

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from 'vitest';
 import { registerGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { changeStandbyJob, forgetGuest } from './job-changes.ts';
 import { nowSeconds } from './records.ts';
-import { StandbyBed } from './standby-testbed.ts';
+import { StandbyBed } from './testing/standby-testbed.ts';
 
 let site: StandbyBed;
 afterEach(() => site?.cleanup());

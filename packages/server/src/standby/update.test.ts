@@ -6,8 +6,8 @@ import { loadCertificate } from '../cluster/pki/node-certificate.ts';
 import { assertNotStandby } from '../guests/core/config/standby-mark.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
 import { clusterFirewall, guestFirewall } from '../network/firewall/documents.ts';
-import { TestBackupServer } from '../storage/datastore/pbs/server-testbed.ts';
-import { StandbyBed } from './standby-testbed.ts';
+import { TestBackupServer } from '../storage/datastore/pbs/testing/server-testbed.ts';
+import { StandbyBed } from './testing/standby-testbed.ts';
 
 let site: StandbyBed;
 afterEach(() => site?.cleanup());

@@ -12,7 +12,7 @@ import { run } from '../host/process/exec.ts';
 import { assertRemotelyMigratable } from '../migration/remote/send.ts';
 import type { RemoteMigration } from '../migration/remote/send-volumes.ts';
 import { createStandbyJob, removeStandbyJob } from './job-changes.ts';
-import { diskOf, StandbyBed } from './standby-testbed.ts';
+import { diskOf, StandbyBed } from './testing/standby-testbed.ts';
 
 let site: StandbyBed;
 afterEach(() => site?.cleanup());

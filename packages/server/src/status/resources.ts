@@ -16,7 +16,7 @@ import { vmidOf } from '../ha/configuration.ts';
 import { type Freeze, freezeReason } from '../ha/runtime/freeze-watch.ts';
 import { uptime, uptimeOf } from '../host/process/procfs.ts';
 import type { Sampler } from '../metrics/sampler.ts';
-import type { StorageSummary } from '../storage/manager.ts';
+import type { StorageSummary } from '../storage/core/manager.ts';
 import type { EventHub } from './events.ts';
 import type { OfflineReason } from './offline-reason.ts';
 

@@ -3,9 +3,9 @@ import { daysUntilFull } from '@ryokan/api/forecast.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { readableSize } from '../util/readable-size.ts';
-import type { StorageConfig } from './driver.ts';
-import type { StorageManager, StorageSummary } from './manager.ts';
-import { isForNode, isOn, isShared } from './storage-config.ts';
+import { isForNode, isOn, isShared } from './core/config/storage-config.ts';
+import type { StorageConfig } from './core/driver.ts';
+import type { StorageManager, StorageSummary } from './core/manager.ts';
 
 /** Returns a storage's measurements (`time`, `total`, `used`, `metadata`) in a time frame, oldest first. */
 export type UsageHistory = (

@@ -5,8 +5,12 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { streamTruncatedError } from '../storage/streams/format.ts';
-import { listenOnFreePort, noResponseError, type StreamAddress } from '../storage/streams/node-stream.ts';
+import { streamTruncatedError } from '../storage/copy/streams/format.ts';
+import {
+  listenOnFreePort,
+  noResponseError,
+  type StreamAddress,
+} from '../storage/copy/streams/node-stream.ts';
 import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
 import { withTimeLimit } from '../util/timeout.ts';
 import { handshakeTimeoutMs, TlsConnection } from './tls-connection.ts';

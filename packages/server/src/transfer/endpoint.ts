@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { workingAddress } from '../cluster/links/working-address.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { assignedAddresses } from '../host/net/assigned-addresses.ts';
-import type { StreamAddress } from '../storage/streams/node-stream.ts';
+import type { StreamAddress } from '../storage/copy/streams/node-stream.ts';
 
 /** Sent by the target node as soon as it is listening. */
 export interface TargetEndpoint {

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { Server, TLSSocket } from 'node:tls';
 import type { DataPaths } from '../host/paths.ts';
-import { listenForNode } from '../storage/streams/node-stream.ts';
+import { listenForNode } from '../storage/copy/streams/node-stream.ts';
 import { withTimeLimit } from '../util/timeout.ts';
 import { announceTargetEndpoint, removeTargetEndpoint } from './endpoint-file.ts';
 

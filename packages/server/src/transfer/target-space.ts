@@ -7,7 +7,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { nodeStorageStatus } from '@ryokan/api/methods/storage/storage.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { MustWait } from '../host/process/pause-when-full.ts';
-import { mustWaitFor, SpaceWaitReporter } from '../storage/waiting-for-space.ts';
+import { mustWaitFor, SpaceWaitReporter } from '../storage/copy/waiting-for-space.ts';
 import type { TargetTask } from './target-task.ts';
 
 type Status = Pick<ResultOf<typeof nodeStorageStatus>, 'nearly-full'>;

@@ -6,7 +6,7 @@ import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { callOnThreadPool, type NativeFunction, ownLibrary } from '../host/native/ffi.ts';
 import { socketCalls } from '../host/native/socket-descriptor.ts';
-import { streamTruncatedError } from '../storage/streams/format.ts';
+import { streamTruncatedError } from '../storage/copy/streams/format.ts';
 import { cipherSuites } from './connection-settings.ts';
 
 /** Long enough for a switch to reboot during the handshake. */

@@ -8,7 +8,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../host/install-layout.ts';
 import { ExecError, run } from '../host/process/exec.ts';
-import type { StreamAddress } from '../storage/streams/node-stream.ts';
+import type { StreamAddress } from '../storage/copy/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { cipherSuites } from './connection-settings.ts';
 import { freePort } from './free-port.ts';

@@ -1,8 +1,8 @@
 import { disksReplace } from '@ryokan/api/methods/storage/disk-replacement.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../../daemon-testbed.ts';
 import { buildCliManifest } from '../../manifest-build.ts';
 import { runTest } from '../../test-support.ts';
+import { fakeDaemon } from '../../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest([disksReplace], '1.2.3');

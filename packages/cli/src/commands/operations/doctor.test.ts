@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../../daemon-testbed.ts';
 import { runTest } from '../../test-support.ts';
+import { fakeDaemon } from '../../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { launchCreate } from '@ryokan/api/methods/guests/launch.ts';
 import { expect, it, onTestFinished } from 'vitest';
-import { fakeDaemon } from '../../daemon-testbed.ts';
 import { buildCliManifest } from '../../manifest-build.ts';
 import { runTest } from '../../test-support.ts';
+import { fakeDaemon } from '../../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest([launchCreate], '1.0');

@@ -1,8 +1,8 @@
 import { nodePower } from '@ryokan/api/methods/node/node-power.ts';
 import { expect, it } from 'vitest';
-import { fakeDaemon } from '../../daemon-testbed.ts';
 import { buildCliManifest } from '../../manifest-build.ts';
 import { runTest } from '../../test-support.ts';
+import { fakeDaemon } from '../../testing/daemon-testbed.ts';
 
 const daemon = fakeDaemon();
 const { manifest } = buildCliManifest([nodePower], '1.0');

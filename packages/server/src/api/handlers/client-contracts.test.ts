@@ -20,7 +20,7 @@ import { poolHandlers } from './access/pools.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { replicationHandlers } from './migration/replication.ts';
 import { metricsHandlers } from './node/metrics.ts';
-import { Testbed } from './storage/storage-testbed.ts';
+import { Testbed } from './storage/testing/storage-testbed.ts';
 
 let bed: Testbed;
 

@@ -8,7 +8,7 @@ import { vmidsIn } from '../../backup/core/job-selection.ts';
 import { notBackupError, parseBackupVolume } from '../../backup/core/source.ts';
 import { BackupOwners, type OwnedBackup } from '../../backup/keep/backup-owner.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { authorizeVolumeRead, noVolumeAccess } from '../../storage/volume-access.ts';
+import { authorizeVolumeRead, noVolumeAccess } from '../../storage/core/volume-access.ts';
 import type { Call } from '../handler-table.ts';
 
 type BackupAccessServices = Pick<GuestServices, 'store' | 'storage'>;

@@ -29,7 +29,7 @@ import { vmidOfJob } from '../../replication/job-changes.ts';
 import { hasReplicableVolumes, noVolumesText } from '../../replication/source/volumes.ts';
 import { guestsOfJob, snapshotJobSection } from '../../snapshot-jobs/jobs.ts';
 import { snapshotLimitsOf } from '../../snapshot-jobs/limits.ts';
-import { isOn } from '../../storage/storage-config.ts';
+import { isOn } from '../../storage/core/config/storage-config.ts';
 import { jobs, requireJob } from '../../tasks/jobs.ts';
 import { PictureReply, Reply, SerializedReply } from '../handler-table.ts';
 

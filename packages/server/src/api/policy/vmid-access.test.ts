@@ -3,7 +3,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { unusedVmid } from '../../guests/core/next-vmid.ts';
-import type { StorageManager, Volume } from '../../storage/manager.ts';
+import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { authorizeVmidUse } from './vmid-access.ts';
 
 const volume: Volume = {

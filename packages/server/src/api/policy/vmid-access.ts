@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { leftoverVolumes } from '../../guests/core/leftover-volumes.ts';
 import type { Services } from '../../node/services.ts';
-import { mayReadVolume } from '../../storage/volume-access.ts';
+import { mayReadVolume } from '../../storage/core/volume-access.ts';
 import type { Call } from '../handler-table.ts';
 
 /**

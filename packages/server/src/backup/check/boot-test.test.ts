@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { DaemonServices } from '../../api/daemon-services.ts';
 import { type Call, HandlerTable } from '../../api/handler-table.ts';
 import { backupJobHandlers } from '../../api/handlers/backup/backup-jobs.ts';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { guestOwner, registerGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
 import type { TaskContext } from '../../tasks/task.ts';

@@ -3,11 +3,11 @@ import { mkdir, readdir, readFile, readlink, symlink, writeFile } from 'node:fs/
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { excludeOptions } from './excludes.ts';
 import { findMounts } from './mount-paths.ts';
 import { containerRestorer } from './restore-container.ts';

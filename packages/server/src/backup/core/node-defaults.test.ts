@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import { parseNodeDefaults } from './node-defaults.ts';
 import { planRun } from './run-plan.ts';
 

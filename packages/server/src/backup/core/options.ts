@@ -10,7 +10,7 @@ import { Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import type { Compression } from './compress.ts';
 import type { RunOptions } from './node-defaults.ts';
 import { assertValidNotesTemplate } from './notes.ts';

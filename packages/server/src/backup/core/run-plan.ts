@@ -1,7 +1,7 @@
 /** Resolves the options of a run, so that permission checks, hooks, records and the run itself agree on them. */
 
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import { joinedExcludes, type RunOptions, readableDefaults, readNodeDefaults } from './node-defaults.ts';
 import { type BackupSettings, backupSettings, defaultOptions, destinationAddress } from './options.ts';
 

@@ -7,9 +7,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, isVmBackup, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
+import { volumeIdOf } from '../../storage/core/volume-requests.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
-import type { StorageManager } from '../../storage/manager.ts';
-import { volumeIdOf } from '../../storage/volume-requests.ts';
 
 export type BackupSource = string | StoredBackup;
 

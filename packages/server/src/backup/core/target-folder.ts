@@ -1,6 +1,6 @@
 /** Locates the destination of a run on this node. */
-import { backupFolder } from '../../storage/backup-folder.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import { backupFolder } from '../../storage/core/backup-folder.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import type { DestinationAddress } from './options.ts';
 
 /** Returns the folder that receives the backups, or undefined for a server or a pipe. */

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { identityOf } from '../../guests/core/identity.ts';
 import { updateBackupState } from '../core/guest-state.ts';

@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import { type BackupSource, noConfig, withBackup } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
 

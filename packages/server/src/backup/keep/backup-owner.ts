@@ -3,7 +3,7 @@ import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { claimedSince, guestOwner } from '../../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../../guests/core/identity.ts';
-import type { Volume } from '../../storage/manager.ts';
+import type { Volume } from '../../storage/core/manager.ts';
 import { readBackupIdentity } from './backup-identity.ts';
 
 export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime'> {

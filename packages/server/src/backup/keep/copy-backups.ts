@@ -6,6 +6,9 @@ import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schem
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isSameGuest } from '../../guests/core/identity.ts';
+import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
+import { driverHost, prepareBackupKeys } from '../../storage/core/driver-host.ts';
+import type { Volume } from '../../storage/core/manager.ts';
 import { copyBackup } from '../../storage/datastore/copy.ts';
 import { keysOf } from '../../storage/datastore/data-key.ts';
 import type { Datastore, StoredBackup } from '../../storage/datastore/datastore.ts';
@@ -14,9 +17,6 @@ import { checkAfterLoss, checkBackupStorage } from '../../storage/datastore/inte
 import { NodeFolder } from '../../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../../storage/datastore/s3/bucket-datastore.ts';
 import { parseSnapshotName, type SnapshotInfo } from '../../storage/datastore/snapshots.ts';
-import { driverHost, prepareBackupKeys } from '../../storage/driver-host.ts';
-import type { Volume } from '../../storage/manager.ts';
-import type { StreamAddress } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { beginSnapshot } from '../core/new-backup.ts';

@@ -1,6 +1,6 @@
 /** Finds backups that cannot be restored, because they share a damaged chunk with one that failed its verification. */
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
-import type { StorageManager, Volume } from '../../storage/manager.ts';
+import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { withStoredBackup } from '../core/source.ts';
 
 /**

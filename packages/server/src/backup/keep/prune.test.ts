@@ -9,7 +9,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import { identityOf } from '../../guests/core/identity.ts';
 import { testTask } from '../../node/testing/services.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import { markedBackups, type PruneFilter, pruneBackups } from './prune.ts';
 
 test('lists renamed archives for their guest, but neither removes nor counts them', async () => {

@@ -12,9 +12,9 @@ import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/sche
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
+import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { discardedText } from '../../storage/datastore/free-space.ts';
 import { isPermissionFailure } from '../../storage/datastore/pbs/api.ts';
-import type { StorageManager, Volume } from '../../storage/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';

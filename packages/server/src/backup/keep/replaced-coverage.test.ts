@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { identityOf } from '../../guests/core/identity.ts';

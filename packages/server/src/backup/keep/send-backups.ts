@@ -11,10 +11,10 @@ import { workingAddress } from '../../cluster/links/working-address.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { waitForCopy } from '../../storage/copy/streams/node-copy.ts';
+import { isForNode } from '../../storage/core/config/storage-config.ts';
 import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import { serveFolder } from '../../storage/datastore/node-folder.ts';
-import { isForNode } from '../../storage/storage-config.ts';
-import { waitForCopy } from '../../storage/streams/node-copy.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 /** Returns a node on which the storage is available, or undefined if it is available on this node. */

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { run } from '../../host/process/exec.ts';
-import { sevenZip } from '../../storage/uploads/seven-zip.ts';
+import { sevenZip } from '../../storage/sources/uploads/seven-zip.ts';
 import { strategyFor } from '../strategies.ts';
 import { saveBackupPath } from './backup-files.ts';
 

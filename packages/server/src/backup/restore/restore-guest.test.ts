@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
 import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';

@@ -2,10 +2,10 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
+import type { StorageManager, Volume } from '../../storage/core/manager.ts';
+import { staysSparse } from '../../storage/core/volumes.ts';
 import { canFitDisk } from '../../storage/images/image-names.ts';
-import type { StorageManager, Volume } from '../../storage/manager.ts';
-import { staysSparse } from '../../storage/volumes.ts';
-import { usableBytes } from '../../storage/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { PlannedVolume } from '../core/strategy.ts';
 

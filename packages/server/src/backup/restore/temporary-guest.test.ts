@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { usedGuestIdsPath } from '../../config-store/documents/used-guest-ids.ts';
 import { claimTemporaryGuest, guestOwner, removeGuest } from '../../guests/core/guest-store.ts';
 import { guestUndos } from '../../guests/guest-undos.ts';

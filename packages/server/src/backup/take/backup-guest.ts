@@ -11,7 +11,7 @@ import { readingDisksOf } from '../../guests/core/copy/tolerated-fences.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { writeFileAtomic } from '../../host/files.ts';
-import { backupLogOf } from '../../storage/backup-log.ts';
+import { backupLogOf } from '../../storage/core/backup-log.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { disksLeftOut } from '../check/covered-disks.ts';
 import { type GuestResult, leftOutText } from '../core/guest-result.ts';

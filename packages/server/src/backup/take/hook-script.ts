@@ -8,7 +8,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { approvedCopy, approveScript } from '../../guests/core/hookscript.ts';
-import { isOpenToStorages } from '../../storage/allowed-directories.ts';
+import { isOpenToStorages } from '../../storage/core/config/allowed-directories.ts';
 
 /** Records the approval of root@pam if the script needs one. Throws if the script cannot be run. */
 export async function approveBackupScript(services: GuestServices, script: string): Promise<void> {

@@ -13,7 +13,7 @@ import { requireValid } from '@ryokan/api/validate.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { type Section, sectionValue, sectionValues } from '../../config-store/documents/section-document.ts';
 import { guestNodeAt, guestOwner } from '../../guests/core/guest-store.ts';
-import { isOn } from '../../storage/storage-config.ts';
+import { isOn } from '../../storage/core/config/storage-config.ts';
 import type { JobType } from '../../tasks/job-scheduler.ts';
 import { jobs } from '../../tasks/jobs.ts';
 import { workerEnded } from '../../tasks/run-task.ts';

@@ -12,9 +12,9 @@ import { addressesIn } from '../../ceph/config/monitor-addresses.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
-import { backupFolder } from '../../storage/backup-folder.ts';
-import { backingDisks } from '../../storage/disks/backing-disks.ts';
-import type { StorageConfig } from '../../storage/driver.ts';
+import { backupFolder } from '../../storage/core/backup-folder.ts';
+import type { StorageConfig } from '../../storage/core/driver.ts';
+import { backingDisks } from '../../storage/hardware/disks/backing-disks.ts';
 import { backupStrategies } from '../strategies.ts';
 
 export async function isOnDiskOf(services: GuestServices, vmid: number, storage: string): Promise<boolean> {

@@ -6,7 +6,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { run } from '../../host/process/exec.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { CompressedFile, type Compression } from '../core/compress.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
 import { convertOverlays } from './convert-overlays.ts';

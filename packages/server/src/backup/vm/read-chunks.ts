@@ -2,7 +2,7 @@
 import type { ChunkOrder } from '../../guests/qemu/point-in-time/overwrite-buffer.ts';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { chunkSize } from '../../storage/datastore/index-file.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';

@@ -2,7 +2,7 @@
  * Writes restored data to a new image. Small pieces are merged into large writes, and several writes are in
  * flight at once.
  */
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 
 const writeSize = 1024 ** 2;
 const maxWritesInFlight = 4;

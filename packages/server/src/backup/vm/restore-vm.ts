@@ -21,11 +21,11 @@ import {
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
 import { supportsQcow2Tpm } from '../../guests/qemu/tpm-volume.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { preferredFormat } from '../../storage/images/preferred-format.ts';
-import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';

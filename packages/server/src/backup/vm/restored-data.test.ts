@@ -6,12 +6,12 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { claimGuest } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
+import { defaultStorageConfig } from '../../storage/core/config/storage-config.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import { defaultStorageConfig } from '../../storage/storage-config.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { restoreRecords } from '../core/guest-state.ts';
 import { withStoredBackup } from '../core/source.ts';

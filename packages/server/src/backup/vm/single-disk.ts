@@ -7,7 +7,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { recordVolumeSize } from '../../guests/core/quota/reserve.ts';
 import type { LockedGuest } from '../../guests/guest.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withBackup } from '../core/source.ts';
 import { configFromBackup } from './disk-map.ts';

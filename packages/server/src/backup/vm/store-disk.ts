@@ -4,7 +4,7 @@ import type { DirectImage } from '../../guests/qemu/point-in-time/fleecing.ts';
 import { dropPageCache } from '../../host/native/page-cache.ts';
 import { addChunk, addZeros, type ChunkSink } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import {
   type Chunk,
   chunksWhere,

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import type { NewBackup } from '../../storage/datastore/datastore.ts';
 import { chunkSize } from '../../storage/datastore/index-file.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { storeVm } from './store-vm.ts';

@@ -3,7 +3,7 @@
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import { chunkSize, type FixedIndex } from '../../storage/datastore/index-file.ts';
-import { maxNbdRangeBytes } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes } from '../../storage/images/nbd/client.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withDecompressed } from '../core/decompress.ts';
 import { type BackupSource, noConfig } from '../core/source.ts';

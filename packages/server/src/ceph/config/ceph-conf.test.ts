@@ -1,4 +1,4 @@
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, test } from 'vitest';
 import { CephConf } from './ceph-conf.ts';
 import { lookUpOptions } from './options.ts';

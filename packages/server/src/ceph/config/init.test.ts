@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { update } from '../../config-store/store.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import * as version from '../version.ts';
 import { CephConf } from './ceph-conf.ts';
 import { cephDocuments, cephNetworks } from './documents.ts';

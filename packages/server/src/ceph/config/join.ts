@@ -2,7 +2,7 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { parseStorageConfig } from '../../storage/storage-config.ts';
+import { parseStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { recordedIds, recordedNode } from '../daemons/inventory.ts';
 import { cephDocuments, fsidOf, hasMonitors, isCephManaged, readCephConf } from './documents.ts';
 import { nodesWithoutCephSupport } from './init.ts';

@@ -1,9 +1,9 @@
 /** @module-tag safety */
 import { afterEach, expect, it, vi } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
-import { managedNode } from '../ceph-testbed.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import * as localFiles from '../config/local-files.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
 import { planRemoval } from './destroy.ts';
 
 afterEach(() => vi.restoreAllMocks());

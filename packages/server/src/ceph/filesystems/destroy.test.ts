@@ -4,10 +4,10 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { testTask } from '../../node/testing/services.ts';
 import * as command from '../command.ts';
 import * as localFiles from '../config/local-files.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
 import * as lock from '../lock.ts';
 import * as contents from '../pools/contents.ts';
 import * as storages from '../pools/storages.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { destroyFilesystem } from './destroy.ts';
 
 afterEach(() => vi.restoreAllMocks());

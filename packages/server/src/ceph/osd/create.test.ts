@@ -2,7 +2,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { testTask } from '../../node/testing/services.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import * as backends from './backends.ts';
 import { createOsd, idAvoiding } from './create.ts';
 import { lvmBackend } from './lvm/backend.ts';

@@ -6,8 +6,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { requireUser } from '../../host/process/users.ts';
-import { eraseLabDisk, isLabDisk, labDisksByOsd, readLabDisks } from '../../storage/disks/lab-disks.ts';
-import { requireIdle } from '../../storage/disks/read.ts';
+import {
+  eraseLabDisk,
+  isLabDisk,
+  labDisksByOsd,
+  readLabDisks,
+} from '../../storage/hardware/disks/lab-disks.ts';
+import { requireIdle } from '../../storage/hardware/disks/read.ts';
 import { cephChange } from '../command.ts';
 import { enableDaemon, startDaemon } from '../daemons/units.ts';
 import type { LocalOsd, OsdBackend } from './backend.ts';

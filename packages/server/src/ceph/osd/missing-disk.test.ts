@@ -2,12 +2,12 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, it, vi } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
-import { managedNode } from '../ceph-testbed.ts';
 import * as localFiles from '../config/local-files.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
 import * as lock from '../lock.ts';
 import { heldDaemons, placeHold, readHolds } from '../safety/holds.ts';
 import { flagChanges } from '../safety/noout.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { activateIfInactive } from './activate.ts';
 import type { LocalOsd } from './backend.ts';
 import * as backends from './backends.ts';

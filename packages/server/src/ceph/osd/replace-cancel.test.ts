@@ -1,10 +1,10 @@
 /** @module-tag safety */
 import { afterEach, expect, it, vi } from 'vitest';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
 import * as command from '../command.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import * as localFiles from '../config/local-files.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import * as backends from './backends.ts';
 import { commandOsd } from './commands.ts';
 import * as create from './create.ts';

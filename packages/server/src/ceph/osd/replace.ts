@@ -6,8 +6,8 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type Disk, isOnDevice } from '../../storage/disks/disk.ts';
-import { diskLabel, readNodeDisks } from '../../storage/disks/read.ts';
+import { type Disk, isOnDevice } from '../../storage/hardware/disks/disk.ts';
+import { diskLabel, readNodeDisks } from '../../storage/hardware/disks/read.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { cephChange } from '../command.ts';

@@ -1,12 +1,12 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, it, vi } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
-import * as disks from '../../storage/disks/read.ts';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
+import * as disks from '../../storage/hardware/disks/read.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import * as localFiles from '../config/local-files.ts';
 import * as layouts from '../status/layout.ts';
 import * as snapshots from '../status/snapshot.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import * as create from './create.ts';
 import { replaceOsd } from './replace.ts';
 import * as plans from './replacement-plan.ts';

@@ -1,7 +1,7 @@
 /** Checks that the new disk of a replacement can hold the data that CRUSH will assign to it. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readNodeDisks } from '../../storage/disks/read.ts';
+import { readNodeDisks } from '../../storage/hardware/disks/read.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { cephQuery } from '../command.ts';
 import { expectedBytes } from '../status/forecast.ts';

@@ -1,7 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import * as command from '../command.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { planPools, withNewPools } from './create.ts';
 
 /** Creates the pool `a-data` with an existing profile that has k=3 and m=1. */

@@ -1,6 +1,6 @@
 /** Decides whether the pool that the manager creates for itself may be lost together with the last OSDs. */
 import type { ConfigStore } from '../../config-store/store.ts';
-import { parseStorageConfig, storageConfigPath } from '../../storage/storage-config.ts';
+import { parseStorageConfig, storageConfigPath } from '../../storage/core/config/storage-config.ts';
 import type { OsdMap } from '../status/ceph-output.ts';
 import { dataPools } from '../status/layout.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { CephTask } from '../ceph-services.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { isDataObject } from './contents.ts';
 import { planPools, withNewPools } from './create.ts';
 import type { Pool } from './read.ts';

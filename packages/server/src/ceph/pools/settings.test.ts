@@ -1,7 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import * as localFiles from '../config/local-files.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { checkPoolUpdate } from './settings.ts';
 
 it.each([

@@ -2,13 +2,13 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, it, vi } from 'vitest';
 import { update } from '../../config-store/store.ts';
 import { testServices } from '../../node/testing/services.ts';
-import * as definitions from '../../storage/definitions.ts';
-import { storageConfigPath } from '../../storage/storage-config.ts';
+import * as definitions from '../../storage/core/config/definitions.ts';
+import { storageConfigPath } from '../../storage/core/config/storage-config.ts';
 import type { CephServices } from '../ceph-services.ts';
-import { managedNode } from '../ceph-testbed.ts';
 import { readCephConf } from '../config/documents.ts';
 import * as localFiles from '../config/local-files.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { addStorage, renewedLogin } from './storages.ts';
 
 afterEach(() => vi.restoreAllMocks());

@@ -14,9 +14,9 @@ import {
   type PropertyValues,
   removeDefinition,
   updateDefinition,
-} from '../../storage/definitions.ts';
-import type { StorageConfig } from '../../storage/driver.ts';
-import { isOn } from '../../storage/storage-config.ts';
+} from '../../storage/core/config/definitions.ts';
+import { isOn } from '../../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../../storage/core/driver.ts';
 import { shareMonitor } from '../../storage/tools/managed-ceph.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
 import { type CephOptions, cephChange, cephQuery, requestTimeoutMs } from '../command.ts';

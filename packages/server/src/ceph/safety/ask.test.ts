@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { update } from '../../config-store/store.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { authorizeOverride, findObjection, monitorObjection } from './ask.ts';
 
 it.each([

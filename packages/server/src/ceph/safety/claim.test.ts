@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import { managedNode } from '../ceph-testbed.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { claimDaemons } from './claim.ts';
 import type { Hold } from './holds.ts';
 

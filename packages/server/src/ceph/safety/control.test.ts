@@ -6,12 +6,12 @@ import { update } from '../../config-store/store.ts';
 import * as tools from '../../host/process/tools.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { withCurrentTask } from '../../tasks/current-task.ts';
-import { managedNode } from '../ceph-testbed.ts';
 import * as units from '../daemons/units.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
 import * as backends from '../osd/backends.ts';
 import { labBackend } from '../osd/lab-backend.ts';
 import * as osdMap from '../osd/osd-map.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { startServices, warnOfMissingDaemons } from './control.ts';
 import * as localState from './local-state.ts';
 

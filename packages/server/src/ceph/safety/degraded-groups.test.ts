@@ -1,7 +1,7 @@
 /** @module-tag safety */
 import { expect, it } from 'vitest';
-import { managedNode } from '../ceph-testbed.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { findObjection } from './ask.ts';
 import { placeHold } from './holds.ts';
 

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { managedNode } from '../ceph-testbed.ts';
 import * as units from '../daemons/units.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import * as version from '../version.ts';
 import { describeDaemons } from './local-state.ts';
 

@@ -1,7 +1,7 @@
 /** @module-tag safety */
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { fakeCeph, managedNode, refusingCeph } from '../ceph-testbed.ts';
+import { fakeCeph, managedNode, refusingCeph } from '../testing/ceph-testbed.ts';
 import { heldDaemons, readHolds } from './holds.ts';
 import { announceShutdown, rebootIfSpare, updateIfSpare } from './node-downtime.ts';
 import * as noout from './noout.ts';

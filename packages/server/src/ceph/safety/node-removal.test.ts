@@ -5,7 +5,7 @@ import { membersPath } from '../../cluster/members-document.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { update } from '../../config-store/store.ts';
 import { cephDocuments } from '../config/documents.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { removalObjection } from './node-removal.ts';
 
 it.each([

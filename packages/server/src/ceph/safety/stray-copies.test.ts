@@ -1,8 +1,8 @@
 /** @module-tag safety */
 import { expect, it } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { fakePrograms } from '../fake-programs.fixture.ts';
 import { waitUntilDrained } from '../osd/drain.ts';
+import { fakePrograms } from '../testing/fake-programs.fixture.ts';
 import { findObjection } from './ask.ts';
 
 const recovering = 'active+recovering+degraded';

@@ -4,10 +4,10 @@ import { update } from '../../config-store/store.ts';
 import * as exec from '../../host/process/exec.ts';
 import * as systemd from '../../host/process/systemd.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { managedNode } from '../ceph-testbed.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import { cephDocuments, purgedPath } from '../config/documents.ts';
 import * as localFiles from '../config/local-files.ts';
+import { managedNode } from '../testing/ceph-testbed.ts';
 import * as version from '../version.ts';
 import { blockerOf, isInstallationComplete } from './inventory.ts';
 

@@ -16,10 +16,10 @@ import { memoryInfo } from '../../host/process/procfs.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import { interfaces } from '../../network/bridge.ts';
 import { natBridge } from '../../network/nat-bridge.ts';
-import { backingDisks } from '../../storage/disks/backing-disks.ts';
-import type { Disk } from '../../storage/disks/disk.ts';
-import { readNodeDisks } from '../../storage/disks/read.ts';
-import { isRemoteNvme } from '../../storage/san/topology.ts';
+import { backingDisks } from '../../storage/hardware/disks/backing-disks.ts';
+import type { Disk } from '../../storage/hardware/disks/disk.ts';
+import { readNodeDisks } from '../../storage/hardware/disks/read.ts';
+import { isRemoteNvme } from '../../storage/hardware/san/topology.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { fsidOf, hasMonitors, isPurged, readCephConf } from '../config/documents.ts';
 import {

@@ -2,8 +2,8 @@
 import { realpath } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
-import { backingDisks } from '../../storage/disks/backing-disks.ts';
-import type { Disk } from '../../storage/disks/disk.ts';
+import { backingDisks } from '../../storage/hardware/disks/backing-disks.ts';
+import type { Disk } from '../../storage/hardware/disks/disk.ts';
 
 /** The names of the disks that hold the data of each OSD. */
 export type OsdDisks = ReadonlyMap<number, readonly string[]>;

@@ -3,7 +3,7 @@ import type { CephInventory, CephSetupChoices } from '@ryokan/api/methods/ceph/s
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { describe, expect, it } from 'vitest';
 import { testServices } from '../../node/testing/services.ts';
-import type { Disk } from '../../storage/disks/disk.ts';
+import type { Disk } from '../../storage/hardware/disks/disk.ts';
 import { forecastCapacity, placementGroupsFor } from './capacity.ts';
 import { isAvailable } from './inventory.ts';
 import type { NodeClient } from './node-client.ts';

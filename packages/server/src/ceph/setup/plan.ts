@@ -9,7 +9,7 @@ import {
   isIncludedInAllDisks,
 } from '@ryokan/api/methods/ceph/setup.ts';
 import { type AnyText, capitalized, msg, textIn, withTexts } from '@ryokan/api/text.ts';
-import { isOnDevice } from '../../storage/disks/disk.ts';
+import { isOnDevice } from '../../storage/hardware/disks/disk.ts';
 import {
   copies,
   type DiskSizes,

@@ -6,12 +6,12 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { update } from '../../config-store/store.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import { cephDocuments, purgedPath } from '../config/documents.ts';
 import * as localFiles from '../config/local-files.ts';
 import * as daemons from '../daemons/daemon.ts';
 import * as units from '../daemons/units.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import type { NodeClient } from './node-client.ts';
 import { checkPurge, findUnlistedMonitors, purgeCeph } from './purge.ts';
 

@@ -13,7 +13,7 @@ import { readDirOrEmpty, readTextIfPresent } from '../../host/files.ts';
 import { readMounts } from '../../host/mount-table.ts';
 import { isLabNode } from '../../host/node-settings.ts';
 import { run } from '../../host/process/exec.ts';
-import { listDefinitions } from '../../storage/definitions.ts';
+import { listDefinitions } from '../../storage/core/config/definitions.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
 import { cephQuery, invalidateCephCache } from '../command.ts';
 import { fsidOf, hasMonitors, isCephManaged, isPurged, purgedPath } from '../config/documents.ts';

@@ -13,7 +13,7 @@ import { joinTexts, msg, withTexts } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import { hasFeature } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
-import { listDefinitions } from '../../storage/definitions.ts';
+import { listDefinitions } from '../../storage/core/config/definitions.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { CephServices } from '../ceph-services.ts';
 import { cephNetworks, hasMonitors, isCephManaged, readCephConf } from '../config/documents.ts';

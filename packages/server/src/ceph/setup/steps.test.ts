@@ -1,10 +1,10 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, it, vi } from 'vitest';
 import { update } from '../../config-store/store.ts';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
 import { cephDocuments } from '../config/documents.ts';
 import * as localFiles from '../config/local-files.ts';
 import * as pools from '../pools/create.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import { repeatWhileCephIsSlow, type StepContext, steps } from './steps.ts';
 
 afterEach(() => vi.restoreAllMocks());

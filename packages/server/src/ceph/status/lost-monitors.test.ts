@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { fakeCeph, managedNode } from '../ceph-testbed.ts';
 import { CephConf } from '../config/ceph-conf.ts';
 import * as localFiles from '../config/local-files.ts';
+import { fakeCeph, managedNode } from '../testing/ceph-testbed.ts';
 import * as version from '../version.ts';
 import { localSummary } from './summary.ts';
 

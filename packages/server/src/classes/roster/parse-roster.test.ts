@@ -1,4 +1,4 @@
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import { maxRosterBytes, maxRosterMembers, parseRoster } from './parse-roster.ts';
 

@@ -1,6 +1,6 @@
 /**
  * `node.pem` and `node.key` may be symbolic links to files that another ACME client keeps current. The links are
- * kept under other names when the node needs the two files for its identity. See node/certificates/adoption.ts.
+ * kept under other names when the node needs the two files for its identity. See certificates/adoption.ts.
  */
 import { existsSync, lstatSync } from 'node:fs';
 import { copyFile, readlink, rm, symlink } from 'node:fs/promises';

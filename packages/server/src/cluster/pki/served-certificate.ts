@@ -104,7 +104,7 @@ export class ServedCertificate implements NodeCertificate {
   /** Renews the certificate if it is due, and switches to the files on disk if they have changed. */
   async reconcile(users: CertificateUsers): Promise<void> {
     const stored = readStoredCertificate(this.folder);
-    // A user's certificate is for browsers only. See node/certificates/adoption.ts.
+    // A user's certificate is for browsers only. See certificates/adoption.ts.
     if (!stored || isUserCertificate(this.folder, stored.cert)) return;
     const isDue = isDueForRenewal(this.folder);
     if (isDue || stored.cert !== this.cert) {

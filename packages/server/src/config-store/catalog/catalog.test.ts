@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { catalog, documentKinds, identifyDocument } from './catalog.ts';
-import { sampleDocuments, storeWith } from './samples.fixture.ts';
+import { sampleDocuments, storeWith } from './testing/samples.fixture.ts';
 import { reportUndeclared } from './undeclared.ts';
 
 test('recognizes each kind by its path', () => {

@@ -31,7 +31,7 @@ export interface Policies {
    * What happens to the document of a node that joins a cluster:
    * - keep: It moves into the cluster with its node or guest.
    * - add: It is copied unless the cluster has one, or may have deleted it since the node left.
-   * - merge: Its rule in node/join/documents/rules.ts combines it with that of the cluster.
+   * - merge: Its rule in procedures/join/documents/rules.ts combines it with that of the cluster.
    * - replace: The cluster's applies. The node's is reported and saved.
    * - discard: It is working state that has no meaning in the cluster.
    */

@@ -62,7 +62,7 @@ export const guestDocuments = {
     onDamage: 'refuse',
   }),
   remoteMigration: defineDocument({ path: 'remote-migration/{vmid}', ...ofGuest }),
-  /** Stays when the guest is removed, because its volumes may stay too. See storage/activation/due-fence-records.ts. */
+  /** Stays when the guest is removed, because its volumes may stay too. See storage/core/activation/due-fence-records.ts. */
   dueFence: defineDocument({ path: 'due-fences/{vmid}', ...ofGuest, file: 'hidden' }),
   usedGuestIds: defineDocument({ path: 'virtual-guest/used-guest-ids', ...setting, onJoin: 'merge' }),
   cpuModels: defineDocument({ path: 'virtual-guest/cpu-models.conf', ...resource }),

@@ -1,4 +1,4 @@
-/** Locates the mutes of health findings, and ends those of a guest. `node/health/mutes.ts` manages the others. */
+/** Locates the mutes of health findings, and ends those of a guest. `health/mutes.ts` manages the others. */
 
 import { catalog } from '../catalog/catalog.ts';
 import { type ConfigStore, update } from '../store.ts';

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { openSqlite } from '../../host/sqlite.ts';
-import { storeConformance } from '../store-conformance.ts';
-import { put } from '../store-conformance-fixture.ts';
+import { storeConformance } from '../testing/store-conformance.ts';
+import { put } from '../testing/store-conformance-fixture.ts';
 import { openSqliteStore } from './store.ts';
 
 function makeFolder(): string {

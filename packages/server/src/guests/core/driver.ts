@@ -3,7 +3,7 @@
 import type { Caller } from '../../access/caller.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import type { StorageCapabilities, VolumeFormat } from '../../storage/driver.ts';
+import type { StorageCapabilities, VolumeFormat } from '../../storage/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
 import type { ConfigChange } from './config/config-change.ts';

@@ -3,8 +3,8 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import type { SetAsideRecord } from '../../storage/deletion/set-aside-records.ts';
-import type { StorageManager } from '../../storage/manager.ts';
 import type { Locks } from '../../tasks/locks.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 

@@ -4,9 +4,9 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StorageConfig } from '../../storage/driver.ts';
-import type { StorageManager, Volume } from '../../storage/manager.ts';
-import { isOn } from '../../storage/storage-config.ts';
+import { isOn } from '../../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../../storage/core/driver.ts';
+import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 
 /** A storage that does not respond within this time is skipped, so that it cannot block guest creation. */
 const storageTimeoutMs = 5000;

@@ -6,7 +6,7 @@ import { datacenterOption } from '../../config-store/documents/datacenter-option
 import { replicationJobSections } from '../../config-store/documents/replication-config.ts';
 import { type IdRange, retiredVmids } from '../../config-store/documents/used-guest-ids.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { StorageManager } from '../../storage/manager.ts';
+import type { StorageManager } from '../../storage/core/manager.ts';
 import { usedVmids } from './guest-store.ts';
 import { leftoverVolumes } from './leftover-volumes.ts';
 

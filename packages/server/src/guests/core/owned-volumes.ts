@@ -4,6 +4,8 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { contentOf } from '../../storage/core/config/storage-config.ts';
+import type { Volume } from '../../storage/core/manager.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import {
   type CheckedRemoval,
@@ -17,8 +19,6 @@ import {
   type VolumeUser,
   volumeInUseError,
 } from '../../storage/deletion/volume-users.ts';
-import type { Volume } from '../../storage/manager.ts';
-import { contentOf } from '../../storage/storage-config.ts';
 import { type ConfigProperties, salvageConfigFile } from './config/config-file.ts';
 import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';

@@ -6,9 +6,9 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { assertNoLinkedClones } from '../../storage/core/volumes.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
-import { assertNoLinkedClones } from '../../storage/volumes.ts';
 import type { UndoContext } from '../../tasks/undo.ts';
 import type { GuestConfigFile } from './config/config-file.ts';
 import { isBaseVolume } from './copy/base-volume.ts';

@@ -11,7 +11,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { guestDrivers } from '../drivers.ts';
 import type { GuestServices } from './guest-services.ts';
 import { registerGuest, updateGuestConfigFile } from './guest-store.ts';

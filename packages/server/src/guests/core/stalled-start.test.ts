@@ -14,7 +14,7 @@ import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import * as cgroups from '../../host/process/cgroup.ts';
 import { testGuestLock, testTask } from '../../node/testing/services.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import * as commandLine from '../qemu/command-line/command-line.ts';
 import * as account from '../qemu/guest-account.ts';
 import { isRunning } from '../qemu/lifecycle/process.ts';

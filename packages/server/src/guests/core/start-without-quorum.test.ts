@@ -7,7 +7,7 @@ import { afterAll, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { lxcDriver } from '../lxc/driver.ts';
 import { qemuDriver } from '../qemu/driver.ts';
 import type { GuestServices } from './guest-services.ts';

@@ -2,9 +2,9 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { ReservationPath } from '../../storage/san/reservation-commands.ts';
-import { fenceVolume } from '../../storage/san/reservations.ts';
-import * as topology from '../../storage/san/topology.ts';
+import { ReservationPath } from '../../storage/hardware/san/reservation-commands.ts';
+import { fenceVolume } from '../../storage/hardware/san/reservations.ts';
+import * as topology from '../../storage/hardware/san/topology.ts';
 import { lockoutPolicy } from './storage-fencing.ts';
 
 const volid = 'san:vm-100-disk-0';

@@ -7,15 +7,15 @@ import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
-import { completeDueFences, dueFencesOf } from '../../storage/activation/due-fence-records.ts';
-import type { StorageConfig } from '../../storage/driver.ts';
-import { ownerOf } from '../../storage/images/volume-ids.ts';
+import { completeDueFences, dueFencesOf } from '../../storage/core/activation/due-fence-records.ts';
+import type { StorageConfig } from '../../storage/core/driver.ts';
 import {
   fenceVolume,
   type LockoutPolicy,
   usersOfVolume,
   usesReservations,
-} from '../../storage/san/reservations.ts';
+} from '../../storage/hardware/san/reservations.ts';
+import { ownerOf } from '../../storage/images/volume-ids.ts';
 import type { ConfigRules } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { guestOwner, readGuest } from './guest-store.ts';

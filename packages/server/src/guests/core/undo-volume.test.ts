@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { NodeDb } from '../../tasks/node-db.ts';
 import { TaskManager } from '../../tasks/task-manager.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';

@@ -3,9 +3,9 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { wasRestoredAfter } from '../../config-store/documents/restore-time.ts';
+import { isShared } from '../../storage/core/config/storage-config.ts';
 import { keptForOriginal, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
-import { isShared } from '../../storage/storage-config.ts';
 import { type UndoContext, UndoSkipped } from '../../tasks/undo.ts';
 import { salvageConfigFile } from './config/config-file.ts';
 import type { GuestServices } from './guest-services.ts';

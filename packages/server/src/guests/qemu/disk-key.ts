@@ -6,7 +6,7 @@ import { chownSync, closeSync, mkdirSync, openSync, rmSync, writeSync } from 'no
 import { join } from 'node:path';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { keyId } from '../../storage/images/disk-keys.ts';
-import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { type QmpClient, QmpError } from './qmp/client.ts';
 

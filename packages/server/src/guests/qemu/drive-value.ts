@@ -7,7 +7,7 @@ import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/pro
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import type { ImportableFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { fieldsOf } from './config.ts';
 
 /** The volume-related fields of a drive's property string. Other options are passed through unchanged. */

@@ -1,7 +1,7 @@
 /**
  * Creates a disk from an existing image, as in `scsi0:
  * local:0,import-from=local:import/debian.qcow2`. The image may also be inside an OVA, as in `import-from=local:import/web.ova/disk1.vmdk`.
- * User-supplied images are untrusted and are read only in a sandbox. See storage/import/foreign-image.ts.
+ * User-supplied images are untrusted and are read only in a sandbox. See storage/sources/import/foreign-image.ts.
  */
 
 import { constants } from 'node:fs';
@@ -18,7 +18,8 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../host/files.ts';
 import { run } from '../../host/process/exec.ts';
-import type { ImageSource, VolumeFormat } from '../../storage/driver.ts';
+import type { ImageSource, VolumeFormat } from '../../storage/core/driver.ts';
+import { staysSparse } from '../../storage/core/volumes.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { fillImage } from '../../storage/images/qemu-img.ts';
 import {
@@ -26,19 +27,18 @@ import {
   type ForeignImageSize,
   inspectImage,
   withImageServer,
-} from '../../storage/import/foreign-image.ts';
-import { inspectArchive } from '../../storage/import/parser-process.ts';
+} from '../../storage/sources/import/foreign-image.ts';
+import { inspectArchive } from '../../storage/sources/import/parser-process.ts';
 import {
   type OpenOptions,
   type PublishedFile,
   withPublishedImage,
-} from '../../storage/import/published-image.ts';
-import { usableBytes } from '../../storage/uploads/sparse-output.ts';
-import { stagingPath } from '../../storage/uploads/staging.ts';
-import { stagedFileUndo } from '../../storage/uploads/undos.ts';
-import type { VsphereClient } from '../../storage/vmware/client.ts';
-import { openEsxiDisk } from '../../storage/vmware/served-disk.ts';
-import { staysSparse } from '../../storage/volumes.ts';
+} from '../../storage/sources/import/published-image.ts';
+import { usableBytes } from '../../storage/sources/uploads/sparse-output.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
+import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
+import { openEsxiDisk } from '../../storage/sources/vmware/served-disk.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
 import { bytesToCopy } from '../core/copy/volume-copy.ts';

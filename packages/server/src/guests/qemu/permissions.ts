@@ -18,8 +18,8 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
+import { authorizeVolumeRead } from '../../storage/core/volume-access.ts';
 import { authorizeForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
-import { authorizeVolumeRead } from '../../storage/volume-access.ts';
 import type { ConfigChange } from '../core/config/config-change.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { everyNodeHas } from '../../cluster/features.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { StorageCapabilities } from '../../storage/driver.ts';
+import type { StorageCapabilities } from '../../storage/core/driver.ts';
 
 export const tpmStateBytes = 4 * 1024 ** 2;
 

@@ -3,7 +3,7 @@
  * `vm-100-state-before`.
  */
 import type { ImageFormat } from '@ryokan/api/schema/volume-id.ts';
-import type { StorageDriver } from '../../storage/driver.ts';
+import type { StorageDriver } from '../../storage/core/driver.ts';
 
 /**
  * Returns the name for a new volume. The format is appended as an extension if the storage uses extensions.

@@ -19,11 +19,11 @@ import { fenceAttachedIfDue, fenceBeforeUse, fenceWritesFor } from '../../guests
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { testTask } from '../../node/testing/services.ts';
-import { allDueFences } from '../../storage/activation/due-fence-records.ts';
-import type { StorageDriver } from '../../storage/driver.ts';
-import type { StorageType } from '../../storage/registry.ts';
-import * as reservations from '../../storage/san/reservations.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { allDueFences } from '../../storage/core/activation/due-fence-records.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
+import type { StorageDriver } from '../../storage/core/driver.ts';
+import type { StorageType } from '../../storage/core/registry.ts';
+import * as reservations from '../../storage/hardware/san/reservations.ts';
 import { retryDueFences } from './due-fences.ts';
 
 const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-due-fences-')));

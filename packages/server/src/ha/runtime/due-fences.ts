@@ -7,7 +7,7 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { haGuests } from '../../guests/core/ha-start.ts';
 import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
 import { fenceIfDue, guestsWithVolume } from '../../guests/due-fences.ts';
-import { allDueFences } from '../../storage/activation/due-fence-records.ts';
+import { allDueFences } from '../../storage/core/activation/due-fence-records.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import type { ManagerStatus } from '../status.ts';

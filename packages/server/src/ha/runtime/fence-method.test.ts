@@ -8,7 +8,7 @@ import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { claimPidFile } from '../../host/process/pidfile.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { recordNfsPort } from '../../storage/nfs/server-ports.ts';
+import { recordNfsPort } from '../../storage/tools/nfs/server-ports.ts';
 import { fenceMethod, type KernelClients } from './fence-method.ts';
 
 const idle: KernelClients = { mounts: [], unfenceableImages: new Set(), coveredVolumes: new Set() };

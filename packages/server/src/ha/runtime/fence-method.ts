@@ -19,8 +19,8 @@ import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { nfsPortsOf } from '../../storage/nfs/server-ports.ts';
-import { isOn, isShared, mountPointOf } from '../../storage/storage-config.ts';
+import { isOn, isShared, mountPointOf } from '../../storage/core/config/storage-config.ts';
+import { nfsPortsOf } from '../../storage/tools/nfs/server-ports.ts';
 import { unfenceableImages } from '../../storage/tools/rbd-sysfs.ts';
 import { coveredVolumes } from './reservation-keeper.ts';
 

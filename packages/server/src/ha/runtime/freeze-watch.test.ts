@@ -1,6 +1,6 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import type { GuardStatus } from '../../cluster/fencing/guard.ts';
 import * as guardProcess from '../../cluster/fencing/guard.ts';
 import * as outbox from '../../notifications/outbox.ts';

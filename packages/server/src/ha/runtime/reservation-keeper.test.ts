@@ -9,11 +9,11 @@ import * as guard from '../../cluster/fencing/guard.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { testServices } from '../../node/testing/services.ts';
-import * as configured from '../../storage/san/configured.ts';
-import * as openVolumes from '../../storage/san/open-volumes.ts';
-import * as registeredPaths from '../../storage/san/registered-paths.ts';
-import { ReservationPath } from '../../storage/san/reservation-commands.ts';
-import * as topology from '../../storage/san/topology.ts';
+import * as configured from '../../storage/hardware/san/configured.ts';
+import * as openVolumes from '../../storage/hardware/san/open-volumes.ts';
+import * as registeredPaths from '../../storage/hardware/san/registered-paths.ts';
+import { ReservationPath } from '../../storage/hardware/san/reservation-commands.ts';
+import * as topology from '../../storage/hardware/san/topology.ts';
 import { ReservationKeeper } from './reservation-keeper.ts';
 
 const volid = 'san:vm-100-disk-0';

@@ -14,17 +14,17 @@ import { guestDrivers } from '../../guests/drivers.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { allStorages, enabledStorages, lunsOfVolume } from '../../storage/san/configured.ts';
-import { openVolumeLookup } from '../../storage/san/open-volumes.ts';
-import { isRegistering, RegisteredPaths } from '../../storage/san/registered-paths.ts';
+import { allStorages, enabledStorages, lunsOfVolume } from '../../storage/hardware/san/configured.ts';
+import { openVolumeLookup } from '../../storage/hardware/san/open-volumes.ts';
+import { isRegistering, RegisteredPaths } from '../../storage/hardware/san/registered-paths.ts';
 import {
   baseLunOf,
   keyOf,
   type Registration,
   readRegistrations,
   usesReservations,
-} from '../../storage/san/reservations.ts';
-import { readSanDevices, type SanDevice } from '../../storage/san/topology.ts';
+} from '../../storage/hardware/san/reservations.ts';
+import { readSanDevices, type SanDevice } from '../../storage/hardware/san/topology.ts';
 import type { HaRuntimeServices } from './services.ts';
 
 type Services = Pick<HaRuntimeServices, 'store' | 'storage' | 'paths' | 'settings' | 'locks' | 'log'> & {

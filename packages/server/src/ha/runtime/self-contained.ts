@@ -5,7 +5,7 @@
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadGuest } from '../../guests/guest.ts';
-import { isShared } from '../../storage/storage-config.ts';
+import { isShared } from '../../storage/core/config/storage-config.ts';
 
 /** These can reach other machines past the guest's network devices. */
 const outsideKey = /^(?:args|lxc|lock|(?:hostpci|virtiofs|usb|dev)\d+)$/;

@@ -1,6 +1,6 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { recordDiscardedGuests } from '../../cluster/fencing/guard.ts';
 import { claimKey, configKey } from '../../cluster/fencing/ownership-proof.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';

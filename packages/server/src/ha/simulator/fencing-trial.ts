@@ -117,7 +117,7 @@ export class FencingTrial {
 
   /**
    * Restores the backup on a complete cluster. The restore replaces etcd and the manager's status, while the
-   * guests keep their present owners (node/restore/owners.ts).
+   * guests keep their present owners (procedures/restore/owners.ts).
    */
   restore(): void {
     const { world } = this;

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, it } from 'vitest';
 import { sha256OnThread } from './sha256.ts';
 import { instructionSets, laneCount, lanes, sha256InLanes } from './sha256-lanes.ts';

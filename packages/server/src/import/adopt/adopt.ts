@@ -16,7 +16,7 @@ import { identityOf, withAdoptedUid } from '../../guests/core/identity.ts';
 import { cloudInitKey, createCloudInitDrive } from '../../guests/qemu/cloud-init/drive.ts';
 import { markImportedConfig } from '../../guests/qemu/command-line/hardware-version.ts';
 import { formatDrive } from '../../guests/qemu/drive-value.ts';
-import { createDefinition } from '../../storage/definitions.ts';
+import { createDefinition } from '../../storage/core/config/definitions.ts';
 import { watchSeconds, writeStamp } from '../../storage/deletion/disk-activity.ts';
 import { type SetAsideRecord, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { findVolumeUsers } from '../../storage/deletion/volume-users.ts';

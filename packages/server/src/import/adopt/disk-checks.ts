@@ -6,8 +6,8 @@ import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { StorageDriver, VolumeInfo } from '../../storage/core/driver.ts';
 import { findWriter } from '../../storage/deletion/disk-activity.ts';
-import type { StorageDriver, VolumeInfo } from '../../storage/driver.ts';
 import { imageDetails } from '../../storage/images/qemu-img.ts';
 
 const maxChainLength = 256;

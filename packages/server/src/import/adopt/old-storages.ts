@@ -5,18 +5,18 @@ import type { AdoptionSelection } from '@ryokan/api/methods/migration/adoption.t
 import { allStorageOptions } from '@ryokan/api/schema/storage-types.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { realPathWithoutBlocking } from '../../storage/activation/network-paths.ts';
-import { indexVolumeUsers, type VolumeUser } from '../../storage/deletion/volume-users.ts';
-import type { StorageConfig, StorageDriver, VolumeInfo } from '../../storage/driver.ts';
-import { driverHost } from '../../storage/driver-host.ts';
-import { requireStorageType, storageTypes } from '../../storage/registry.ts';
+import { realPathWithoutBlocking } from '../../storage/core/activation/network-paths.ts';
 import {
   isForNode,
   locationId,
   mountPointOf,
   mountsItself,
   parseStorageConfig,
-} from '../../storage/storage-config.ts';
+} from '../../storage/core/config/storage-config.ts';
+import type { StorageConfig, StorageDriver, VolumeInfo } from '../../storage/core/driver.ts';
+import { driverHost } from '../../storage/core/driver-host.ts';
+import { requireStorageType, storageTypes } from '../../storage/core/registry.ts';
+import { indexVolumeUsers, type VolumeUser } from '../../storage/deletion/volume-users.ts';
 import type { ConfigDb } from './config-db.ts';
 import { parsePairs } from './old-guests.ts';
 import { type Sharing, sharingOf } from './sharing.ts';

@@ -2,10 +2,10 @@
 import { statSync } from 'node:fs';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
+import { isShared } from '../../storage/core/config/storage-config.ts';
+import type { DriverHost, StorageConfig } from '../../storage/core/driver.ts';
 import { mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
-import type { DriverHost, StorageConfig } from '../../storage/driver.ts';
-import { devicesOf, kernelNameOf, readSanDevices, stackOn } from '../../storage/san/topology.ts';
-import { isShared } from '../../storage/storage-config.ts';
+import { devicesOf, kernelNameOf, readSanDevices, stackOn } from '../../storage/hardware/san/topology.ts';
 import { CephClient } from '../../storage/tools/ceph.ts';
 import { lvmReport } from '../../storage/tools/lvm.ts';
 import { zfs } from '../../storage/tools/zfs.ts';

@@ -6,7 +6,7 @@ import { requireQemuConfig } from '../../guests/qemu/config.ts';
 import { listedNameService } from '../../host/net/resolv-conf.ts';
 import { changedCloudInitKeys } from './cloud-init.ts';
 import * as volumes from './copy/volumes.ts';
-import { plan, useImportWorld, world } from './current-world.fixture.ts';
+import { plan, useImportWorld, world } from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

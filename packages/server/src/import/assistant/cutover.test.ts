@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
-import { root } from './assistant.fixture.ts';
+import { forgetEntry, pauseEntry, resumeEntry } from './requests.ts';
+import { root } from './testing/assistant.fixture.ts';
 import {
   at,
   copies,
@@ -12,8 +13,7 @@ import {
   useImportWorld,
   volumes,
   world,
-} from './current-world.fixture.ts';
-import { forgetEntry, pauseEntry, resumeEntry } from './requests.ts';
+} from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

@@ -7,7 +7,9 @@ import { rescanDisks } from '../../guests/rescan.ts';
 import { startInOrder } from '../../guests/startup-order.ts';
 import { testTask } from '../../node/testing/services.ts';
 import * as images from '../../storage/images/image-server.ts';
-import { root } from './assistant.fixture.ts';
+import { updateEntry } from './queue.ts';
+import { forgetEntry } from './requests.ts';
+import { root } from './testing/assistant.fixture.ts';
 import {
   at,
   copies,
@@ -20,9 +22,7 @@ import {
   useImportWorld,
   volumes,
   world,
-} from './current-world.fixture.ts';
-import { updateEntry } from './queue.ts';
-import { forgetEntry } from './requests.ts';
+} from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

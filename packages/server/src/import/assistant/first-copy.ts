@@ -6,7 +6,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { reserveConfig } from '../../guests/core/quota/reserve.ts';
-import { LockedFileError } from '../../storage/vmware/files.ts';
+import { LockedFileError } from '../../storage/sources/vmware/files.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { ensureClaim, withClaimLock } from './claim.ts';
 import { copyContainer } from './copy/container-copy.ts';

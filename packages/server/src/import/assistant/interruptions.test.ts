@@ -7,7 +7,7 @@ import {
   requestRevert,
   useImportWorld,
   world,
-} from './current-world.fixture.ts';
+} from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

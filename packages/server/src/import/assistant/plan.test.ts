@@ -2,9 +2,9 @@ import { forbidden } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { describe, expect, test, vi } from 'vitest';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
-import { root } from './assistant.fixture.ts';
-import { expectImported, failAt, plan, useImportWorld, world } from './current-world.fixture.ts';
 import { forgetEntry } from './requests.ts';
+import { root } from './testing/assistant.fixture.ts';
+import { expectImported, failAt, plan, useImportWorld, world } from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

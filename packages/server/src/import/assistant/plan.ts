@@ -18,8 +18,8 @@ import { reserveConfig, reserveStart } from '../../guests/core/quota/reserve.ts'
 import { guestDrivers } from '../../guests/drivers.ts';
 import { documentProblems, parseDocument } from '../../network/firewall/document.ts';
 import { clusterFirewall } from '../../network/firewall/documents.ts';
-import { staysSparse } from '../../storage/volumes.ts';
-import { usableBytes } from '../../storage/waiting-for-space.ts';
+import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
+import { staysSparse } from '../../storage/core/volumes.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { blocker, describeNote, noteText } from '../conversion/notes.ts';
 import { assertOverridesMatch, overridesOf } from '../conversion/overrides.ts';

@@ -1,7 +1,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { expect, test } from 'vitest';
 import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
-import { root } from './assistant.fixture.ts';
+import { revertEntry } from './requests.ts';
+import { root } from './testing/assistant.fixture.ts';
 import {
   expectReverted,
   failAt,
@@ -9,8 +10,7 @@ import {
   resume,
   useImportWorld,
   world,
-} from './current-world.fixture.ts';
-import { revertEntry } from './requests.ts';
+} from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

@@ -1,8 +1,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { describe, expect, test } from 'vitest';
-import { failAt, useImportWorld, world } from './current-world.fixture.ts';
 import { updateEntry } from './queue.ts';
 import { maxAttempts, startDueImports } from './scheduler.ts';
+import { failAt, useImportWorld, world } from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { basename } from 'node:path';
 import { maxSnippetBytes } from '@ryokan/api/methods/qemu/qemu-cloudinit.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { writeSnippet } from '../../storage/snippet.ts';
-import { contentOf, isForNode, isOn } from '../../storage/storage-config.ts';
+import { contentOf, isForNode, isOn } from '../../storage/core/config/storage-config.ts';
+import { writeSnippet } from '../../storage/sources/snippet.ts';
 import type { GuestDescription } from './source.ts';
 
 export interface MappedSnippet {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { root } from './assistant.fixture.ts';
-import { expectImported, plan, useImportWorld, world } from './current-world.fixture.ts';
+import { root } from './testing/assistant.fixture.ts';
+import { expectImported, plan, useImportWorld, world } from './testing/current-world.fixture.ts';
 
 useImportWorld();
 

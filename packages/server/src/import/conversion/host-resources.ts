@@ -4,7 +4,7 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
-import { grantGuestFolder } from '../../storage/allowed-directories.ts';
+import { grantGuestFolder } from '../../storage/core/config/allowed-directories.ts';
 import { printable } from '../../util/text/printable.ts';
 import { isSpiceUsb } from './options.ts';
 import { volumeIn } from './overrides.ts';

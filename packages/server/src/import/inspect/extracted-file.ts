@@ -1,7 +1,7 @@
 /** Copies a large file of a guest to this node, for a sandboxed program that parses it. */
 import { type FileHandle, mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { stagingPath } from '../../storage/uploads/staging.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import type { GuestFileSystem, InspectionContext } from './guest-files.ts';
 
 const maxBytes = 512 * 1024 ** 2;

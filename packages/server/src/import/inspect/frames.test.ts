@@ -1,8 +1,8 @@
 import { isIP } from 'node:net';
 import { expect, test } from 'vitest';
 import { arpRequest, sightingIn } from './frames.ts';
-import { mutationsOf } from './mutate.fixture.ts';
 import { isolatedNetwork } from './network-watch.ts';
+import { mutationsOf } from './testing/mutate.fixture.ts';
 
 const frame = (hex: string, payload = '') =>
   Buffer.concat([

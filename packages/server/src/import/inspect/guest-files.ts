@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { withServedFile } from '../../backup/core/files/served-file.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import type { ServedDisk } from '../../storage/nbd/server.ts';
+import type { ServedDisk } from '../../storage/images/nbd/server.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 
 export interface GuestDisk extends Pick<ServedDisk, 'size' | 'read'> {

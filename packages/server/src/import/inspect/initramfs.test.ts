@@ -6,7 +6,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterAll, expect, test } from 'vitest';
 import type { GuestFileSystem } from './guest-files.ts';
 import { modulesIn } from './initramfs.ts';
-import { mutationsOf } from './mutate.fixture.ts';
+import { mutationsOf } from './testing/mutate.fixture.ts';
 
 const scratch = mkdtempSync(join(tmpdir(), 'ryokan-initramfs-'));
 afterAll(() => rmSync(scratch, { recursive: true }));

@@ -1,7 +1,7 @@
 /** Inspects the disks of a VM without changing them. README.md in this folder has an overview. */
-import type { ImageSource } from '../../storage/driver.ts';
+import type { ImageSource } from '../../storage/core/driver.ts';
 import { type ServeOptions, withImage } from '../../storage/images/image-server.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import { findLoaders } from './efi-loaders.ts';
 import type { GuestFacts } from './facts.ts';
 import { type GuestDisk, type InspectionContext, withFileSystems } from './guest-files.ts';

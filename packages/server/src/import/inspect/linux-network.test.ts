@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { expect, test } from 'vitest';
 import { readInterfaces } from './linux-network.ts';
-import { mutationsOf } from './mutate.fixture.ts';
+import { mutationsOf } from './testing/mutate.fixture.ts';
 
 const read = (path: string, text: string) =>
   readInterfaces(

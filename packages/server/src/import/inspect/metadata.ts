@@ -3,10 +3,10 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ImportMetadata } from '@ryokan/api/import-plan.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { examineImage, withImageServer } from '../../storage/import/foreign-image.ts';
-import { type PublishedFile, withPublishedImage } from '../../storage/import/published-image.ts';
-import { NbdClient } from '../../storage/nbd/client.ts';
-import { stagingPath } from '../../storage/uploads/staging.ts';
+import { NbdClient } from '../../storage/images/nbd/client.ts';
+import { examineImage, withImageServer } from '../../storage/sources/import/foreign-image.ts';
+import { type PublishedFile, withPublishedImage } from '../../storage/sources/import/published-image.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import { withTimeLimit } from '../../util/timeout.ts';
 import { describeNote } from '../conversion/notes.ts';
 import { adapt, systemText } from './adapt.ts';

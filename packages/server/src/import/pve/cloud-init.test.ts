@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { parseConfigFile } from '../../guests/core/config/config-file.ts';
 import { run } from '../../host/process/exec.ts';
 import type { DiskReader, SourceNote } from '../assistant/source.ts';
-import { mutationsOf } from '../inspect/mutate.fixture.ts';
+import { mutationsOf } from '../inspect/testing/mutate.fixture.ts';
 import { findInstanceId, readCloudInitInstance } from './cloud-init.ts';
 
 const id = 'a'.repeat(40);

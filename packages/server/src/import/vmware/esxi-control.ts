@@ -4,9 +4,9 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { children, childText } from '../../storage/import/xml.ts';
-import type { VsphereClient } from '../../storage/vmware/client.ts';
-import { powerProperties, powerStateOf } from '../../storage/vmware/inventory.ts';
+import { children, childText } from '../../storage/sources/import/xml.ts';
+import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
+import { powerProperties, powerStateOf } from '../../storage/sources/vmware/inventory.ts';
 import {
   element,
   isFault,
@@ -14,7 +14,7 @@ import {
   readOnlyLicense,
   reference,
   VsphereFault,
-} from '../../storage/vmware/soap.ts';
+} from '../../storage/sources/vmware/soap.ts';
 import type { AutostartState, PowerState, SourceControl, SourceNote } from '../assistant/source.ts';
 
 const vmReference = (id: string): ObjectReference => ({ type: 'VirtualMachine', id });

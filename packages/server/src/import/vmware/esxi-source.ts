@@ -2,9 +2,9 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { presentedFingerprint } from '../../host/net/connector.ts';
-import type { VsphereClient } from '../../storage/vmware/client.ts';
-import { type InventoryVm, listVms } from '../../storage/vmware/inventory.ts';
-import { vmwareConnectionError } from '../../storage/vmware/transport.ts';
+import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
+import { type InventoryVm, listVms } from '../../storage/sources/vmware/inventory.ts';
+import { vmwareConnectionError } from '../../storage/sources/vmware/transport.ts';
 import type { ImportSource, SourceGuest, SourceType } from '../assistant/source.ts';
 import { describeVm } from './description.ts';
 import { EsxiControl, startsAtBoot } from './esxi-control.ts';

@@ -3,9 +3,14 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { VsphereClient } from '../../storage/vmware/client.ts';
-import { datastoreFiles } from '../../storage/vmware/datastore-files.ts';
-import { displayName, type InventoryVm, listVms, volumeNameOf } from '../../storage/vmware/inventory.ts';
+import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
+import { datastoreFiles } from '../../storage/sources/vmware/datastore-files.ts';
+import {
+  displayName,
+  type InventoryVm,
+  listVms,
+  volumeNameOf,
+} from '../../storage/sources/vmware/inventory.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { ImportDescription } from '../describe.ts';
 import { loadVm, type VmwareVm } from './vm.ts';

@@ -1,11 +1,11 @@
 /** Reads the VLANs of a VM's port groups. A VMX file has only their names or keys. */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { child, children, childText, type XmlElement } from '../../storage/import/xml.ts';
-import type { VsphereClient } from '../../storage/vmware/client.ts';
-import type { Dictionary } from '../../storage/vmware/dictionary.ts';
-import { displayName } from '../../storage/vmware/inventory.ts';
-import { type ObjectReference, VsphereFault } from '../../storage/vmware/soap.ts';
+import { child, children, childText, type XmlElement } from '../../storage/sources/import/xml.ts';
+import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
+import type { Dictionary } from '../../storage/sources/vmware/dictionary.ts';
+import { displayName } from '../../storage/sources/vmware/inventory.ts';
+import { type ObjectReference, VsphereFault } from '../../storage/sources/vmware/soap.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { GuestDescription, SourceNic, SourceNote } from '../assistant/source.ts';
 import { ethernetDevices } from './vmx-machine.ts';

@@ -2,8 +2,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { chunkBytes } from '../../storage/images/writer/changed-chunks.ts';
-import { LockedFileError } from '../../storage/vmware/files.ts';
-import { VmdkReader, windowBytes } from '../../storage/vmware/vmdk-reader.ts';
+import { LockedFileError } from '../../storage/sources/vmware/files.ts';
+import { VmdkReader, windowBytes } from '../../storage/sources/vmware/vmdk-reader.ts';
 import type { ImportSource, PeekedDisk, SourceView, ViewRequest } from '../assistant/source.ts';
 import { blockersOf } from './description.ts';
 import type { VmDisk, VmwareVm } from './vm.ts';

@@ -1,9 +1,13 @@
 /** Loads a VMware VM from its files. A disk that cannot be imported is reported, and never left out. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Dictionary, maxDictionaryBytes, parseDictionary } from '../../storage/vmware/dictionary.ts';
-import { readRange, resolveReference, type VmFiles } from '../../storage/vmware/files.ts';
-import { resolveChain, type VmdkChain } from '../../storage/vmware/vmdk-chain.ts';
+import {
+  type Dictionary,
+  maxDictionaryBytes,
+  parseDictionary,
+} from '../../storage/sources/vmware/dictionary.ts';
+import { readRange, resolveReference, type VmFiles } from '../../storage/sources/vmware/files.ts';
+import { resolveChain, type VmdkChain } from '../../storage/sources/vmware/vmdk-chain.ts';
 import type { PlacedDrive } from './vmx-drives.ts';
 import { recognizeVmx, type VmxMachine } from './vmx-machine.ts';
 

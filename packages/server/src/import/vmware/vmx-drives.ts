@@ -1,6 +1,6 @@
 /** Finds the drives in a VMX file, and attaches them to controllers from which the guest can boot. */
 import { uefiBootsFrom } from '@ryokan/api/start-obstacles.ts';
-import type { Dictionary } from '../../storage/vmware/dictionary.ts';
+import type { Dictionary } from '../../storage/sources/vmware/dictionary.ts';
 import { slotCounts } from '../drives.ts';
 
 type Bus = keyof typeof slotCounts;

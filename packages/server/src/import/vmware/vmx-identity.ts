@@ -1,5 +1,5 @@
 /** Keeps the values by which the software in a VMware VM recognizes its machine. */
-import type { Dictionary } from '../../storage/vmware/dictionary.ts';
+import type { Dictionary } from '../../storage/sources/vmware/dictionary.ts';
 import { isTrue } from './vmx-drives.ts';
 
 /** Returns the options `smbios1` and `vmgenid`, as far as the VMX file has their values. */

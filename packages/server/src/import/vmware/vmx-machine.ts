@@ -1,5 +1,5 @@
 /** Converts a VMX file to a VM config. Everything but the drives follows the rules for OVF descriptors. */
-import type { Dictionary } from '../../storage/vmware/dictionary.ts';
+import type { Dictionary } from '../../storage/sources/vmware/dictionary.ts';
 import { itemType, type OvfItem } from '../ovf.ts';
 import { recognizeMachine } from '../recognize.ts';
 import type { RecognizedMachine } from '../recognized.ts';

@@ -9,7 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
-import { BuildProgress, buildFailure, planBuild } from '../../storage/templates/distribution.ts';
+import { BuildProgress, buildFailure, planBuild } from '../../storage/sources/templates/distribution.ts';
 import { aptFailure } from './apt-download.ts';
 import { type AptMirror, aptMirror, aptProxy } from './apt-mirror.ts';
 import { type BuildContext, buildEnv } from './build-context.ts';

@@ -10,9 +10,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ServeOptions } from '../../storage/images/image-server.ts';
-import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
-import { stagingPath } from '../../storage/uploads/staging.ts';
-import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { NbdServer, type ServedDisk } from '../../storage/images/nbd/server.ts';
+import { stagingPath } from '../../storage/sources/uploads/staging.ts';
+import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import { deadline } from '../../util/deadline.ts';
 import { tinyFileNames } from '../builders/tiny.ts';
 

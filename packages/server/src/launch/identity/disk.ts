@@ -1,10 +1,10 @@
 /** Resets the identity of the Linux systems on the disks of a VM. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { ImageSource } from '../../storage/driver.ts';
+import type { ImageSource } from '../../storage/core/driver.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import type { NbdClient } from '../../storage/nbd/client.ts';
-import type { ServedDisk } from '../../storage/nbd/server.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
+import type { ServedDisk } from '../../storage/images/nbd/server.ts';
 import { type ApplianceOptions, type Shell, withAppliance } from './appliance.ts';
 import { systemChanges, varChanges } from './changes.ts';
 import { type Device, listLogicalVolumes, listPartitions } from './devices.ts';

@@ -7,12 +7,16 @@ import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { errorCode } from '../../host/files.ts';
-import { assertFileChecksum, type ExpectedChecksum } from '../../storage/uploads/checksum.ts';
-import { checksumOf, findChecksum } from '../../storage/uploads/checksum-list.ts';
-import { download, withoutPassword } from '../../storage/uploads/download.ts';
-import { checkSignature } from '../../storage/uploads/signature.ts';
-import { usableBytes } from '../../storage/uploads/sparse-output.ts';
-import { removeStaleStagingFiles, stagingPath, stagingPrefix } from '../../storage/uploads/staging.ts';
+import { assertFileChecksum, type ExpectedChecksum } from '../../storage/sources/uploads/checksum.ts';
+import { checksumOf, findChecksum } from '../../storage/sources/uploads/checksum-list.ts';
+import { download, withoutPassword } from '../../storage/sources/uploads/download.ts';
+import { checkSignature } from '../../storage/sources/uploads/signature.ts';
+import { usableBytes } from '../../storage/sources/uploads/sparse-output.ts';
+import {
+  removeStaleStagingFiles,
+  stagingPath,
+  stagingPrefix,
+} from '../../storage/sources/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { withAlternatives } from './alternatives.ts';

@@ -14,10 +14,10 @@ import {
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { describeDisk } from '../../import/describe-disk.ts';
-import { isImageArchive } from '../../storage/oci/image.ts';
-import { volumeIfPresent } from '../../storage/uploads/incoming.ts';
-import { mayReadVolume } from '../../storage/volume-access.ts';
+import { mayReadVolume } from '../../storage/core/volume-access.ts';
+import { describeDisk } from '../../storage/sources/import/describe-disk.ts';
+import { isImageArchive } from '../../storage/sources/oci/image.ts';
+import { volumeIfPresent } from '../../storage/sources/uploads/incoming.ts';
 import { storagesFor, usableStorages } from '../places.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { FileSource, LaunchRequest, Offer } from '../types.ts';

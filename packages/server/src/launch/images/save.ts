@@ -14,7 +14,7 @@ import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { withoutStaticAddresses } from '../../guests/network/clone-addresses.ts';
-import type { ImageSource } from '../../storage/driver.ts';
+import type { ImageSource } from '../../storage/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { tinyFolder } from '../builders/provide.ts';
 import { type Outcome, resetDiskIdentity } from '../identity/disk.ts';

@@ -9,9 +9,9 @@ import type { Caller } from '../../access/caller.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadGuest } from '../../guests/guest.ts';
 import { isApplication } from '../../guests/lxc/application/kind.ts';
-import { authorizePull, cachedImages } from '../../storage/oci/cache.ts';
-import { defaultMaxEntries, isImageArchive, withImage } from '../../storage/oci/image.ts';
-import { requireReference } from '../../storage/oci/pull.ts';
+import { authorizePull, cachedImages } from '../../storage/sources/oci/cache.ts';
+import { defaultMaxEntries, isImageArchive, withImage } from '../../storage/sources/oci/image.ts';
+import { requireReference } from '../../storage/sources/oci/pull.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { LaunchRequest, Offer } from '../types.ts';
 

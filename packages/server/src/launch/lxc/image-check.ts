@@ -7,8 +7,8 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readGuest } from '../../guests/core/guest-store.ts';
 import { imageSource } from '../../guests/lxc/application/image-settings.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
-import { authorizeRegistryQuery } from '../../storage/oci/cache.ts';
-import { remoteImageId, requireReference } from '../../storage/oci/pull.ts';
+import { authorizeRegistryQuery } from '../../storage/sources/oci/cache.ts';
+import { remoteImageId, requireReference } from '../../storage/sources/oci/pull.ts';
 
 /** The container's owner can set any reference, so the query runs with the caller's own permissions and logins. */
 export async function checkImage(

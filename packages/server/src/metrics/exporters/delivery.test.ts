@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { metricServersCheck } from '../health.ts';
 import { Delivery, maxBufferedBytes, maxBufferedRounds } from './delivery.ts';
-import { sampleSnapshot } from './snapshot.fixture.ts';
+import { sampleSnapshot } from './testing/snapshot.fixture.ts';
 import { RejectedError } from './transports.ts';
 
 afterEach(() => void vi.useRealTimers());

@@ -10,7 +10,7 @@ import type { Logger } from '../../host/log.ts';
 import { credentialPath, publicOptions, requireMetricServer, statusCfg } from './config.ts';
 import { createMetricServer, removeMetricServer, type ServerChange, updateMetricServer } from './edit.ts';
 import { MetricSender } from './sender.ts';
-import { sampleSnapshot } from './snapshot.fixture.ts';
+import { sampleSnapshot } from './testing/snapshot.fixture.ts';
 
 let store: ConfigStore;
 let requests: string[];

@@ -4,7 +4,7 @@ import { packLines } from './exporter.ts';
 import { graphiteLines } from './graphite.ts';
 import { influxdbExporter, influxdbLines } from './influxdb.ts';
 import { opentelemetryExporter } from './opentelemetry.ts';
-import { sampleSnapshot } from './snapshot.fixture.ts';
+import { sampleSnapshot } from './testing/snapshot.fixture.ts';
 import { serverUrl } from './transports.ts';
 
 const settings = { server: '127.0.0.1', port: 1, reach: 'any' } as const;

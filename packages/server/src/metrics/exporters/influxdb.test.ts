@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { influxdbExporter } from './influxdb.ts';
-import { sampleSnapshot } from './snapshot.fixture.ts';
+import { sampleSnapshot } from './testing/snapshot.fixture.ts';
 
 test.each([
   ['tag and field', /^never/, 2, 'host=local,type=dir type="dir",used=3'],

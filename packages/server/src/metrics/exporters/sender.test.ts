@@ -4,7 +4,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { statusCfg } from './config.ts';
 import { MetricSender } from './sender.ts';
-import { sampleSnapshot } from './snapshot.fixture.ts';
+import { sampleSnapshot } from './testing/snapshot.fixture.ts';
 
 test('reports a server as failing while no metrics can be collected', async () => {
   const receiver = createSocket('udp4');

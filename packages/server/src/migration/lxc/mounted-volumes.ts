@@ -9,7 +9,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
 import { mayBeMounted } from '../../guests/lxc/volumes/foreign-use.ts';
 import { usedVolumes } from '../../placement/lxc/volumes.ts';
-import { isShared } from '../../storage/storage-config.ts';
+import { isShared } from '../../storage/core/config/storage-config.ts';
 
 /** Returns the paths of the shared volumes that may still be mounted on this node. Does not map any volume. */
 export async function mountedSharedVolumes(

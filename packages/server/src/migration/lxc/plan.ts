@@ -14,7 +14,7 @@ import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import { usedVolumes } from '../../placement/lxc/volumes.ts';
 import { onLocalStorage } from '../../placement/storages.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { hasUsableReplica } from '../replica.ts';
 import { assertOwnsLocalVolumes, requireTargetStorage, withoutLeftBehind } from '../storages.ts';
 import type { ProposedMigration } from '../strategy.ts';

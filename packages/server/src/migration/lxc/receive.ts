@@ -25,8 +25,8 @@ import {
   writeReplica,
 } from '../../replication/target/replica.ts';
 import { withLocalVolumeIds } from '../../replication/target/snapshots.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
-import { listenForNode } from '../../storage/streams/node-stream.ts';
+import { listenForNode } from '../../storage/copy/streams/node-stream.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { migrationAddress } from '../../transfer/endpoint.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';

@@ -8,7 +8,7 @@ import * as treeTransfer from '../../guests/lxc/copy/tree-transfer.ts';
 import * as foreignUse from '../../guests/lxc/volumes/foreign-use.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { testServices } from '../../node/testing/services.ts';
-import * as disks from '../../storage/disks/read.ts';
+import * as disks from '../../storage/hardware/disks/read.ts';
 import * as endpoint from '../../transfer/endpoint.ts';
 import * as targetTask from '../../transfer/target-task.ts';
 import { startMigration } from '../migrate.ts';

@@ -19,7 +19,7 @@ import { shutdownTimeoutOf } from '../../guests/startup-order.ts';
 import type { MustWait } from '../../host/process/pause-when-full.ts';
 import { usedVolumes } from '../../placement/lxc/volumes.ts';
 import { replicationState } from '../../replication/jobs.ts';
-import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { catchUp } from '../../transfer/catch-up.ts';
 import { streamAddressOf } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';

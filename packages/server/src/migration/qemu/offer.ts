@@ -1,9 +1,9 @@
 /** The offer with which the source node starts a VM migration. */
 
 import type { RunningHardware } from '../../guests/qemu/saved-state/save.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
-import type { StreamFormat } from '../../storage/streams/format.ts';
-import type { StreamAddress } from '../../storage/streams/node-stream.ts';
+import type { StreamFormat } from '../../storage/copy/streams/format.ts';
+import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
 import type { MigrationOffer } from '../strategy.ts';
 
 /** A volume that is migrated with the guest. */

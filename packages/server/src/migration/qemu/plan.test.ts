@@ -1,7 +1,7 @@
 /** @module-tag safety */
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { updateBackupState } from '../../backup/core/guest-state.ts';
 import { parseConfigFile } from '../../guests/core/config/config-file.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';

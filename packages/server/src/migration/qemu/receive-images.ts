@@ -13,7 +13,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isMisalignedForDirectIo } from '../../guests/qemu/lifecycle/direct-io.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
-import type { ImageSource } from '../../storage/driver.ts';
+import type { ImageSource } from '../../storage/core/driver.ts';
 import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';

@@ -13,8 +13,8 @@ import { imageNode, removeNodes, runningDiskSize } from '../../guests/qemu/qmp/b
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import { piecesIn, rangesIn } from '../../replication/qemu/disk-difference.ts';
-import { NbdClient } from '../../storage/nbd/client.ts';
-import type { Range } from '../../storage/nbd/extents.ts';
+import { NbdClient } from '../../storage/images/nbd/client.ts';
+import type { Range } from '../../storage/images/nbd/extents.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { isWrittenReplica, type MovingVolume } from './offer.ts';

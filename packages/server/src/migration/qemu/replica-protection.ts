@@ -10,7 +10,7 @@ import { imageNode, nodeSize, removeNodes } from '../../guests/qemu/qmp/block-gr
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { IncrementRecord } from '../../replication/increment.ts';
 import { RollbackLog } from '../../replication/target/rollback-log.ts';
-import { NbdServer, type ServedDisk } from '../../storage/nbd/server.ts';
+import { NbdServer, type ServedDisk } from '../../storage/images/nbd/server.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import { isWrittenReplica, type VmOffer } from './offer.ts';
 

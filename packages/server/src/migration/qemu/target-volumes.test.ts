@@ -13,10 +13,10 @@ import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
 import { volumesIn } from '../../placement/qemu/local-volumes.ts';
+import { sizeHeader } from '../../storage/copy/streams/format.ts';
+import { offerStream } from '../../storage/copy/streams/node-stream.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { createBtrfsDriver } from '../../storage/drivers/btrfs/btrfs.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
-import { sizeHeader } from '../../storage/streams/format.ts';
-import { offerStream } from '../../storage/streams/node-stream.ts';
 import { createTargetVolumes } from './target-volumes.ts';
 
 let folder: string;

@@ -24,11 +24,11 @@ import {
 } from '../../guests/core/guest-store.ts';
 import { withAdoptedUid } from '../../guests/core/identity.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
-import type { VolumeFormat } from '../../storage/driver.ts';
-import { type StreamFormat, streamFormats } from '../../storage/streams/format.ts';
-import { receiveFormats, receiveVolume } from '../../storage/streams/volume-streams.ts';
-import { stagedFileUndo } from '../../storage/uploads/undos.ts';
-import { mustWaitFor } from '../../storage/waiting-for-space.ts';
+import { type StreamFormat, streamFormats } from '../../storage/copy/streams/format.ts';
+import { receiveFormats, receiveVolume } from '../../storage/copy/streams/volume-streams.ts';
+import { mustWaitFor } from '../../storage/copy/waiting-for-space.ts';
+import type { VolumeFormat } from '../../storage/core/driver.ts';
+import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { migrationStrategies } from '../strategies.ts';
 import { cloudInitFeature } from './cloud-init.ts';

@@ -10,7 +10,7 @@ import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { withPortableMeta } from '../../guests/core/identity.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
-import { sendFormats, sendVolume } from '../../storage/streams/volume-streams.ts';
+import { sendFormats, sendVolume } from '../../storage/copy/streams/volume-streams.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { NameMapping } from '../name-mapping.ts';

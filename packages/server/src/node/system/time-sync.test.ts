@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { folderWith } from '../updates/folder-testbed.ts';
+import { folderWith } from '../../procedures/updates/testing/folder-testbed.ts';
 import { timeServices } from './time-sync.ts';
 
 const chrony = timeServices.find(({ name }) => name === 'chrony');

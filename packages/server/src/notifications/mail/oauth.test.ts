@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { notificationsCfg, requireSection, secretsOf } from '../config.ts';
 import { notificationLoginsCheck } from '../health.ts';
-import { httpReceiver, mailReceiver, notificationTestbed } from '../notification-testbed.ts';
+import { httpReceiver, mailReceiver, notificationTestbed } from '../testing/notification-testbed.ts';
 import { providers } from './oauth.ts';
 import { completeLogin, loginUrl, renewRefreshToken } from './oauth-login.ts';
 

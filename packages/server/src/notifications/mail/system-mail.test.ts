@@ -2,7 +2,7 @@ import { appendFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { parseSections } from '../../config-store/documents/section-document.ts';
-import { mailReceiver, notificationTestbed } from '../notification-testbed.ts';
+import { mailReceiver, notificationTestbed } from '../testing/notification-testbed.ts';
 import { parseMail } from './mime.ts';
 import { asksForSystemMail, forwardNewMail } from './system-mail.ts';
 

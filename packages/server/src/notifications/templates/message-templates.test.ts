@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { storeWith } from '../../config-store/catalog/samples.fixture.ts';
+import { storeWith } from '../../config-store/catalog/testing/samples.fixture.ts';
 import { confirmationWrites } from '../../config-store/documents/confirmed-files.ts';
 import { textOfBytes } from '../../config-store/documents/file-content.ts';
 import { tableOf } from './format-helpers.ts';

@@ -11,7 +11,7 @@ import { assertIdmapValid } from '../../guests/lxc/ids.ts';
 import { requireHostDevice } from '../../guests/lxc/lifecycle/start-host.ts';
 import { readVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import { errorCode } from '../../host/files.ts';
-import { assertVolumeOutsideStateDir } from '../../storage/allowed-directories.ts';
+import { assertVolumeOutsideStateDir } from '../../storage/core/config/allowed-directories.ts';
 
 /** `key` is absent for the check of the whole config. */
 function check(name: string, assert: (services: GuestServices) => unknown, key?: string) {

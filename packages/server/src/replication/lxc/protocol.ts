@@ -2,7 +2,7 @@
  * The lines on the control connection of a container's run. The target sends a greeting and the source a plan. The
  * source then announces snapshots and streams, which the target confirms, and ends with the ID of the point in time.
  */
-import type { IdentifiedSnapshot, SnapshotStep } from '../../storage/streams/snapshot-streams.ts';
+import type { IdentifiedSnapshot, SnapshotStep } from '../../storage/copy/streams/snapshot-streams.ts';
 import type { ReplicaSnapshot } from '../target/snapshots.ts';
 
 /** The oldest nodes send `ready` instead. */

@@ -11,7 +11,7 @@ import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
 import type { TreeBaseline } from '../../guests/lxc/copy/tree-sender.ts';
 import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
 import { containerFormats } from '../../guests/lxc/volumes/volume-value.ts';
-import { openStream, type StreamAddress } from '../../storage/streams/node-stream.ts';
+import { openStream, type StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
 import { olderNodeError, type ReplicaVolume } from '../protocol.ts';

@@ -1,5 +1,5 @@
 /** Decides which snapshots of a volume to send as streams, and on which base. */
-import { type IdentifiedSnapshot, isSyncPoint } from '../../storage/streams/snapshot-streams.ts';
+import { type IdentifiedSnapshot, isSyncPoint } from '../../storage/copy/streams/snapshot-streams.ts';
 import type { ReplicaDescription } from './protocol.ts';
 import { isPointOf, syncPointName } from './sync-points.ts';
 

@@ -2,9 +2,9 @@
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { driverOf } from '../../guests/core/snapshots/operations.ts';
+import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
+import { isSyncPoint } from '../../storage/copy/streams/snapshot-streams.ts';
 import { assertSnapshotName } from '../../storage/images/image-names.ts';
-import { streamTruncatedError } from '../../storage/streams/format.ts';
-import { isSyncPoint } from '../../storage/streams/snapshot-streams.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { IncomingReplica } from '../strategy.ts';
 import { isReplicaVolumeComplete } from '../target/replica.ts';

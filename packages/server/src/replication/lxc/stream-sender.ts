@@ -4,7 +4,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
-import { isSyncPoint, type SnapshotStep } from '../../storage/streams/snapshot-streams.ts';
+import { isSyncPoint, type SnapshotStep } from '../../storage/copy/streams/snapshot-streams.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { changeReplicationState } from '../job-state.ts';

@@ -1,5 +1,5 @@
 /**
- * Names, records and removes the sync points of replication jobs (see storage/streams/snapshot-streams.ts). Each pair of
+ * Names, records and removes the sync points of replication jobs (see storage/copy/streams/snapshot-streams.ts). Each pair of
  * job and volume has an empty file in DATA/replication-bases, so that its sync points are found after the job is gone.
  */
 import { mkdir, writeFile } from 'node:fs/promises';
@@ -13,7 +13,7 @@ import {
   type IdentifiedSnapshot,
   isSyncPoint,
   type SnapshotStreams,
-} from '../../storage/streams/snapshot-streams.ts';
+} from '../../storage/copy/streams/snapshot-streams.ts';
 
 /** Without a point in time, the name matches no snapshot. */
 export const syncPointName = (job: string, moment = 'none'): string => `__sync_${job}_${moment}__`;

@@ -4,9 +4,9 @@
  */
 
 import { sha256OnThread } from '../../host/native/sha256.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
-import { extentsIn } from '../../storage/nbd/extents.ts';
-import { streamTruncatedError } from '../../storage/streams/format.ts';
+import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
+import { extentsIn } from '../../storage/images/nbd/extents.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import { maxRecordBytes } from '../increment.ts';
 

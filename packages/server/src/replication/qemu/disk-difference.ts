@@ -3,8 +3,8 @@
  * states of a disk.
  */
 
-import type { NbdClient } from '../../storage/nbd/client.ts';
-import { extentsIn, type Range } from '../../storage/nbd/extents.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
+import { extentsIn, type Range } from '../../storage/images/nbd/extents.ts';
 import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
 import { releaseRecordBuffer, shareRecordBuffer } from '../record-buffers.ts';
 import type { ReadDisk } from './compared-disk.ts';

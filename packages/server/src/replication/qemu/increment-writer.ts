@@ -1,6 +1,6 @@
 /** Sends the parts of a disk that the target does not have yet. */
 import type { Writable } from 'node:stream';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
 import type { DataConnections } from '../../transfer/data-connections.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';

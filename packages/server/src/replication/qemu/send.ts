@@ -14,8 +14,8 @@ import { needsDiskCopies } from '../../guests/qemu/point-in-time/copied-disks.ts
 import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { advanceSavedBitmaps } from '../../guests/qemu/saved-bitmaps/records.ts';
+import { openStream } from '../../storage/copy/streams/node-stream.ts';
 import { withImage } from '../../storage/images/image-server.ts';
-import { openStream } from '../../storage/streams/node-stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { testServices } from '../../node/testing/services.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { replicaAge, statePath } from '../jobs.ts';
 import { markRemovedVolumes } from './removed-volumes.ts';
 

@@ -6,7 +6,7 @@ import type { GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import type { Guest } from '../../guests/guest.ts';
-import { isShared } from '../../storage/storage-config.ts';
+import { isShared } from '../../storage/core/config/storage-config.ts';
 import { type ReplicationJob, replicationState } from '../jobs.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import { replicationStrategies } from '../strategies.ts';

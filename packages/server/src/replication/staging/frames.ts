@@ -4,7 +4,7 @@
  * volume. The encryption keeps the plain data of encrypted disks off their storage.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import type { NbdClient } from '../../storage/nbd/client.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import { maxRecordBytes } from '../increment.ts';
 
 const algorithm = 'aes-256-gcm';

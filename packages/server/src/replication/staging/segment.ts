@@ -9,7 +9,7 @@ import { syncFolder } from '../../host/files.ts';
 import { newStagedName, StagedVolumes } from '../../storage/deletion/staged-volumes.ts';
 import { imageFailure, type ServeOptions, withImage } from '../../storage/images/image-server.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
-import { stagedFileUndo } from '../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { type IncrementPart, readLoggedRecords } from '../increment.ts';

@@ -1,6 +1,7 @@
 /** Decides how much of a storage an increment may take. */
-import { reserveOf } from '../../backup/core/space/target-space.ts';
-import type { StorageStatus } from '../../storage/driver.ts';
+
+import type { StorageStatus } from '../../storage/core/driver.ts';
+import { reserveOf } from '../../storage/core/free-space-reserve.ts';
 
 const mib = 1024 ** 2;
 /** The default extent size of LVM. */

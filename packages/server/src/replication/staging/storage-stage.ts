@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { usableBytes } from '../../storage/waiting-for-space.ts';
+import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { bytesOf, type IncrementPart } from '../increment.ts';
 import { maxPayloadBytes } from './frames.ts';

@@ -7,9 +7,9 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { shrinkImage } from '../../storage/images/qemu-img.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/nbd/client.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import {
   applyRecord,

@@ -12,7 +12,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { bytesOf, endRecord } from '../increment.ts';
 import { replicaPaths } from '../replica-files.ts';
 import { commitIncrement } from '../staging/pending.ts';

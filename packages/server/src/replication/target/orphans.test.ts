@@ -17,7 +17,7 @@ import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
-import { createStorageManager } from '../../storage/storage-manager.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import { changeReplicationState } from '../job-state.ts';
 import { replicationJobs, replicationState, requestReplicaRemoval, requireReplicationJob } from '../jobs.ts';
 import type { ReplicaOffer } from '../protocol.ts';

@@ -3,7 +3,7 @@ import { mkdtemp, rm, utimes } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { recordModificationTimes } from './ownership.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Datastore, NewBackupRequest } from './datastore.ts';
 import { FolderDatastore } from './folder-datastore.ts';
-import { MemoryObjects, siteOn } from './s3/bucket-testbed.ts';
+import { MemoryObjects, siteOn } from './s3/testing/bucket-testbed.ts';
 
 async function folder(): Promise<Datastore> {
   const path = await mkdtemp(join(tmpdir(), 'ryokan-base-'));

@@ -10,7 +10,7 @@ import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CompressedFile } from '../../backup/core/compress.ts';
 import { newRecoveryKey, sealFile } from '../../backup/keep/node-config/sealed-file.ts';
-import { copyFile } from '../uploads/staging.ts';
+import { copyFile } from '../sources/uploads/staging.ts';
 import { isLocalFileSystem } from './chunk-files.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { addChunk } from './datastore.ts';

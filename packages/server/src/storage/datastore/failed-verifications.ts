@@ -6,8 +6,8 @@
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { update } from '../../config-store/store.ts';
-import type { StorageConfig } from '../driver.ts';
-import { backendId } from '../storage-config.ts';
+import { backendId } from '../core/config/storage-config.ts';
+import type { StorageConfig } from '../core/driver.ts';
 
 /** Follows the name of a damaged backup that has been removed, so that a copy can take its name. */
 const removedSuffix = ' removed';

@@ -3,7 +3,7 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { StorageManager } from '../manager.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { riskLine } from './integrity/risks.ts';
 
 export const discardedText = (name: string, storage: string): Text =>

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { guarded } from '../../host/unexpected-errors.ts';
-import { listenForNode, openStream, type StreamAddress } from '../streams/node-stream.ts';
+import { listenForNode, openStream, type StreamAddress } from '../copy/streams/node-stream.ts';
 import { ChunkStore } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import type { ObjectStore } from './s3/client.ts';

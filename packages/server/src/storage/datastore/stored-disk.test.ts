@@ -2,8 +2,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { NbdClient } from '../nbd/client.ts';
-import { NbdServer } from '../nbd/server.ts';
+import { NbdClient } from '../images/nbd/client.ts';
+import { NbdServer } from '../images/nbd/server.ts';
 import { zeroChunkDigests } from './folder-datastore.ts';
 import { chunkSize, FixedIndex, sha256 } from './index-file.ts';
 import { StoredDisk } from './stored-disk.ts';

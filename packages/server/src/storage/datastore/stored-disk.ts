@@ -1,6 +1,6 @@
 /** Provides random read access to a disk in a datastore. */
-import type { Extent } from '../nbd/client.ts';
-import type { ServedDisk } from '../nbd/server.ts';
+import type { Extent } from '../images/nbd/client.ts';
+import type { ServedDisk } from '../images/nbd/server.ts';
 import type { StoredBackup } from './datastore.ts';
 import { chunkSize, type FixedIndex } from './index-file.ts';
 

@@ -11,8 +11,8 @@ import { readGuest, registerGuest } from '../../guests/core/guest-store.ts';
 import { vmConfigRules } from '../../guests/qemu/config-rules.ts';
 import { rescanDisks } from '../../guests/rescan.ts';
 import { testServices, testTask } from '../../node/testing/services.ts';
+import { formatStorageConfig, locationId } from '../core/config/storage-config.ts';
 import { referencedNames } from '../images/referenced-names.ts';
-import { formatStorageConfig, locationId } from '../storage-config.ts';
 import { SetAsideRecords } from './set-aside-records.ts';
 import { findVolumeUsers } from './volume-users.ts';
 

@@ -14,11 +14,11 @@ import { commandLine } from '../../host/process/procfs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { networkFileSystemOf } from '../activation/network-paths.ts';
-import { isHeldExclusively } from '../disks/read.ts';
-import type { StorageConfig, StorageDriver } from '../driver.ts';
-import type { StorageManager } from '../manager.ts';
-import { isShared } from '../storage-config.ts';
+import { networkFileSystemOf } from '../core/activation/network-paths.ts';
+import { isShared } from '../core/config/storage-config.ts';
+import type { StorageConfig, StorageDriver } from '../core/driver.ts';
+import type { StorageManager } from '../core/manager.ts';
+import { isHeldExclusively } from '../hardware/disks/read.ts';
 import { type Holder, type HolderSearch, indexLocalHolders } from './local-holders.ts';
 
 /** Longer than the 30 s for which Linux keeps written data in its cache. */

@@ -6,8 +6,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { Volume } from '../manager.ts';
-import { authorizeVolumeRead, type VolumeCaller } from '../volume-access.ts';
+import type { Volume } from '../core/manager.ts';
+import { authorizeVolumeRead, type VolumeCaller } from '../core/volume-access.ts';
 import { findVolumeUsers, type VolumeUserServices } from './volume-users.ts';
 
 /** Returns the VMID in the name of a disk image, if it is not `vmid`. */

@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import type { StorageManager } from '../manager.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { assertNoForeignUser, mayHaveOtherHosts } from './disk-activity.ts';
 import { InheritedVolumes } from './inherited-volumes.ts';
 import { createdVolumes } from './volume-marks.ts';

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
-import { createStorageManager } from '../storage-manager.ts';
+import { createStorageManager } from '../core/configured-storages.ts';
 import { assertLeftoverRemovable, listKeptLeftovers, removeKeptLeftover } from './kept-leftovers.ts';
 
 let root: string;

@@ -6,11 +6,11 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { assertNotDryRun } from '../../config-store/dry-run.ts';
-import type { Leftover } from '../driver.ts';
+import { isShared } from '../core/config/storage-config.ts';
+import type { Leftover } from '../core/driver.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { PendingRenames } from '../images/pending-renames.ts';
-import type { StorageManager } from '../manager.ts';
-import { createOrphanFilter, type OrphanServices } from '../orphans.ts';
-import { isShared } from '../storage-config.ts';
+import { createOrphanFilter, type OrphanServices } from './orphans.ts';
 
 type Services = OrphanServices & { readonly storage: StorageManager };
 

@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isRenamedBackup } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import type { Volume } from '../manager.ts';
+import type { Volume } from '../core/manager.ts';
 
 /**
  * - `requested`: the user asked to remove or replace this object, or the guest, disk or snapshot that refers to it.

@@ -8,8 +8,14 @@ import { msg, type Text, textFromWire } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { storagePathAliases } from '../../host/standard-paths.ts';
-import type { StorageConfig } from '../driver.ts';
-import { backendId, isShared, locationId, parseStorageConfig, storageConfigPath } from '../storage-config.ts';
+import {
+  backendId,
+  isShared,
+  locationId,
+  parseStorageConfig,
+  storageConfigPath,
+} from '../core/config/storage-config.ts';
+import type { StorageConfig } from '../core/driver.ts';
 
 export interface SetAsideRecord {
   readonly reason: Text;

@@ -8,9 +8,9 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { storageLinkResolver } from '../../host/standard-paths.ts';
-import type { StorageConfig } from '../driver.ts';
-import type { StorageManager } from '../manager.ts';
-import { isShared, locationId, mountPointOf, mountsItself } from '../storage-config.ts';
+import { isShared, locationId, mountPointOf, mountsItself } from '../core/config/storage-config.ts';
+import type { StorageConfig } from '../core/driver.ts';
+import type { StorageManager } from '../core/manager.ts';
 
 export interface VolumeUserServices {
   readonly store: ConfigStore;

@@ -9,6 +9,18 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
+import { isOn } from '../core/config/storage-config.ts';
+import type {
+  ContentType,
+  DriverHost,
+  StorageCapabilities,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeAttributes,
+  VolumeInfo,
+} from '../core/driver.ts';
+import { withVolumeRules } from '../core/volumes.ts';
 import { queryRetries } from '../datastore/backoff.ts';
 import { keysOf } from '../datastore/data-key.ts';
 import type { Datastore } from '../datastore/datastore.ts';
@@ -20,18 +32,6 @@ import { indexCacheFolder } from '../datastore/s3/index-cache/cleanup.ts';
 import { SiteClient } from '../datastore/site/client.ts';
 import { SiteDatastore } from '../datastore/site/site-datastore.ts';
 import type { SnapshotInfo } from '../datastore/snapshots.ts';
-import type {
-  ContentType,
-  DriverHost,
-  StorageCapabilities,
-  StorageConfig,
-  StorageDriver,
-  StorageStatus,
-  VolumeAttributes,
-  VolumeInfo,
-} from '../driver.ts';
-import { isOn } from '../storage-config.ts';
-import { withVolumeRules } from '../volumes.ts';
 import { volumeOf } from './dir/dir-datastore.ts';
 import { defaultTimes, StatusCache } from './status-cache.ts';
 

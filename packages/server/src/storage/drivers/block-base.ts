@@ -7,6 +7,8 @@ import { type ImageName, tryParseVolumeName } from '@ryokan/api/schema/volume-id
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { clearOperationCache } from '../../util/operation-cache.ts';
+import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
+import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import type {
   AllocateRequest,
   BackendStreams,
@@ -24,12 +26,10 @@ import type {
   StorageStatus,
   VolumeFormat,
   VolumeInfo,
-} from '../driver.ts';
+} from '../core/driver.ts';
+import { withVolumeRules } from '../core/volumes.ts';
 import { freeDiskNumber, imagePrefix, type Naming } from '../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
-import type { ByteSink, SentState, StreamFormat } from '../streams/format.ts';
-import type { SnapshotStreams } from '../streams/snapshot-streams.ts';
-import { withVolumeRules } from '../volumes.ts';
 import { notFound } from './dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from './dir/dir-snapshots.ts';
 

@@ -6,7 +6,7 @@ import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
-import type { DriverHost, StorageDriver } from '../driver.ts';
+import type { DriverHost, StorageDriver } from '../core/driver.ts';
 import { createLvmDriver } from './lvm/lvm.ts';
 import { createLvmThinDriver } from './lvm/lvm-thin.ts';
 import { createZfsDriver } from './zfspool.ts';

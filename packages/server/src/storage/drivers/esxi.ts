@@ -2,13 +2,13 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { vmwareFileFormat } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { DriverHost, StorageCapabilities, StorageConfig, StorageDriver } from '../driver.ts';
-import { isOn } from '../storage-config.ts';
-import { VsphereClient } from '../vmware/client.ts';
-import { datastoreFiles } from '../vmware/datastore-files.ts';
-import { missingFile } from '../vmware/files.ts';
-import { listVms, locateVolume, volumeNameOf } from '../vmware/inventory.ts';
-import { resolveChain } from '../vmware/vmdk-chain.ts';
+import { isOn } from '../core/config/storage-config.ts';
+import type { DriverHost, StorageCapabilities, StorageConfig, StorageDriver } from '../core/driver.ts';
+import { VsphereClient } from '../sources/vmware/client.ts';
+import { datastoreFiles } from '../sources/vmware/datastore-files.ts';
+import { missingFile } from '../sources/vmware/files.ts';
+import { listVms, locateVolume, volumeNameOf } from '../sources/vmware/inventory.ts';
+import { resolveChain } from '../sources/vmware/vmdk-chain.ts';
 import { StatusCache } from './status-cache.ts';
 
 const capabilities: StorageCapabilities = {

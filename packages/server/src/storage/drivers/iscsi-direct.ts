@@ -7,9 +7,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
-import type { QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
+import type { QemuBlockSource, StorageConfig, StorageDriver } from '../core/driver.ts';
+import { withPort } from '../hardware/san/portals.ts';
 import { imageSizeOf } from '../images/qemu-img.ts';
-import { withPort } from '../san/portals.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 
 export const createIscsiDirectDriver = (config: StorageConfig): StorageDriver =>

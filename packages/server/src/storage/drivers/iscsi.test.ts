@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { StorageDriver } from '../driver.ts';
+import type { StorageDriver } from '../core/driver.ts';
 import { createIscsiDriver } from './iscsi.ts';
 
 const target = 'iqn.2003-01.org.example:disks';

@@ -6,14 +6,20 @@ import { readdirSync, realpathSync } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { readTextIfPresent } from '../../host/files.ts';
-import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver } from '../driver.ts';
-import { restrictAutoActivation } from '../san/auto-activation.ts';
-import { isVolumeOf } from '../san/configured.ts';
-import { IscsiSessions } from '../san/iscsi-sessions.ts';
-import { ensureMap } from '../san/multipathd.ts';
-import { withPort } from '../san/portals.ts';
-import { devicesOf, holdersOf, isOfTarget, readSanDevices, type SanDevice } from '../san/topology.ts';
-import { isOn } from '../storage-config.ts';
+import { isOn } from '../core/config/storage-config.ts';
+import type { DriverHost, QemuBlockSource, StorageConfig, StorageDriver } from '../core/driver.ts';
+import { restrictAutoActivation } from '../hardware/san/auto-activation.ts';
+import { isVolumeOf } from '../hardware/san/configured.ts';
+import { IscsiSessions } from '../hardware/san/iscsi-sessions.ts';
+import { ensureMap } from '../hardware/san/multipathd.ts';
+import { withPort } from '../hardware/san/portals.ts';
+import {
+  devicesOf,
+  holdersOf,
+  isOfTarget,
+  readSanDevices,
+  type SanDevice,
+} from '../hardware/san/topology.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 import { createLunDriver, type Lun, type LunBackend } from './luns.ts';
 

@@ -14,8 +14,8 @@ import type {
   StorageDriver,
   StorageStatus,
   VolumeInfo,
-} from '../driver.ts';
-import { withVolumeRules } from '../volumes.ts';
+} from '../core/driver.ts';
+import { withVolumeRules } from '../core/volumes.ts';
 
 export interface Lun {
   /** Volume name. */

@@ -1,10 +1,16 @@
 /** Driver for the `nvmeof` storage type. Its volumes are the namespaces of one NVMe over TCP subsystem. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { DriverHost, StorageConfig, StorageDriver } from '../driver.ts';
-import { restrictAutoActivation } from '../san/auto-activation.ts';
-import { connectSubsystem } from '../san/nvme.ts';
-import { attribute, blockFolder, isOfTarget, kernelNameOf, readSanDevices } from '../san/topology.ts';
+import type { DriverHost, StorageConfig, StorageDriver } from '../core/driver.ts';
+import { restrictAutoActivation } from '../hardware/san/auto-activation.ts';
+import { connectSubsystem } from '../hardware/san/nvme.ts';
+import {
+  attribute,
+  blockFolder,
+  isOfTarget,
+  kernelNameOf,
+  readSanDevices,
+} from '../hardware/san/topology.ts';
 import { grantDeviceToGuestUser } from './device.ts';
 import { createLunDriver } from './luns.ts';
 

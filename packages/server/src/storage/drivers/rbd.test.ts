@@ -12,7 +12,7 @@ import { tpmStatePath } from '../../guests/qemu/resources/tpm.ts';
 import { testServices } from '../../node/testing/services.ts';
 import * as slowdown from '../../util/slowdown.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import type { StorageDriver } from '../driver.ts';
+import type { StorageDriver } from '../core/driver.ts';
 import { unfenceableImages } from '../tools/rbd-sysfs.ts';
 import { createRbdDriver } from './rbd.ts';
 

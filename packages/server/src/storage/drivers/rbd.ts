@@ -5,6 +5,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { ExecError } from '../../host/process/exec.ts';
+import { isOn } from '../core/config/storage-config.ts';
 import type {
   DriverHost,
   ImageUsage,
@@ -13,9 +14,8 @@ import type {
   StorageConfig,
   StorageDriver,
   StorageStatus,
-} from '../driver.ts';
-import { imageInUseError } from '../errors.ts';
-import { isOn } from '../storage-config.ts';
+} from '../core/driver.ts';
+import { imageInUseError } from '../core/errors.ts';
 import { CephClient } from '../tools/ceph.ts';
 import { readPoolStatus } from '../tools/ceph-pool-status.ts';
 import {

@@ -1,6 +1,6 @@
 /** Replicates ZFS file systems with `zfs send` and `zfs receive`. The streams carry no properties. */
 import { runTool } from '../../host/process/tools.ts';
-import { isSyncPoint, type SnapshotStreams } from '../streams/snapshot-streams.ts';
+import { isSyncPoint, type SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import { zfs, zfsRows } from '../tools/zfs.ts';
 import { unmountVolume } from './zfs-mounts.ts';
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { StorageDriver } from '../driver.ts';
-import { assertNewestSnapshot } from '../volumes.ts';
+import type { StorageDriver } from '../core/driver.ts';
+import { assertNewestSnapshot } from '../core/volumes.ts';
 import { createZfsDriver } from './zfspool.ts';
 
 const gib = 1024 ** 3;

@@ -5,6 +5,8 @@
 import { join } from 'node:path';
 import { runTool } from '../../host/process/tools.ts';
 import { retryWhile } from '../../util/wait-until.ts';
+import { isSyncPoint } from '../copy/streams/snapshot-streams.ts';
+import { isOn } from '../core/config/storage-config.ts';
 import type {
   DriverHost,
   Leftover,
@@ -12,9 +14,7 @@ import type {
   StorageConfig,
   StorageDriver,
   StorageStatus,
-} from '../driver.ts';
-import { isOn } from '../storage-config.ts';
-import { isSyncPoint } from '../streams/snapshot-streams.ts';
+} from '../core/driver.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import {
   createFlatDriver,

@@ -10,7 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigStore, update, type Write } from '../../config-store/store.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import type { KeyFile } from '../driver.ts';
+import type { KeyFile } from '../core/driver.ts';
 
 const clusterKeyPath = catalog.diskMasterKey.path();
 const pathOf = (vmid: number): string => catalog.diskKey.path(vmid);

@@ -1,5 +1,5 @@
 /** Changes which guests' keys can unlock an encrypted disk, when the disk is cloned or reassigned. */
-import type { StorageManager } from '../manager.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { type DiskKeyContext, keyFile } from './disk-keys.ts';
 import { addKey, dropKey } from './luks.ts';
 

@@ -7,7 +7,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { ImageSource } from '../driver.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { fillImage } from './qemu-img.ts';
 
 let folder: string;

@@ -2,7 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import type { StorageStatus, VolumeFormat } from '../driver.ts';
+import type { StorageStatus, VolumeFormat } from '../core/driver.ts';
 
 /** The requested name of a new image, or else the names that count as taken. */
 export interface Naming {

@@ -12,12 +12,12 @@ import { isNoSpace } from '../../host/files.ts';
 import { reuseFreedMemoryEnv } from '../../host/native/allocator.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { ioniceCommand } from '../../host/process/ionice.ts';
-import type { ImageSource } from '../driver.ts';
-import { waitForNbdServer } from '../import/foreign-image.ts';
-import { NbdClient } from '../nbd/client.ts';
-import { NbdRequestError } from '../nbd/errors.ts';
-import { stagingPath } from '../uploads/staging.ts';
-import { stagedFileUndo } from '../uploads/undos.ts';
+import type { ImageSource } from '../core/driver.ts';
+import { waitForNbdServer } from '../sources/import/foreign-image.ts';
+import { stagingPath } from '../sources/uploads/staging.ts';
+import { stagedFileUndo } from '../sources/uploads/undos.ts';
+import { NbdClient } from './nbd/client.ts';
+import { NbdRequestError } from './nbd/errors.ts';
 import { imageOptions, keyObjects } from './qemu-img.ts';
 import { snapshotViewOptions } from './snapshot-view.ts';
 

@@ -7,9 +7,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { withWriteBack } from '../../host/native/write-back.ts';
 import { spaceWaiter } from '../../host/process/pause-when-full.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
-import type { ImageSource } from '../driver.ts';
-import type { NbdClient } from '../nbd/client.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { imageFailure, type ServeOptions, withImage } from './image-server.ts';
+import type { NbdClient } from './nbd/client.ts';
 import { Qcow2Writer } from './writer/qcow2.ts';
 import { VolumeFile } from './writer/volume-file.ts';
 

@@ -4,7 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { isoInfo } from '@ryokan/api/methods/storage/storage-import.ts';
 import { run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
-import { sevenZip } from '../uploads/seven-zip.ts';
+import { sevenZip } from '../sources/uploads/seven-zip.ts';
 
 type IsoSystem = ResultOf<typeof isoInfo>;
 type FileSystem = 'udf' | 'iso';

@@ -7,8 +7,8 @@
  */
 import { open, rm } from 'node:fs/promises';
 import { ExecError, run } from '../../host/process/exec.ts';
-import type { ImageSource, KeyFile, VolumeFormat } from '../driver.ts';
-import { stagingPath } from '../uploads/staging.ts';
+import type { ImageSource, KeyFile, VolumeFormat } from '../core/driver.ts';
+import { stagingPath } from '../sources/uploads/staging.ts';
 import { fillImage, imageOptions, keyObject, keyObjects } from './qemu-img.ts';
 
 /**

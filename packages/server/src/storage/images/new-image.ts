@@ -1,7 +1,7 @@
 /** Decides whether a copy may skip the zero ranges of its source. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import type { StorageManager } from '../manager.ts';
-import { canSkipZeros } from '../volumes.ts';
+import type { StorageManager } from '../core/manager.ts';
+import { canSkipZeros } from '../core/volumes.ts';
 
 /**
  * Returns true if a volume that has just been allocated reads as zeros. Thick storage may still hold the data of a

@@ -10,9 +10,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { run } from '../../host/process/exec.ts';
+import { createStorageManager } from '../core/configured-storages.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { FileLayers } from '../drivers/dir/dir-layers.ts';
-import type { StorageManager } from '../manager.ts';
-import { createStorageManager } from '../storage-manager.ts';
 
 const [from, to] = ['100/vm-100-disk-0.qcow2', '101/vm-101-disk-0.qcow2'];
 let root: string;

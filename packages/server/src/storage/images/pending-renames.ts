@@ -11,8 +11,8 @@ import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { RenameOptions, StorageConfig, StorageDriver } from '../driver.ts';
-import { backendId, isShared } from '../storage-config.ts';
+import { backendId, isShared } from '../core/config/storage-config.ts';
+import type { RenameOptions, StorageConfig, StorageDriver } from '../core/driver.ts';
 import { freeDiskNumber, imageExtension, imagePrefix } from './image-names.ts';
 
 interface PendingRename {

@@ -1,5 +1,5 @@
 /** Chooses the format of a new image for which the user has not requested one. */
-import type { StorageCapabilities, VolumeFormat } from '../driver.ts';
+import type { StorageCapabilities, VolumeFormat } from '../core/driver.ts';
 
 type Formats = Pick<StorageCapabilities, 'imageFormats' | 'snapshot'>;
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { run } from '../../host/process/exec.ts';
-import type { ImageSource } from '../driver.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { createImage, fillImage, imageOptions, imageSnapshot } from './qemu-img.ts';
 
 const MiB = 1024 * 1024;

@@ -10,9 +10,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { openForSync } from '../../host/files.ts';
 import { withWriteBack } from '../../host/native/write-back.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
-import type { ImageSource, KeyFile } from '../driver.ts';
-import { imageInUseError } from '../errors.ts';
-import { asDiskFullError } from '../uploads/staging.ts';
+import type { ImageSource, KeyFile } from '../core/driver.ts';
+import { imageInUseError } from '../core/errors.ts';
+import { asDiskFullError } from '../sources/uploads/staging.ts';
 import { resizedSnapshotOf } from './snapshot-size.ts';
 import { withSnapshotView } from './snapshot-view.ts';
 

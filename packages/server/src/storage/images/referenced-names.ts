@@ -1,8 +1,8 @@
 /** Finds the image names that a new disk must not take although the storage may have no such volume. */
 import type { ConfigStore } from '../../config-store/store.ts';
+import { locationId } from '../core/config/storage-config.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { SetAsideRecords } from '../deletion/set-aside-records.ts';
-import type { StorageManager } from '../manager.ts';
-import { locationId } from '../storage-config.ts';
 
 /**
  * Returns the file names on `storage` that the config of a guest of this node refers to. After a failover, an unused

@@ -1,10 +1,10 @@
 /** @module-tag safety */
 import { readFile, stat } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Testbed } from '../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { allocateCopyTarget } from '../../guests/core/copy/volume-copy.ts';
 import { run } from '../../host/process/exec.ts';
-import { defaultStorageConfig } from '../storage-config.ts';
+import { defaultStorageConfig } from '../core/config/storage-config.ts';
 import { withImageFile } from './image-header.ts';
 import { fillImage, imageSizeOf } from './qemu-img.ts';
 import { assertSnapshotFits } from './snapshot-size.ts';

@@ -4,7 +4,7 @@
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ImageSource } from '../driver.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { type Read, withImageFile } from './image-header.ts';
 
 export interface ResizedSnapshot {

@@ -8,7 +8,7 @@ import { type FileHandle, open, realpath, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { run } from '../../host/process/exec.ts';
-import type { ImageSource } from '../driver.ts';
+import type { ImageSource } from '../core/driver.ts';
 import { readImageHeader } from './image-header.ts';
 import { resizedSnapshotOf } from './snapshot-size.ts';
 

@@ -6,9 +6,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { processStat } from '../../host/process/procfs.ts';
-import type { DriverFactory } from '../driver.ts';
-import type { StorageManager } from '../manager.ts';
-import { createStorageManager } from '../storage-manager.ts';
+import { createStorageManager } from '../core/configured-storages.ts';
+import type { DriverFactory } from '../core/driver.ts';
+import type { StorageManager } from '../core/manager.ts';
 import { createMemoryDriver } from '../testing/memory-driver.ts';
 import { VolumeClaims } from './volume-claims.ts';
 

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { type ErrorCode, RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { expect } from 'vitest';
-import type { StorageDriver, VolumeFormat } from '../driver.ts';
+import type { StorageDriver, VolumeFormat } from '../core/driver.ts';
 
 export interface ConformanceSubject {
   readonly driver: StorageDriver;

@@ -2,7 +2,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { describe, expect, it } from 'vitest';
-import type { VolumeFormat } from '../driver.ts';
+import type { VolumeFormat } from '../core/driver.ts';
 import {
   type Bench,
   diskNumber,

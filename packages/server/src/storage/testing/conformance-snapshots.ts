@@ -1,6 +1,6 @@
 /** Conformance tests for snapshots and linked clones. Part of driver-conformance.ts. */
 import { describe, expect, it } from 'vitest';
-import type { VolumeFormat } from '../driver.ts';
+import type { VolumeFormat } from '../core/driver.ts';
 import { type Bench, diskNumber, distinctFormats, expectErrorCode, MiB } from './conformance-bench.ts';
 
 /** Expected first byte of three blocks in each snapshot of the tree that `makeTree` builds. */

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { StorageDriver } from '../driver.ts';
+import type { StorageDriver } from '../core/driver.ts';
 import { Bench, type ConformanceSubject, expectErrorCode, fileNames, MiB } from './conformance-bench.ts';
 import { fileChecks } from './conformance-files.ts';
 import { imageChecks } from './conformance-images.ts';

@@ -31,7 +31,7 @@ import type {
   VolumeAttributes,
   VolumeFormat,
   VolumeInfo,
-} from '../driver.ts';
+} from '../core/driver.ts';
 import {
   assertImageName,
   assertSnapshotName,

@@ -1,7 +1,7 @@
 /** Reads the used and available space of a Ceph pool. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { StorageStatus } from '../driver.ts';
+import type { StorageStatus } from '../core/driver.ts';
 import type { CephClient } from './ceph.ts';
 
 interface PoolStats {

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import * as files from '../../host/files.ts';
 import * as tools from '../../host/process/tools.ts';
 import { cpuSlowdown } from '../../util/slowdown.ts';
-import type { DriverHost } from '../driver.ts';
+import type { DriverHost } from '../core/driver.ts';
 import { CephClient } from './ceph.ts';
 import { managedConfHeader } from './managed-ceph.ts';
 

@@ -10,8 +10,8 @@ import { ExecError, ExecTimeoutError, type RunOptions, type RunResult } from '..
 import { runTool } from '../../host/process/tools.ts';
 import { findUser, guestUser } from '../../host/process/users.ts';
 import { deadline } from '../../util/deadline.ts';
-import type { DriverHost, StorageConfig } from '../driver.ts';
-import { imageInUseError } from '../errors.ts';
+import type { DriverHost, StorageConfig } from '../core/driver.ts';
+import { imageInUseError } from '../core/errors.ts';
 import { managedConfHeader, shareMonitor } from './managed-ceph.ts';
 
 /** Timeout for Ceph commands. Without it, rbd waits forever if the monitors are down. */

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import * as tools from '../../host/process/tools.ts';
-import * as lvmFilter from '../san/lvm-filter.ts';
+import * as lvmFilter from '../hardware/san/lvm-filter.ts';
 import { deviceFilter, lvm } from './lvm.ts';
 
 it('skips a LUN without paths unless the command changes a volume group that spans it', async () => {

@@ -6,9 +6,9 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool, type Tool } from '../../host/process/tools.ts';
 import { deadline } from '../../util/deadline.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
-import { imageInUseError } from '../errors.ts';
-import { hasBlockedMap, sparePaths, unreachableDevices, withPartitions } from '../san/lvm-filter.ts';
-import { readSanDevices } from '../san/topology.ts';
+import { imageInUseError } from '../core/errors.ts';
+import { hasBlockedMap, sparePaths, unreachableDevices, withPartitions } from '../hardware/san/lvm-filter.ts';
+import { readSanDevices } from '../hardware/san/topology.ts';
 
 const queryTimeout = deadline(120_000, 'fixed');
 const changeTimeout = deadline(120_000, 'progress');

@@ -6,7 +6,7 @@ import { ExecError } from '../../host/process/exec.ts';
 import { runTool } from '../../host/process/tools.ts';
 import { deadline } from '../../util/deadline.ts';
 import { cachedInOperation, clearOperationCache } from '../../util/operation-cache.ts';
-import { imageInUseError } from '../errors.ts';
+import { imageInUseError } from '../core/errors.ts';
 
 const queryTimeout = deadline(120_000, 'fixed');
 const changeTimeout = deadline(120_000, 'progress');

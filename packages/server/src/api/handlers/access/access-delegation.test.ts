@@ -12,7 +12,7 @@ import { userCfg } from '../../../access/access-documents.ts';
 import { ensureTicketKeys } from '../../../access/auth/keys.ts';
 import { changePool } from '../../../access/pools.ts';
 import { dataPaths } from '../../../host/paths.ts';
-import { type AccessApi, accessApi } from './access-api.fixture.ts';
+import { type AccessApi, accessApi } from './testing/access-api.fixture.ts';
 
 /**
  * Test users:

@@ -1,6 +1,6 @@
 import * as methods from '@ryokan/api/methods/access/access.ts';
 import { describe, expect, it } from 'vitest';
-import { access, ann, call, grant, root, store, useAccessApi } from './access-testbed.ts';
+import { access, ann, call, grant, root, store, useAccessApi } from './testing/access-testbed.ts';
 
 useAccessApi();
 

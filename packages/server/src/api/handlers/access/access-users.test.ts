@@ -1,7 +1,7 @@
 import type { Method } from '@ryokan/api/method.ts';
 import * as methods from '@ryokan/api/methods/access/access.ts';
 import { describe, expect, it } from 'vitest';
-import { access, ann, call, grant, root, store, useAccessApi } from './access-testbed.ts';
+import { access, ann, call, grant, root, store, useAccessApi } from './testing/access-testbed.ts';
 
 useAccessApi();
 

@@ -2,7 +2,17 @@ import * as methods from '@ryokan/api/methods/access/access.ts';
 import { describe, expect, it } from 'vitest';
 import { testServices } from '../../../node/testing/services.ts';
 import { Dispatcher } from '../../dispatcher.ts';
-import { access, ann, call, grant, password, root, services, table, useAccessApi } from './access-testbed.ts';
+import {
+  access,
+  ann,
+  call,
+  grant,
+  password,
+  root,
+  services,
+  table,
+  useAccessApi,
+} from './testing/access-testbed.ts';
 
 useAccessApi();
 

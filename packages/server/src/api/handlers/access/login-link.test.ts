@@ -7,8 +7,8 @@ import { withoutSecrets } from '../../audit-trail.ts';
 import { BatchReply, parseCommands } from '../../batch.ts';
 import { createCall } from '../../call.ts';
 import { Dispatcher } from '../../dispatcher.ts';
-import { access, ann, call, root, services, store, table, useAccessApi } from './access-testbed.ts';
 import { loginLinkHandlers } from './login-link.ts';
+import { access, ann, call, root, services, store, table, useAccessApi } from './testing/access-testbed.ts';
 
 useAccessApi();
 beforeEach(() => loginLinkHandlers(table, services));

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { sshKeysCfg } from '../../../access/access-documents.ts';
 import { savedSshKeys } from '../../../access/ssh-keys.ts';
 import { withoutSecrets } from '../../audit-trail.ts';
-import { ann, grant, root, store, useAccessApi } from './access-testbed.ts';
+import { ann, grant, root, store, useAccessApi } from './testing/access-testbed.ts';
 
 useAccessApi();
 

@@ -10,7 +10,7 @@ import { approveBackupScript } from '../../../backup/take/hook-script.ts';
 import { guestsToBackUp } from '../../../backup/take/selection.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
-import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
+import { assertBelowProtectedBackupLimit } from '../../../storage/core/protection-limit.ts';
 import type { Call } from '../../handler-table.ts';
 import { authorizeBackup } from '../../policy/backup-access.ts';
 import { authorizeBootTestsOfRun } from '../../policy/restore-access.ts';

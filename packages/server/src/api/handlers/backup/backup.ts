@@ -37,9 +37,9 @@ import { currentIdentity } from '../../../guests/core/identity.ts';
 import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
+import { authorizeVolumeRead, mayReadVolume } from '../../../storage/core/volume-access.ts';
+import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
-import { authorizeVolumeRead, mayReadVolume } from '../../../storage/volume-access.ts';
-import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import {
   authorizeBackupOwner,

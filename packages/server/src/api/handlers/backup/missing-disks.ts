@@ -3,10 +3,10 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { missingDisksPlan, missingDisksRestore } from '@ryokan/api/methods/backup/missing-disks.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, withTexts } from '@ryokan/api/text.ts';
+import { describeGuest, planRecovery, type RecoveryContext } from '../../../backup/restore/missing/plan.ts';
+import { runRecovery, summaryOf } from '../../../backup/restore/missing/run.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
-import { describeGuest, planRecovery, type RecoveryContext } from '../../../recovery/plan.ts';
-import { runRecovery, summaryOf } from '../../../recovery/run.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 

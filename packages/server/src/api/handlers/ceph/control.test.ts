@@ -1,10 +1,10 @@
 import { cephRestart, cephStart } from '@ryokan/api/methods/ceph/control.ts';
 import { afterEach, expect, it, vi } from 'vitest';
-import { managedNode } from '../../../ceph/ceph-testbed.ts';
 import * as units from '../../../ceph/daemons/units.ts';
 import * as backends from '../../../ceph/osd/backends.ts';
 import { labBackend } from '../../../ceph/osd/lab-backend.ts';
 import * as control from '../../../ceph/safety/control.ts';
+import { managedNode } from '../../../ceph/testing/ceph-testbed.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
 import { HandlerTable } from '../../handler-table.ts';
 import { cephControlHandlers } from './control.ts';

@@ -19,9 +19,9 @@ import { assertSetupNotRunning, writeSetupRecord } from '../../../ceph/setup/rec
 import { checkSetup, makePlan, readSetupState, runSetup } from '../../../ceph/setup/run.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import type { Services } from '../../../node/services.ts';
-import { assertManagesPackages } from '../../../node/updates/apt.ts';
-import { installCeph } from '../../../node/updates/ceph-packages.ts';
-import { assertNotInstalling } from '../../../node/updates/install.ts';
+import { assertManagesPackages } from '../../../procedures/updates/apt.ts';
+import { installCeph } from '../../../procedures/updates/ceph-packages.ts';
+import { assertNotInstalling } from '../../../procedures/updates/install.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 /** The setup waits for many short tasks, so it polls more often than a cluster update. */

@@ -17,24 +17,23 @@ import {
   acmeTerms,
 } from '@ryokan/api/methods/cluster/acme.ts';
 import { defaultAcmeAccount } from '@ryokan/api/methods/node/acme-options.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
 import {
   deactivateAccount,
   registerAccount,
   updateAccount,
-} from '../../../node/certificates/acme/account-tasks.ts';
+} from '../../../certificates/acme/account-tasks.ts';
 import {
   accountNames,
   assertAccountExists,
   assertAccountIsNew,
   requireAccount,
-} from '../../../node/certificates/acme/accounts.ts';
+} from '../../../certificates/acme/accounts.ts';
 import {
   directoryOrDefault,
   knownDirectories,
   readDirectoryMeta,
-} from '../../../node/certificates/acme/directory.ts';
-import { listDnsProviders } from '../../../node/certificates/acme/dns-providers.ts';
+} from '../../../certificates/acme/directory.ts';
+import { listDnsProviders } from '../../../certificates/acme/dns-providers.ts';
 import {
   createPlugin,
   deletePlugin,
@@ -42,7 +41,8 @@ import {
   pluginRow,
   requirePlugin,
   updatePlugin,
-} from '../../../node/certificates/acme/plugins.ts';
+} from '../../../certificates/acme/plugins.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

@@ -14,17 +14,21 @@ import {
 import { clusterJoin, clusterJoinCheck } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { renumberingFile } from '../../../cluster/links/renumbering.ts';
+import type { Services } from '../../../node/services.ts';
 import {
   assertRemovalSparesGuests,
   checkClusterCreation,
   checkNodeRemoval,
-} from '../../../node/join/change-checks.ts';
-import { withLeaveLock } from '../../../node/join/interrupted-leave.ts';
-import { joinCluster, prepareJoin } from '../../../node/join/join-task.ts';
-import { resolveLinks, resolveRenumbering, selfOf } from '../../../node/join/links.ts';
-import { createCluster, leaveCluster, leaveFormerCluster } from '../../../node/join/membership-tasks.ts';
-import type { Check } from '../../../node/join/preflight.ts';
-import type { Services } from '../../../node/services.ts';
+} from '../../../procedures/join/change-checks.ts';
+import { withLeaveLock } from '../../../procedures/join/interrupted-leave.ts';
+import { joinCluster, prepareJoin } from '../../../procedures/join/join-task.ts';
+import { resolveLinks, resolveRenumbering, selfOf } from '../../../procedures/join/links.ts';
+import {
+  createCluster,
+  leaveCluster,
+  leaveFormerCluster,
+} from '../../../procedures/join/membership-tasks.ts';
+import type { Check } from '../../../procedures/join/preflight.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

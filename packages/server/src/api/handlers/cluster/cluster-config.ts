@@ -40,11 +40,11 @@ import {
 } from '../../../cluster/members-document.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
-import { admit, previewForApplicant } from '../../../node/join/admission.ts';
-import { assertRemovalSparesGuests } from '../../../node/join/change-checks.ts';
-import { removeWithGuests } from '../../../node/join/departed-guests.ts';
-import { joinApiVersion } from '../../../node/join/preflight.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
+import { admit, previewForApplicant } from '../../../procedures/join/admission.ts';
+import { assertRemovalSparesGuests } from '../../../procedures/join/change-checks.ts';
+import { removeWithGuests } from '../../../procedures/join/departed-guests.ts';
+import { joinApiVersion } from '../../../procedures/join/preflight.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';

@@ -4,7 +4,7 @@
  */
 import { clusterFollow, clusterHealth } from '@ryokan/api/methods/cluster/cluster-health.ts';
 import { leaderOf, type MemberHealth } from '../../../cluster/etcd/health.ts';
-import { claimRunningGuests, hasUnclaimedGuests } from '../../../node/restore/owners.ts';
+import { claimRunningGuests, hasUnclaimedGuests } from '../../../procedures/restore/owners.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

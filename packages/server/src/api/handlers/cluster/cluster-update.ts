@@ -10,11 +10,16 @@ import {
 import { nodeVersion } from '@ryokan/api/methods/node/nodes.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import type { Services } from '../../../node/services.ts';
-import { withLocalEnd } from '../../../node/updates/rolling/local-end.ts';
-import { nodesInOrder, planResult, planUpdate } from '../../../node/updates/rolling/plan.ts';
-import { assertNoUnfinishedRun, cancelRun, readRun, statusOf } from '../../../node/updates/rolling/record.ts';
-import { resumeUpdate, startUpdate, surroundingsOf } from '../../../node/updates/rolling/run.ts';
-import { assertResumable } from '../../../node/updates/rolling/supervisor.ts';
+import { withLocalEnd } from '../../../procedures/updates/rolling/local-end.ts';
+import { nodesInOrder, planResult, planUpdate } from '../../../procedures/updates/rolling/plan.ts';
+import {
+  assertNoUnfinishedRun,
+  cancelRun,
+  readRun,
+  statusOf,
+} from '../../../procedures/updates/rolling/record.ts';
+import { resumeUpdate, startUpdate, surroundingsOf } from '../../../procedures/updates/rolling/run.ts';
+import { assertResumable } from '../../../procedures/updates/rolling/supervisor.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
 export function clusterUpdateHandlers(table: HandlerTable, services: Services): void {

@@ -18,12 +18,12 @@ import {
 } from '@ryokan/api/methods/cluster/health.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { heartbeatStatus, setHeartbeat } from '../../../health/heartbeat.ts';
+import { reportOf } from '../../../health/merge.ts';
+import { activeMutes, addMute, removeMute } from '../../../health/mutes.ts';
+import { setSummarySchedule, summarySchedule } from '../../../health/summary.ts';
 import type { Subject } from '../../../host/health-check.ts';
 import type { ReportedFinding } from '../../../host/health-reader.ts';
-import { heartbeatStatus, setHeartbeat } from '../../../node/health/heartbeat.ts';
-import { reportOf } from '../../../node/health/merge.ts';
-import { activeMutes, addMute, removeMute } from '../../../node/health/mutes.ts';
-import { setSummarySchedule, summarySchedule } from '../../../node/health/summary.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';

@@ -8,11 +8,11 @@ import {
   selftestStart,
 } from '@ryokan/api/methods/cluster/selftest.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { buildImage, measureLatency, removeRunFiles } from '../../../node/selftest/node-files.ts';
-import { assertValidSelection, planSelftest } from '../../../node/selftest/plan.ts';
-import { plannedRow, readReport } from '../../../node/selftest/report.ts';
-import { assertNoSelftestRuns, runSelftest } from '../../../node/selftest/run.ts';
 import type { Services } from '../../../node/services.ts';
+import { buildImage, measureLatency, removeRunFiles } from '../../../procedures/selftest/node-files.ts';
+import { assertValidSelection, planSelftest } from '../../../procedures/selftest/plan.ts';
+import { plannedRow, readReport } from '../../../procedures/selftest/report.ts';
+import { assertNoSelftestRuns, runSelftest } from '../../../procedures/selftest/run.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function selftestHandlers(table: HandlerTable, services: Services): void {

@@ -39,7 +39,7 @@ import type { LaunchTask } from '../../../launch/steps.ts';
 import { bridgeOwners } from '../../../network/bridge-owners.ts';
 import { natBridge } from '../../../network/nat-bridge.ts';
 import type { Services } from '../../../node/services.ts';
-import { catalogImages } from '../../../storage/templates/defaults.ts';
+import { catalogImages } from '../../../storage/sources/templates/defaults.ts';
 import { withCurrentTask } from '../../../tasks/current-task.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { authorize, type Caller } from '../../authorize.ts';

@@ -17,8 +17,8 @@ import {
   updateImage,
 } from '../../../launch/lxc/image-update/update.ts';
 import type { Services } from '../../../node/services.ts';
-import { authorizePull, provideImage } from '../../../storage/oci/cache.ts';
-import { requireReference } from '../../../storage/oci/pull.ts';
+import { authorizePull, provideImage } from '../../../storage/sources/oci/cache.ts';
+import { requireReference } from '../../../storage/sources/oci/pull.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { registryClient } from '../../policy/url-policy.ts';

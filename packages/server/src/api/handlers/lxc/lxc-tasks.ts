@@ -31,7 +31,7 @@ import { resizeTarget, resizeVolume } from '../../../guests/lxc/volumes/resize.t
 import { manageNewGuest } from '../../../ha/documents.ts';
 import { startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
-import { authorizeVolumeRead } from '../../../storage/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/core/volume-access.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

@@ -15,23 +15,16 @@ import {
   savedCertificateConfirm,
 } from '@ryokan/api/methods/node/certificates.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { reissueIdentity } from '../../../cluster/pki/node-certificate.ts';
-import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import {
   assertRenewable,
   orderCertificate,
   requireOrderPlan,
   requireWebCertificate,
   revokeCertificate,
-} from '../../../node/certificates/acme/certificate-tasks.ts';
-import { assertBrowsersAccept } from '../../../node/certificates/browser-support.ts';
-import { identityRows, webCertificateRow } from '../../../node/certificates/certificate-info.ts';
-import {
-  installSavedFiles,
-  requireSavedFiles,
-  unusedSavedFiles,
-} from '../../../node/certificates/saved-files.ts';
+} from '../../../certificates/acme/certificate-tasks.ts';
+import { assertBrowsersAccept } from '../../../certificates/browser-support.ts';
+import { identityRows, webCertificateRow } from '../../../certificates/certificate-info.ts';
+import { installSavedFiles, requireSavedFiles, unusedSavedFiles } from '../../../certificates/saved-files.ts';
 import {
   assertReplaceable,
   parseWebCertificate,
@@ -39,7 +32,10 @@ import {
   replaceWebCertificate,
   type WebCertificate,
   webCertificateLock,
-} from '../../../node/certificates/web-certificate.ts';
+} from '../../../certificates/web-certificate.ts';
+import { reissueIdentity } from '../../../cluster/pki/node-certificate.ts';
+import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';

@@ -1,8 +1,8 @@
 /** Handlers for this node's options. */
 import { nodeConfigGet, nodeConfigSet } from '@ryokan/api/methods/node/node-options.ts';
+import { assertValidAcmeChange } from '../../../certificates/acme/node-config.ts';
 import { nodeOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
 import { changeOptions, readOptions } from '../../../config-store/documents/options-document.ts';
-import { assertValidAcmeChange } from '../../../node/certificates/acme/node-config.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { nodeLeaveHa, nodeTestWatchdog } from '@ryokan/api/methods/node/node-power.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, onTestFinished, test } from 'vitest';
-import { fakeCeph, managedNode, refusingCeph } from '../../../ceph/ceph-testbed.ts';
+import { fakeCeph, managedNode, refusingCeph } from '../../../ceph/testing/ceph-testbed.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { update } from '../../../config-store/store.ts';
 import { haPaths } from '../../../ha/configuration.ts';

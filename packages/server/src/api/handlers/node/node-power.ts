@@ -18,10 +18,10 @@ import {
   quorumWarning,
   resetByWatchdog,
 } from '../../../node/power.ts';
-import { assertNotInstalling } from '../../../node/updates/install.ts';
 import { witnessOf } from '../../../node/witness-status.ts';
+import { assertNotInstalling } from '../../../procedures/updates/install.ts';
 import { FinalRuns } from '../../../replication/final-run.ts';
-import { resumeCephFs, suspendCephFs } from '../../../storage/activation/unused-mounts.ts';
+import { resumeCephFs, suspendCephFs } from '../../../storage/core/activation/unused-mounts.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { replicationParts } from '../migration/replication.ts';

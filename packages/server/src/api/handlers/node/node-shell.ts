@@ -16,7 +16,7 @@ import { programTarget, shellTarget } from '../../../console/shell.ts';
 import { SpiceTerminal } from '../../../console/spice-terminal.ts';
 import { assertConsoleFontInstalled, vncTarget } from '../../../console/vnc-target.ts';
 import { installedPath } from '../../../host/install-layout.ts';
-import { assertManagesPackages } from '../../../node/updates/apt.ts';
+import { assertManagesPackages } from '../../../procedures/updates/apt.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { RelayReply } from '../../dispatcher.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

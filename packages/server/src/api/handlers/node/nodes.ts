@@ -13,14 +13,14 @@ import {
   nodeWarnings,
 } from '@ryokan/api/methods/node/nodes.ts';
 import { withTexts } from '@ryokan/api/text.ts';
+import { webFingerprintOf } from '../../../certificates/web-certificate.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { usesToReview } from '../../../guests/legacy-approvals.ts';
+import { runHealthChecks } from '../../../health/run-checks.ts';
 import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion, runningVersion } from '../../../host/version.ts';
 import { isBridge } from '../../../network/bridge.ts';
 import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
-import { webFingerprintOf } from '../../../node/certificates/web-certificate.ts';
-import { runHealthChecks } from '../../../node/health/run-checks.ts';
 import type { ResourceRow } from '../../../status/resources.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';

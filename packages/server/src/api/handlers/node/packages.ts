@@ -30,7 +30,7 @@ import { authorizeOverride } from '../../../ceph/safety/ask.ts';
 import { updateIfSpare } from '../../../ceph/safety/node-downtime.ts';
 import { runningVersion } from '../../../host/version.ts';
 import type { Services } from '../../../node/services.ts';
-import { assertManagesPackages } from '../../../node/updates/apt.ts';
+import { assertManagesPackages } from '../../../procedures/updates/apt.ts';
 import {
   downloadChangelog,
   entriesBetween,
@@ -38,14 +38,14 @@ import {
   parseChangelog,
   transactionChangelogs,
   updateChangelogs,
-} from '../../../node/updates/changelogs.ts';
-import { cleanUp, planCleanup } from '../../../node/updates/cleanup.ts';
-import { AptHistory } from '../../../node/updates/history.ts';
-import { assertNotInstalling, installUpdates, isInstalling } from '../../../node/updates/install.ts';
-import { machinePackages } from '../../../node/updates/packages.ts';
-import { readRefreshState, refreshLists } from '../../../node/updates/refresh.ts';
-import { Repositories } from '../../../node/updates/repositories.ts';
-import { readiness, updateStatus } from '../../../node/updates/status.ts';
+} from '../../../procedures/updates/changelogs.ts';
+import { cleanUp, planCleanup } from '../../../procedures/updates/cleanup.ts';
+import { AptHistory } from '../../../procedures/updates/history.ts';
+import { assertNotInstalling, installUpdates, isInstalling } from '../../../procedures/updates/install.ts';
+import { machinePackages } from '../../../procedures/updates/packages.ts';
+import { readRefreshState, refreshLists } from '../../../procedures/updates/refresh.ts';
+import { Repositories } from '../../../procedures/updates/repositories.ts';
+import { readiness, updateStatus } from '../../../procedures/updates/status.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

@@ -5,7 +5,7 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-const load = () => import('../../../node/sdn/apply.ts');
+const load = () => import('../../../procedures/sdn/apply.ts');
 const loadPrivate = () => import('./private-network.ts');
 
 export function sdnTaskHandlers(table: HandlerTable, services: Services): void {

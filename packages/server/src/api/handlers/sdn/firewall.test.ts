@@ -11,8 +11,8 @@ import { addressRanges } from '../../../network/firewall/compile-rule.ts';
 import { parseDocument } from '../../../network/firewall/document.ts';
 import { filteredVnets } from '../../../network/sdn/firewall/documents.ts';
 import { withSdnSets } from '../../../network/sdn/ipam/ip-sets.ts';
-import { addressTestbed, author } from '../../../node/sdn/testing/address-testbed.ts';
 import { testServices } from '../../../node/testing/services.ts';
+import { addressTestbed, author } from '../../../procedures/sdn/testing/address-testbed.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
 import { firewallHandlers } from '../firewall/firewall.ts';
 

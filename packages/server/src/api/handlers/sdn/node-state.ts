@@ -14,11 +14,11 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { trialFolder } from '../../../network/host/trial/state.ts';
 import { waitForChange } from '../../../network/host/trial/wait.ts';
-import { nodeZones, sdnAgent } from '../../../node/sdn/service.ts';
 import type { Services } from '../../../node/services.ts';
+import { nodeZones, sdnAgent } from '../../../procedures/sdn/service.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
-const loadStatus = () => import('../../../node/sdn/status.ts');
+const loadStatus = () => import('../../../procedures/sdn/status.ts');
 
 export function sdnNodeHandlers(table: HandlerTable, services: Services): void {
   const vnetsOf = async (id: string) => {
@@ -59,13 +59,13 @@ function stepHandlers(table: HandlerTable, services: Services): void {
     { plan: () => void skipInDryRun('runs one step of an SDN apply') },
   );
   table.on(nodeSdnTrial, async ({ run }) => {
-    const { sdnTrialProgress } = await import('../../../node/sdn/node-change.ts');
+    const { sdnTrialProgress } = await import('../../../procedures/sdn/node-change.ts');
     const hasLoaded = () => sdnTrialProgress(services, run).state !== 'loading';
     await waitForChange(trialFolder(services), hasLoaded, { intervalMs: 250, timeoutMs: 3000 });
     const { state, reason } = sdnTrialProgress(services, run);
     return { state, ...(reason ? withTexts({ reason }) : {}) };
   });
   table.on(nodeSdnProbe, async ({ run, step }) =>
-    (await import('../../../node/sdn/probe.ts')).probeStep(services, run, step),
+    (await import('../../../procedures/sdn/probe.ts')).probeStep(services, run, step),
   );
 }

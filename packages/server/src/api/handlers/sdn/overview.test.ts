@@ -21,7 +21,7 @@ import { testServices } from '../../../node/testing/services.ts';
 import { createCall } from '../../call.ts';
 import { HandlerTable, Reply } from '../../handler-table.ts';
 import { sdnOverviewHandlers } from './overview.ts';
-import '../../../node/sdn/topology.ts';
+import '../../../procedures/sdn/topology.ts';
 import './private-network.ts';
 
 beforeEach(() => {

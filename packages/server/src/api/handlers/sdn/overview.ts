@@ -19,7 +19,7 @@ export function sdnOverviewHandlers(table: HandlerTable, services: Services): vo
   table.on(sdnPrivateUpdate, async (params, call) => (await load()).update(services, call, params));
   table.on(sdnPrivateDelete, async (params, call) => (await load()).remove(services, call, params));
   table.on(sdnTopology, async (_params, call) => {
-    const { readTopology } = await import('../../../node/sdn/topology.ts');
+    const { readTopology } = await import('../../../procedures/sdn/topology.ts');
     return readTopology(services, call);
   });
 }

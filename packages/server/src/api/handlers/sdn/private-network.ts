@@ -27,9 +27,9 @@ import {
   withPrivateNetworks,
 } from '../../../network/sdn/config/private-network.ts';
 import type { SdnConfig } from '../../../network/sdn/model.ts';
-import { assertClientStaysConnected } from '../../../node/sdn/apply.ts';
-import { applyPrivateNetworks, readSite } from '../../../node/sdn/private-networks.ts';
 import type { Services } from '../../../node/services.ts';
+import { assertClientStaysConnected } from '../../../procedures/sdn/apply.ts';
+import { applyPrivateNetworks, readSite } from '../../../procedures/sdn/private-networks.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { authorizePermissionChange } from '../../authorize.ts';
 import { type Call, Reply } from '../../handler-table.ts';

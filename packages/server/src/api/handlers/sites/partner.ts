@@ -44,7 +44,7 @@ import {
   storageConfigOf,
 } from '../../../sites/shared-backups.ts';
 import { summarize } from '../../../sites/summary.ts';
-import { isForNode, isShared } from '../../../storage/storage-config.ts';
+import { isForNode, isShared } from '../../../storage/core/config/storage-config.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { BytesReply, type Call, type HandlerTable } from '../../handler-table.ts';
 

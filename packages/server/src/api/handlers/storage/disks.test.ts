@@ -1,6 +1,6 @@
 /** The disks and pools that these tests name do not exist, so that a missing guard cannot destroy anything. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from './storage-testbed.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 let bed: Testbed;
 beforeEach(async () => {

@@ -31,14 +31,15 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import { isLabNode } from '../../../host/node-settings.ts';
-import { initializeLun, requireLunAt } from '../../../node/san/initialize.ts';
 import type { Services } from '../../../node/services.ts';
-import type { PropertyValues } from '../../../storage/definitions.ts';
-import { createDefinition, removeFromNode } from '../../../storage/definitions.ts';
-import type { Disk } from '../../../storage/disks/disk.ts';
-import { eraseLabDisk, isLabDisk, readLabDisks } from '../../../storage/disks/lab-disks.ts';
-import { readMountUnits } from '../../../storage/disks/mount-unit.ts';
-import { readPoolStatus } from '../../../storage/disks/pool-status.ts';
+import { initializeLun, requireLunAt } from '../../../procedures/san/initialize.ts';
+import type { PropertyValues } from '../../../storage/core/config/definitions.ts';
+import { createDefinition, removeFromNode } from '../../../storage/core/config/definitions.ts';
+import type { StorageConfig } from '../../../storage/core/driver.ts';
+import type { Disk } from '../../../storage/hardware/disks/disk.ts';
+import { eraseLabDisk, isLabDisk, readLabDisks } from '../../../storage/hardware/disks/lab-disks.ts';
+import { readMountUnits } from '../../../storage/hardware/disks/mount-unit.ts';
+import { readPoolStatus } from '../../../storage/hardware/disks/pool-status.ts';
 import {
   createDirectory,
   createPool,
@@ -46,26 +47,25 @@ import {
   createVolumeGroup,
   initializeGpt,
   wipe,
-} from '../../../storage/disks/prepare.ts';
+} from '../../../storage/hardware/disks/prepare.ts';
 import {
   diskLabel,
   readNodeDisks,
   requireEmptyDisk,
   requireIdle,
   requireIdleDisk,
-} from '../../../storage/disks/read.ts';
+} from '../../../storage/hardware/disks/read.ts';
 import {
   removeDirectory,
   removePool,
   removeThinPool,
   removeVolumeGroup,
-} from '../../../storage/disks/remove.ts';
-import { listMembers } from '../../../storage/disks/replace/inventory.ts';
-import { planReplacement, type ReplaceRequest } from '../../../storage/disks/replace/plan.ts';
-import { replaceDisk } from '../../../storage/disks/replace/replace.ts';
-import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/disks/reports.ts';
-import { readSmart, type SmartState } from '../../../storage/disks/smart.ts';
-import type { StorageConfig } from '../../../storage/driver.ts';
+} from '../../../storage/hardware/disks/remove.ts';
+import { listMembers } from '../../../storage/hardware/disks/replace/inventory.ts';
+import { planReplacement, type ReplaceRequest } from '../../../storage/hardware/disks/replace/plan.ts';
+import { replaceDisk } from '../../../storage/hardware/disks/replace/replace.ts';
+import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/hardware/disks/reports.ts';
+import { readSmart, type SmartState } from '../../../storage/hardware/disks/smart.ts';
 import { zfs } from '../../../storage/tools/zfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { deadline } from '../../../util/deadline.ts';

@@ -36,17 +36,21 @@ import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { missingToolText } from '../../../host/process/tools.ts';
-import { assertCanDisconnect, listControllers, listIscsiTargets } from '../../../node/san/connections.ts';
-import { growStorage } from '../../../node/san/grow.ts';
-import { listLuns } from '../../../node/san/luns.ts';
-import { probe } from '../../../node/san/probe.ts';
-import { rescan } from '../../../node/san/rescan.ts';
-import { checkSetup, setUpSan } from '../../../node/san/setup.ts';
-import { requireReservationPeers, testReservations } from '../../../node/san/test-reservations.ts';
 import type { Services } from '../../../node/services.ts';
-import { assertOwnsSan } from '../../../storage/san/apply.ts';
-import { readClusterStatus } from '../../../storage/san/cluster-status.ts';
-import { nvmeProblem, readInitiator } from '../../../storage/san/initiator.ts';
+import {
+  assertCanDisconnect,
+  listControllers,
+  listIscsiTargets,
+} from '../../../procedures/san/connections.ts';
+import { growStorage } from '../../../procedures/san/grow.ts';
+import { listLuns } from '../../../procedures/san/luns.ts';
+import { probe } from '../../../procedures/san/probe.ts';
+import { rescan } from '../../../procedures/san/rescan.ts';
+import { checkSetup, setUpSan } from '../../../procedures/san/setup.ts';
+import { requireReservationPeers, testReservations } from '../../../procedures/san/test-reservations.ts';
+import { assertOwnsSan } from '../../../storage/hardware/san/apply.ts';
+import { readClusterStatus } from '../../../storage/hardware/san/cluster-status.ts';
+import { nvmeProblem, readInitiator } from '../../../storage/hardware/san/initiator.ts';
 import {
   createEntry,
   entriesPath,
@@ -57,9 +61,9 @@ import {
   removeEntry,
   updateEntry,
   writeOverrides,
-} from '../../../storage/san/multipath-config.ts';
-import { disconnectController } from '../../../storage/san/nvme.ts';
-import { readReport } from '../../../storage/san/report.ts';
+} from '../../../storage/hardware/san/multipath-config.ts';
+import { disconnectController } from '../../../storage/hardware/san/nvme.ts';
+import { readReport } from '../../../storage/hardware/san/report.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { Coalescer } from '../../../util/coalesce.ts';
 import { childrenOf } from '../../directory.ts';

@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { registerGuest } from '../../../guests/core/guest-store.ts';
 import { setAsideVolume } from '../../../guests/core/set-aside.ts';
-import { Testbed } from './storage-testbed.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 const base = '/nodes/pve1/storage/local';
 const reason = msg`[storage.keptUnreadable] it cannot be read`;

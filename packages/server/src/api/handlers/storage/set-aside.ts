@@ -4,8 +4,8 @@ import { withTexts } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { assertRecoverable, listKeptVolumes, recoverVolume } from '../../../guests/recover-volume.ts';
 import type { Services } from '../../../node/services.ts';
+import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
 import { listKeptLeftovers } from '../../../storage/deletion/kept-leftovers.ts';
-import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function setAsideHandlers(table: HandlerTable, services: Services): void {

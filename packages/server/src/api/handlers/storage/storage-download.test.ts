@@ -1,14 +1,14 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { detectFormatsInProcess } from '../../../storage/testing/format-detection.ts';
 import {
   type DownloadServer,
   file,
   sha256,
   startDownloadServer,
-} from '../../../storage/uploads/download-testbed.ts';
-import { Testbed } from './storage-testbed.ts';
+} from '../../../storage/sources/uploads/testing/download-testbed.ts';
+import { detectFormatsInProcess } from '../../../storage/testing/format-detection.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 let server: DownloadServer;
 let base: string;

@@ -17,9 +17,9 @@ import { describeImport } from '../../../import/describe.ts';
 import { importConfig } from '../../../import/foreign-config.ts';
 import { describeEsxiVolume } from '../../../import/vmware/esxi-vm.ts';
 import type { Services } from '../../../node/services.ts';
+import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/core/volume-access.ts';
+import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
 import { detectIsoSystem } from '../../../storage/images/iso-system.ts';
-import { authorizeStorageView, authorizeVolumeRead } from '../../../storage/volume-access.ts';
-import { volumeIdOf } from '../../../storage/volume-requests.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function storageImportHandlers(table: HandlerTable, services: Services): void {

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { withStoredBackup } from '../../../backup/core/source.ts';
+import { driverHost, withProbeHost } from '../../../storage/core/driver-host.ts';
 import { DataKey, formatKeyFile } from '../../../storage/datastore/data-key.ts';
-import { driverHost, withProbeHost } from '../../../storage/driver-host.ts';
-import { Testbed } from './storage-testbed.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 let bed: Testbed;
 let path: string;

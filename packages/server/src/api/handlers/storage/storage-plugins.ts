@@ -14,7 +14,7 @@ import {
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
-import { requireStorageType, storageTypes } from '../../../storage/registry.ts';
+import { requireStorageType, storageTypes } from '../../../storage/core/registry.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

@@ -11,7 +11,6 @@ import {
   scanPbs,
   scanZfs,
 } from '@ryokan/api/methods/storage/storage-scan.ts';
-import { nvmeSubsystems } from '../../../storage/san/nvme.ts';
 import {
   cifsShares,
   iscsiTargets,
@@ -19,8 +18,9 @@ import {
   thinPools,
   volumeGroups,
   zfsPools,
-} from '../../../storage/scan.ts';
-import { datastores } from '../../../storage/scan-backup-server.ts';
+} from '../../../storage/core/config/scan.ts';
+import { datastores } from '../../../storage/core/config/scan-backup-server.ts';
+import { nvmeSubsystems } from '../../../storage/hardware/san/nvme.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 

@@ -5,15 +5,15 @@ import { volumeExport, volumeFetch, volumeImport } from '@ryokan/api/methods/sto
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../../node/services.ts';
-import { assertNotDeduplicated } from '../../../storage/copy.ts';
+import { assertNotDeduplicated } from '../../../storage/copy/local-copy.ts';
 import {
   assertNotDescriptorPath,
   assertNotVolumeItself,
   fileSink,
-} from '../../../storage/streams/file-sink.ts';
-import { openStream } from '../../../storage/streams/node-stream.ts';
-import { volumeSpecOf } from '../../../storage/streams/volume-spec.ts';
-import { receiveVolume, sendFormats, sendVolume } from '../../../storage/streams/volume-streams.ts';
+} from '../../../storage/copy/streams/file-sink.ts';
+import { openStream } from '../../../storage/copy/streams/node-stream.ts';
+import { volumeSpecOf } from '../../../storage/copy/streams/volume-spec.ts';
+import { receiveVolume, sendFormats, sendVolume } from '../../../storage/copy/streams/volume-streams.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function storageStreamHandlers(table: HandlerTable, services: Services): void {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
 import { detectFormatsInProcess } from '../../../storage/testing/format-detection.ts';
-import { bed, local, useTestbed, volids } from './local-storage-testbed.ts';
+import { bed, local, useTestbed, volids } from './testing/local-storage-testbed.ts';
 
 useTestbed();
 

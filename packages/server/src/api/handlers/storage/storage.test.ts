@@ -2,7 +2,7 @@ import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import * as mountTable from '../../../host/mount-table.ts';
-import { bed, content, local, node, rows, useTestbed } from './local-storage-testbed.ts';
+import { bed, content, local, node, rows, useTestbed } from './testing/local-storage-testbed.ts';
 
 useTestbed();
 

@@ -20,9 +20,8 @@ import { managedLogin, renewedLogin } from '../../../ceph/pools/storages.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
-import { mountPointDefault } from '../../../storage/activation/mount-point.ts';
-import { PageQueries } from '../../../storage/activation/page-queries.ts';
-import { keyFileFor } from '../../../storage/datastore/data-key.ts';
+import { mountPointDefault } from '../../../storage/core/activation/mount-point.ts';
+import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
 import {
   createDefinition,
   type DefinitionContext,
@@ -30,11 +29,12 @@ import {
   removeDefinition,
   showDefinition,
   updateDefinition,
-} from '../../../storage/definitions.ts';
-import { ensureVolumeGroupOnLun } from '../../../storage/disks/group-on-lun.ts';
-import type { StorageCapabilities } from '../../../storage/driver.ts';
-import type { StorageSummary } from '../../../storage/manager.ts';
-import { backendId, isForNode } from '../../../storage/storage-config.ts';
+} from '../../../storage/core/config/definitions.ts';
+import { backendId, isForNode } from '../../../storage/core/config/storage-config.ts';
+import type { StorageCapabilities } from '../../../storage/core/driver.ts';
+import type { StorageSummary } from '../../../storage/core/manager.ts';
+import { keyFileFor } from '../../../storage/datastore/data-key.ts';
+import { ensureVolumeGroupOnLun } from '../../../storage/hardware/disks/group-on-lun.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 

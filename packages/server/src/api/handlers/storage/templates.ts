@@ -13,11 +13,11 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
-import { checkPull, pullImage, repositoryTags } from '../../../storage/oci/pull.ts';
-import { listRegistries, removeRegistry, setRegistry } from '../../../storage/oci/registries.ts';
-import { buildTemplate, checkBuild } from '../../../storage/templates/build.ts';
-import { fetchIndex, hasCatalogue, offeredTemplates } from '../../../storage/templates/catalogue.ts';
-import { checkTemplate, downloadTemplate } from '../../../storage/templates/download.ts';
+import { checkPull, pullImage, repositoryTags } from '../../../storage/sources/oci/pull.ts';
+import { listRegistries, removeRegistry, setRegistry } from '../../../storage/sources/oci/registries.ts';
+import { buildTemplate, checkBuild } from '../../../storage/sources/templates/build.ts';
+import { fetchIndex, hasCatalogue, offeredTemplates } from '../../../storage/sources/templates/catalogue.ts';
+import { checkTemplate, downloadTemplate } from '../../../storage/sources/templates/download.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { registryClient, urlReach } from '../../policy/url-policy.ts';
 

@@ -12,12 +12,12 @@ import { assertNoInheritedDamage, knownDamage } from '../../../backup/keep/known
 import { pruneBackups } from '../../../backup/keep/prune.ts';
 import { findDamagedParts } from '../../../backup/keep/verify.ts';
 import { testTask } from '../../../node/testing/services.ts';
+import type { StorageManager } from '../../../storage/core/manager.ts';
 import { ChunkStore } from '../../../storage/datastore/chunk-store.ts';
 import { addChunk, type Datastore } from '../../../storage/datastore/datastore.ts';
 import { FailedVerifications } from '../../../storage/datastore/failed-verifications.ts';
 import { DynamicIndex, sha256 } from '../../../storage/datastore/index-file.ts';
-import type { StorageManager } from '../../../storage/manager.ts';
-import { Testbed } from './storage-testbed.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
 vi.setConfig({ testTimeout: 60_000 });

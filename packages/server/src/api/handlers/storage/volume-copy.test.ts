@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from './storage-testbed.ts';
+import { Testbed } from './testing/storage-testbed.ts';
 
 let bed: Testbed;
 beforeEach(async () => {

@@ -2,7 +2,7 @@ import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
-import { adopt, bed, content, node, rows, useTestbed, volids } from './local-storage-testbed.ts';
+import { adopt, bed, content, node, rows, useTestbed, volids } from './testing/local-storage-testbed.ts';
 
 useTestbed();
 

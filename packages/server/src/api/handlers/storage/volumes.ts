@@ -31,8 +31,24 @@ import { assertMayStore, storableBytes, withCharge } from '../../../guests/core/
 import { releaseRemovedVolumes } from '../../../guests/core/quota/release.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import type { Services } from '../../../node/services.ts';
-import { PageQueries } from '../../../storage/activation/page-queries.ts';
-import { assertNoSnapshotsLost, checkCopy } from '../../../storage/copy.ts';
+import { assertNoSnapshotsLost, checkCopy } from '../../../storage/copy/local-copy.ts';
+import { checkCopyToNode, copyToNode } from '../../../storage/copy/streams/node-copy.ts';
+import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
+import type { Volume } from '../../../storage/core/manager.ts';
+import { assertBelowProtectedBackupLimit } from '../../../storage/core/protection-limit.ts';
+import {
+  authorizeCopy,
+  authorizeStorageView,
+  authorizeVolumeChange,
+  authorizeVolumeRead,
+  mayReadVolume,
+} from '../../../storage/core/volume-access.ts';
+import {
+  allocateVolume,
+  assertVolumeUnused,
+  requestedBytes,
+  volumeIdOf,
+} from '../../../storage/core/volume-requests.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { assertDiskIdle } from '../../../storage/deletion/disk-activity.ts';
 import {
@@ -40,26 +56,15 @@ import {
   isLeftoverId,
   removeKeptLeftover,
 } from '../../../storage/deletion/kept-leftovers.ts';
-import type { Volume } from '../../../storage/manager.ts';
-import { createOrphanFilter } from '../../../storage/orphans.ts';
-import { assertBelowProtectedBackupLimit } from '../../../storage/protection-limit.ts';
-import { checkCopyToNode, copyToNode } from '../../../storage/streams/node-copy.ts';
-import { queryUrl } from '../../../storage/uploads/download.ts';
-import { checkDownload, checkUpload, fetchUrl, receiveUpload } from '../../../storage/uploads/incoming.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { createOrphanFilter } from '../../../storage/deletion/orphans.ts';
+import { queryUrl } from '../../../storage/sources/uploads/download.ts';
 import {
-  authorizeCopy,
-  authorizeStorageView,
-  authorizeVolumeChange,
-  authorizeVolumeRead,
-  mayReadVolume,
-} from '../../../storage/volume-access.ts';
-import {
-  allocateVolume,
-  assertVolumeUnused,
-  requestedBytes,
-  volumeIdOf,
-} from '../../../storage/volume-requests.ts';
+  checkDownload,
+  checkUpload,
+  fetchUrl,
+  receiveUpload,
+} from '../../../storage/sources/uploads/incoming.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

@@ -9,7 +9,7 @@ import {
   isOn,
   parseStorageConfig,
   storageConfigPath,
-} from '../../../storage/storage-config.ts';
+} from '../../../storage/core/config/storage-config.ts';
 import type { Protection } from '../protection/protection.ts';
 
 export function jobStorageFindings(store: ConfigStore, covered: readonly Protection[]): Finding[] {

@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../../guests/core/guest-store.ts';
 import type { DeferredFile } from '../../../guests/lxc/template/deferred-files.ts';
 import { type UnpackOptions, unpackTemplate } from '../../../guests/lxc/template/unpack.ts';

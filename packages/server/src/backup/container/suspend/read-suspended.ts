@@ -19,9 +19,9 @@ import {
 } from '../../../guests/lxc/volumes/task-mount.ts';
 import type { VolumeOwner } from '../../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../../host/mount-table.ts';
+import { spareInodes } from '../../../storage/core/free-space-reserve.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
-import { spareInodes } from '../../core/space/target-space.ts';
 import type { ArchiveContainerOptions, TreeSteps } from '../archive-options.ts';
 import { withCopiedTree } from '../copied-tree.ts';
 import { isOnNetwork, type ScratchFolder, scratchFolders, usableBytes } from './scratch-space.ts';

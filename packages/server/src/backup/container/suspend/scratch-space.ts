@@ -1,8 +1,8 @@
 /** Finds local space for the temporary files of a container backup. */
 import { stat, statfs } from 'node:fs/promises';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
-import { isShared } from '../../../storage/storage-config.ts';
-import { reserveOf } from '../../core/space/target-space.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
+import { reserveOf } from '../../../storage/core/free-space-reserve.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
 
 /** The statfs(2) types of NFS, SMB, CIFS, SMB2, CephFS, 9P and FUSE, which GlusterFS and SSHFS use. */

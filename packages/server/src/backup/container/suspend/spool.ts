@@ -1,7 +1,7 @@
 /** Holds the tar stream of a suspended container on the node, so that the container can resume before the upload. */
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { errorCode } from '../../../host/files.ts';
-import { stagingPath } from '../../../storage/uploads/staging.ts';
+import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import type { ArchiveOutput } from '../archive-options.ts';
 import { type ScratchFolder, usableBytes } from './scratch-space.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
-import { sevenZip } from '../../../storage/uploads/seven-zip.ts';
+import { sevenZip } from '../../../storage/sources/uploads/seven-zip.ts';
 import { extract, listFolder } from './file-system.ts';
 import { addExtractedTree, folderArchive } from './folder-archive.ts';
 

@@ -5,7 +5,7 @@
 
 import { basename } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { sevenZip } from '../../../storage/uploads/seven-zip.ts';
+import { sevenZip } from '../../../storage/sources/uploads/seven-zip.ts';
 import { decodeName, parentOf } from '../../../util/file-name.ts';
 import type { FileMetadata, FoundFile, MetadataLookup } from './found-file.ts';
 import { extractByGrub, listByGrub, needsGrub } from './grub-files.ts';

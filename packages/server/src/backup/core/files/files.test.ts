@@ -1,6 +1,6 @@
 /** Tests the parsing of partition tables, LVM metadata and the file listings of 7-Zip and GRUB. */
 import { expect, test, vi } from 'vitest';
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 import { parseListing } from './file-system.ts';
 import { parseGrubListings } from './grub-files.ts';
 import { parseMetadata, volumesIn } from './lvm.ts';

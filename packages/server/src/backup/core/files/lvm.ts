@@ -3,7 +3,7 @@
  * entirely on this physical volume can be read. Thin, mirrored and multi-disk volumes are only listed. The
  * format is defined in lib/format_text/layout.h of lvm2.
  */
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 import type { Slice } from './sliced-disk.ts';
 
 const sector = 512;

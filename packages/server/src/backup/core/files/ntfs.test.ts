@@ -10,7 +10,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
 import { extract, listFolder } from './file-system.ts';
 import { addExtractedTree, folderArchive, notExtractedFile } from './folder-archive.ts';
-import { type NtfsFile, ntfsImage, ntfsLink } from './ntfs-testbed.ts';
+import { type NtfsFile, ntfsImage, ntfsLink } from './testing/ntfs-testbed.ts';
 
 const { signal } = new AbortController();
 const [hidden, system, sparse, reparsePoint, offline, encrypted] = [2, 4, 0x200, 0x400, 0x1000, 0x4000];

@@ -2,7 +2,7 @@
  * Finds the partitions and logical volumes on a disk. The guest controls this data, so every number is
  * checked against the disk size.
  */
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 import { logicalVolumes } from './lvm.ts';
 import { SlicedDisk } from './sliced-disk.ts';
 

@@ -2,7 +2,7 @@
  * Detects a file system whose journal has not been replayed, as in the backup of a running VM. The programs that read
  * its files ignore the journal, so they miss the latest changes.
  */
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 
 type Disk = Pick<ServedDisk, 'size' | 'read'>;
 

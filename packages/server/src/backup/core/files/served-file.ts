@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
-import { NbdServer, type ServedDisk } from '../../../storage/nbd/server.ts';
-import { stagingPath } from '../../../storage/uploads/staging.ts';
+import { NbdServer, type ServedDisk } from '../../../storage/images/nbd/server.ts';
+import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 

@@ -1,6 +1,6 @@
 /** Presents one or more concatenated ranges of a disk as a separate disk. */
-import type { Extent } from '../../../storage/nbd/client.ts';
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { Extent } from '../../../storage/images/nbd/client.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 
 /** A byte range of the underlying disk. */
 export interface Slice {

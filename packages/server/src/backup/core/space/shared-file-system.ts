@@ -4,9 +4,9 @@ import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
-import { realPathWithoutBlocking } from '../../../storage/activation/network-paths.ts';
-import type { StorageConfig } from '../../../storage/driver.ts';
-import { isForNode, isOn, mountPointOf, mountsItself } from '../../../storage/storage-config.ts';
+import { realPathWithoutBlocking } from '../../../storage/core/activation/network-paths.ts';
+import { isForNode, isOn, mountPointOf, mountsItself } from '../../../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../../../storage/core/driver.ts';
 
 /** Another storage may be on a server that does not respond, which must not hold up the backup. */
 const resolveTimeoutMs = 2000;

@@ -7,14 +7,11 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isNoSpace } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
+import { reserveOf, spareInodes } from '../../../storage/core/free-space-reserve.ts';
 import { ignoreMissing } from '../../../storage/datastore/damage.ts';
 import type { WriteGuard } from '../../../storage/datastore/datastore.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { isSharedFileSystem, type SpaceServices } from './shared-file-system.ts';
-
-const reserveFraction = 0.05;
-const maxReserveBytes = 2 * 1024 ** 3;
-const maxReserveInodes = 1000;
 
 export class TargetSpace {
   private pendingBytes = 0;
@@ -64,14 +61,6 @@ export class TargetSpace {
     );
   }
 }
-
-/** Returns the bytes of a file system that a backup leaves to the guests and the node. */
-export const reserveOf = ({ blocks, bsize }: { readonly blocks: number; readonly bsize: number }): number =>
-  Math.min(Math.floor(blocks * bsize * reserveFraction), maxReserveBytes);
-
-/** Returns the free inodes beyond the reserve. A file system without a limit, such as btrfs, reports no inodes. */
-export const spareInodes = ({ files, ffree }: { readonly files: number; readonly ffree: number }): number =>
-  files === 0 ? Infinity : ffree - Math.min(files * reserveFraction, maxReserveInodes);
 
 export const storageFull = (name: string, cause: unknown): RyokanError =>
   new RyokanError(

@@ -12,7 +12,7 @@ import { readDirOrEmpty } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
-import { stagingPath } from '../../../storage/uploads/staging.ts';
+import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { unsealFile } from './sealed-file.ts';
 
 const replacedFolder = 'before-restore';

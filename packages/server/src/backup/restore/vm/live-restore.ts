@@ -14,7 +14,7 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { guestOwner, lockOf, readGuest } from '../../../guests/core/guest-store.ts';
 import { withQmp } from '../../../guests/qemu/lifecycle/power.ts';
 import { assertVmStartable, startVm } from '../../../guests/qemu/lifecycle/start.ts';
-import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
+import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import { restoreRecords, updateBackupState } from '../../core/guest-state.ts';

@@ -7,7 +7,7 @@ import { formatVolumeId, tryParseFileName } from '@ryokan/api/schema/volume-id.t
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { syncFolder } from '../../../host/files.ts';
-import { backupLogOf } from '../../../storage/backup-log.ts';
+import { backupLogOf } from '../../../storage/core/backup-log.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
 import { pruneBackups } from '../../keep/prune.ts';

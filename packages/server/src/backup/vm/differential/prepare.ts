@@ -12,6 +12,7 @@ import { qemuDriver } from '../../../guests/qemu/driver.ts';
 import { chunkConcurrency, digestOf, type StoredBackup } from '../../../storage/datastore/datastore.ts';
 import type { FixedIndex } from '../../../storage/datastore/index-file.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
+import type { NbdClient } from '../../../storage/images/nbd/client.ts';
 import {
   type ChangedChunks,
   type ChunkedContent,
@@ -22,7 +23,6 @@ import {
   verifyChunks,
   writeChunks,
 } from '../../../storage/images/writer/changed-chunks.ts';
-import type { NbdClient } from '../../../storage/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { volumesIn } from '../../core/replaced-volumes.ts';

@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { ensureDir } from '../../../host/files.ts';
 import { ExecError } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
-import { stableDiskPath } from '../../../storage/disks/read.ts';
+import { stableDiskPath } from '../../../storage/hardware/disks/read.ts';
 import type { CephServices, CephTask } from '../../ceph-services.ts';
 import { cephChange, invalidateCephCache } from '../../command.ts';
 import { enableDaemon, startDaemon, usesSystemd } from '../../daemons/units.ts';

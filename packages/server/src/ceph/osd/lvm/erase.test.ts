@@ -11,7 +11,7 @@ import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import * as lvm from '../../../storage/tools/lvm.ts';
 import * as udev from '../../../storage/tools/udev.ts';
 import * as units from '../../daemons/units.ts';
-import { fakePrograms } from '../../fake-programs.fixture.ts';
+import { fakePrograms } from '../../testing/fake-programs.fixture.ts';
 import { eraseVolumes } from './erase.ts';
 import * as partitions from './partitions.ts';
 import * as volumes from './volumes.ts';

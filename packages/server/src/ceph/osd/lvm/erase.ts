@@ -10,7 +10,7 @@ import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
-import { readSignatures } from '../../../storage/disks/read.ts';
+import { readSignatures } from '../../../storage/hardware/disks/read.ts';
 import { lvm, lvmReport } from '../../../storage/tools/lvm.ts';
 import { waitForUdev } from '../../../storage/tools/udev.ts';
 import type { CephTask } from '../../ceph-services.ts';

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { Font } from '../font.ts';
 import { TerminalScreen } from '../terminal-screen.ts';
 import { RfbSession } from './rfb-session.ts';
-import { createConnectionPair, TestClient } from './rfb-testbed.ts';
+import { createConnectionPair, TestClient } from './testing/rfb-testbed.ts';
 
 const zrle = 16;
 /** Minimal font with a distinct glyph for each character used in the tests. */

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, readDirOrEmpty } from '../../../host/files.ts';
+import { readStorageConfig } from '../../../storage/core/config/relative-paths.ts';
 import { configLines } from '../../../storage/deletion/volume-users.ts';
-import { isOnDevice } from '../../../storage/disks/disk.ts';
-import { readStorageConfig } from '../../../storage/relative-paths.ts';
+import { isOnDevice } from '../../../storage/hardware/disks/disk.ts';
 import type { GuestServices } from '../guest-services.ts';
 
 type Services = Pick<GuestServices, 'store' | 'paths' | 'settings'>;

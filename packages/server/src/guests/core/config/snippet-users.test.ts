@@ -5,8 +5,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createLogger } from '../../../host/log.ts';
 import { dataPaths } from '../../../host/paths.ts';
-import { defaultStorageConfig } from '../../../storage/storage-config.ts';
-import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { defaultStorageConfig } from '../../../storage/core/config/storage-config.ts';
+import { createStorageManager } from '../../../storage/core/configured-storages.ts';
 import { usersOfSnippet } from './snippet-users.ts';
 
 let root: string;

@@ -1,5 +1,5 @@
 /** Finds the guests that use a snippet and would therefore be affected by editing it. */
-import { resolveRealPath } from '../../../storage/allowed-directories.ts';
+import { resolveRealPath } from '../../../storage/core/config/allowed-directories.ts';
 import type { GuestServices } from '../guest-services.ts';
 
 export interface SnippetUser {

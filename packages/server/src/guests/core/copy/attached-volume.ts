@@ -1,5 +1,5 @@
 /** Copies a volume that a running guest writes to. The Kubernetes CSI driver takes its snapshots this way. */
-import { type CopyRequest, copyVolume } from '../../../storage/copy.ts';
+import { type CopyRequest, copyVolume } from '../../../storage/copy/local-copy.ts';
 import { findVolumeUsers, isAttached } from '../../../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDriver } from '../driver.ts';

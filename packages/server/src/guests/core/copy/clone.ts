@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { guestFirewall } from '../../../network/firewall/documents.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withoutTakenAddresses } from '../../network/clone-addresses.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createLogger } from '../../../host/log.ts';
 import { dataPaths } from '../../../host/paths.ts';
-import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { createStorageManager } from '../../../storage/core/configured-storages.ts';
 import { UndoTable } from '../../../tasks/undo.ts';
 import { guestUndos } from '../../guest-undos.ts';
 import type { GuestServices } from '../guest-services.ts';

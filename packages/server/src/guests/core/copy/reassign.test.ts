@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { updateBackupState } from '../../../backup/core/guest-state.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testTask } from '../../../node/testing/services.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { testTask } from '../../../node/testing/services.ts';
-import { checkCopy } from '../../../storage/copy.ts';
+import { checkCopy } from '../../../storage/copy/local-copy.ts';
 import { qemuDriver } from '../../qemu/driver.ts';
 import { importVolume } from '../../qemu/import-disk.ts';
 import { assertSpaceForCopies, planCopy } from './volume-copy.ts';

@@ -7,13 +7,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageFormat, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { MustWait } from '../../../host/process/pause-when-full.ts';
-import type { VolumeFormat } from '../../../storage/driver.ts';
+import type { VolumeFormat } from '../../../storage/core/driver.ts';
+import type { Volume } from '../../../storage/core/manager.ts';
+import { staysSparse } from '../../../storage/core/volumes.ts';
 import { noSpace } from '../../../storage/images/image-names.ts';
 import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { fillImage, imageSizeOf } from '../../../storage/images/qemu-img.ts';
-import type { Volume } from '../../../storage/manager.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
-import { staysSparse } from '../../../storage/volumes.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 

@@ -6,7 +6,7 @@ import { runDryRun, withDryRunSupport } from '../../../config-store/dry-run.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
-import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { createStorageManager } from '../../../storage/core/configured-storages.ts';
 import { withGuestHooks } from '../../transaction-hooks.ts';
 import { claimGuest, guestPath, removeGuest } from '../guest-store.ts';
 import { admitFile, chargeTemporaryGuest, storableBytes, withCharge } from './charge.ts';

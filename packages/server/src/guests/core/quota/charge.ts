@@ -11,7 +11,7 @@ import { configDigest } from '../../../config-store/digest.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { processStat } from '../../../host/process/procfs.ts';
-import type { IncomingFile } from '../../../storage/manager.ts';
+import type { IncomingFile } from '../../../storage/core/manager.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { type Charge, chargeGib } from './charged-volumes.ts';
 import { assertRoomForData } from './enforce.ts';

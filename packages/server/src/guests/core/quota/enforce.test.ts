@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { addToPool } from '../../../access/pools.ts';
 import { runDryRun, withDryRunSupport } from '../../../config-store/dry-run.ts';
@@ -9,7 +9,7 @@ import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
-import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { createStorageManager } from '../../../storage/core/configured-storages.ts';
 import { prepareDrive } from '../../qemu/disks.ts';
 import { qemuDriver } from '../../qemu/driver.ts';
 import { rescanDisks } from '../../rescan.ts';

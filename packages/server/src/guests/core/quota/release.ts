@@ -4,7 +4,7 @@ import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { processStat } from '../../../host/process/procfs.ts';
-import { isShared } from '../../../storage/storage-config.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { type ChargedVolume, chargedVolumes } from './charged-volumes.ts';
 import { statedSizes } from './footprint.ts';

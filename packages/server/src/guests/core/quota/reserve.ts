@@ -5,7 +5,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { type ConfigStore, update } from '../../../config-store/store.ts';
-import type { StorageManager } from '../../../storage/manager.ts';
+import type { StorageManager } from '../../../storage/core/manager.ts';
 import { type ConfigProperties, newConfigFile } from '../config/config-file.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { chargedGib, footprintOf, statedSizes } from './footprint.ts';

@@ -2,7 +2,7 @@
 import { rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import { mergeRefusal } from '../../../storage/drivers/dir/merge-space.ts';

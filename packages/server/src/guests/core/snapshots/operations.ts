@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import type { StorageDriver, VolumeFormat } from '../../../storage/driver.ts';
+import type { StorageDriver, VolumeFormat } from '../../../storage/core/driver.ts';
 import type { GuestDisk } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 

@@ -1,7 +1,7 @@
 /** @module-tag safety */
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import { guestDrivers } from '../../drivers.ts';

@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
+import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { ChangeContext } from '../../core/guest-services.ts';
 import { requireLxcConfig } from '../config.ts';

@@ -3,7 +3,7 @@
  * a private namespace that only rsync uses.
  */
 import type { Server } from 'node:tls';
-import { openStream, type StreamAddress } from '../../../storage/streams/node-stream.ts';
+import { openStream, type StreamAddress } from '../../../storage/copy/streams/node-stream.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { mountOf } from './fill-volume.ts';

@@ -4,7 +4,7 @@ import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { everyNodeHas } from '../../../cluster/features.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import type { ImageInfo } from '../../../storage/oci/image.ts';
+import type { ImageInfo } from '../../../storage/sources/oci/image.ts';
 import {
   formatImageSettings,
   type ImageSettings,

@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { afterEach, expect, test, vi } from 'vitest';
-import * as disks from '../../../storage/disks/read.ts';
+import * as disks from '../../../storage/hardware/disks/read.ts';
 import { waitForImageUnmount } from './foreign-use.ts';
 
 afterEach(() => vi.restoreAllMocks());

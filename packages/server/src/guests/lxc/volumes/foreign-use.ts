@@ -11,7 +11,7 @@ import { readTextIfPresent } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { whileFlushing } from '../../../host/process/activity.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
-import { isHeldExclusively } from '../../../storage/disks/read.ts';
+import { isHeldExclusively } from '../../../storage/hardware/disks/read.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 
 /**

@@ -13,7 +13,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
-import { isShared } from '../../../storage/storage-config.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 
 /** The longest interval that has the shortest wait: 22 s, instead of 42 s with the default. */

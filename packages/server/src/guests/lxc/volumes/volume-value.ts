@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { MountPoint } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { VolumeFormat } from '../../../storage/driver.ts';
+import type { VolumeFormat } from '../../../storage/core/driver.ts';
 import { fieldsOf } from '../config.ts';
 
 /** `mp` is undefined for the root file system and for unused volumes. */

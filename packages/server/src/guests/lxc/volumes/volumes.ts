@@ -9,10 +9,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
-import { grantGuestFolder, requireAllowedGuestFolder } from '../../../storage/allowed-directories.ts';
+import {
+  grantGuestFolder,
+  requireAllowedGuestFolder,
+} from '../../../storage/core/config/allowed-directories.ts';
+import type { StorageCapabilities } from '../../../storage/core/driver.ts';
 import { assertAttachable } from '../../../storage/deletion/foreign-volumes.ts';
-import type { StorageCapabilities } from '../../../storage/driver.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { allocateWithinQuota, recordVolumeSize } from '../../core/quota/reserve.ts';

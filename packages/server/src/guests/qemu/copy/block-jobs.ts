@@ -7,8 +7,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type MustWait, pauseWriterWhile } from '../../../host/process/pause-when-full.ts';
-import type { StorageManager } from '../../../storage/manager.ts';
-import { preallocates } from '../../../storage/volumes.ts';
+import type { StorageManager } from '../../../storage/core/manager.ts';
+import { preallocates } from '../../../storage/core/volumes.ts';
 import { imageNode, type NodeNames, removeNodes, rootNode, runningDiskSize } from '../qmp/block-graph.ts';
 import { type JsonObject, nextEvent, type QmpClient } from '../qmp/client.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { isShared } from '../../../storage/storage-config.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import { type CloneRequest, fillTargets } from '../../core/copy/clone.ts';

@@ -2,8 +2,8 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import { readsAsZeros } from '../../../storage/images/new-image.ts';
-import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { CopyPlan, NewVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';

@@ -9,7 +9,7 @@ import { mkdir, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import { claimPidFile } from '../../../host/process/pidfile.ts';
 import type { Services } from '../../../node/services.ts';

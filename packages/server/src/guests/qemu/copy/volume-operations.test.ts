@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { StorageCapabilities, VolumeFormat } from '../../../storage/driver.ts';
+import type { StorageCapabilities, VolumeFormat } from '../../../storage/core/driver.ts';
 import { createBtrfsDriver } from '../../../storage/drivers/btrfs/btrfs.ts';
 import { createDirDriver } from '../../../storage/drivers/dir/dir.ts';
 import { qemuDriver } from '../driver.ts';

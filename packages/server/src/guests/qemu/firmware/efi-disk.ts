@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 
-import type { VolumeFormat } from '../../../storage/driver.ts';
+import type { VolumeFormat } from '../../../storage/core/driver.ts';
 import { fillImage } from '../../../storage/images/qemu-img.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';

@@ -6,10 +6,10 @@
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { VolumeFormat } from '../../../storage/core/driver.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
-import type { VolumeFormat } from '../../../storage/driver.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import { addUnused } from '../../core/copy/volume-switch.ts';

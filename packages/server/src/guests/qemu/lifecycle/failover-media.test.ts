@@ -6,7 +6,7 @@ import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createLogger } from '../../../host/log.ts';
 import { dataPaths } from '../../../host/paths.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
-import { createStorageManager } from '../../../storage/storage-manager.ts';
+import { createStorageManager } from '../../../storage/core/configured-storages.ts';
 import { readGuest, registerGuest } from '../../core/guest-store.ts';
 import { requireQemuConfig } from '../config.ts';
 import { withAvailableMedia } from './failover-media.ts';

@@ -6,7 +6,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type QemuConfig, qemuDriveKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { isShared } from '../../../storage/storage-config.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { updateGuestConfigFile } from '../../core/guest-store.ts';
 import { createCloudInitDrive } from '../cloud-init/drive.ts';

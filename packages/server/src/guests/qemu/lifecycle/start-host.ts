@@ -14,9 +14,9 @@ import { datacenterOption } from '../../../config-store/documents/datacenter-opt
 import { recreateFile } from '../../../host/files.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
+import { isShared } from '../../../storage/core/config/storage-config.ts';
+import { managedPathState } from '../../../storage/hardware/san/outage.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
-import { managedPathState } from '../../../storage/san/outage.ts';
-import { isShared } from '../../../storage/storage-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { haGuests } from '../../core/ha-start.ts';
 import { refreshCloudInitAtStart } from '../cloud-init/refresh.ts';

@@ -3,7 +3,7 @@
 import { Type } from '@ryokan/api/schema/types.ts';
 import { readTextIfPresent, recreateFile } from '../../../host/files.ts';
 import { inspectJson } from '../../../host/records/json-record.ts';
-import { managedPathState } from '../../../storage/san/outage.ts';
+import { managedPathState } from '../../../storage/hardware/san/outage.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
 import { refersToVolume, salvageDrive } from '../drive-value.ts';

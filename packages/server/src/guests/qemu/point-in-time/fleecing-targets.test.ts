@@ -2,7 +2,7 @@
 import { statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
 import { FleecingTargets } from './fleecing-targets.ts';

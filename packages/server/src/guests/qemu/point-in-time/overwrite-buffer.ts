@@ -4,8 +4,8 @@
  * the buffer reports an error, on which QEMU invalidates the point-in-time view and lets the guest continue.
  */
 import { chunkSize } from '../../../storage/datastore/index-file.ts';
-import type { Extent } from '../../../storage/nbd/client.ts';
-import type { ServedDisk } from '../../../storage/nbd/server.ts';
+import type { Extent } from '../../../storage/images/nbd/client.ts';
+import type { ServedDisk } from '../../../storage/images/nbd/server.ts';
 
 /** The order in which a backup must read a disk, in chunks of `chunkSize`. Extents must be queried beforehand. */
 export interface ChunkOrder {

@@ -4,7 +4,7 @@
  * @module-tag safety
  */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { run } from '../../../host/process/exec.ts';
 import { testGuestLock, testTask } from '../../../node/testing/services.ts';
 import { registerGuest } from '../../core/guest-store.ts';

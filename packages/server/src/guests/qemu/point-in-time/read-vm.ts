@@ -5,7 +5,7 @@
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
-import type { NbdClient } from '../../../storage/nbd/client.ts';
+import type { NbdClient } from '../../../storage/images/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestLock } from '../../core/guest-lock.ts';

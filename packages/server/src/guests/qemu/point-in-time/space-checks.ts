@@ -1,6 +1,6 @@
 /** Detects that a growing fleecing image is about to fill its storage, on which guests would then fail to write. */
 import { stat, statfs } from 'node:fs/promises';
-import type { StorageDriver, StorageStatus } from '../../../storage/driver.ts';
+import type { StorageDriver, StorageStatus } from '../../../storage/core/driver.ts';
 
 export interface SpaceCheck {
   readonly intervalMs: number;

@@ -7,7 +7,7 @@ import { deviceFolder, linkTargetName } from '../../../host/hardware/pci.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { interfaceAddresses } from '../../../network/bridge.ts';
-import { isHeldExclusively } from '../../../storage/disks/read.ts';
+import { isHeldExclusively } from '../../../storage/hardware/disks/read.ts';
 import { runningVms, vmProcess } from '../lifecycle/process.ts';
 
 /** Describes each use of the disks, network interfaces and mediated devices behind a PCI function. */

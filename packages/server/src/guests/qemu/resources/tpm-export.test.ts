@@ -5,7 +5,7 @@ import { chmod, mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { Testbed } from '../../../api/handlers/storage/storage-testbed.ts';
+import { Testbed } from '../../../api/handlers/storage/testing/storage-testbed.ts';
 import { ensureDir } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';

@@ -9,7 +9,7 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { type QemuVirtiofs, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { requireAllowedGuestFolder } from '../../../storage/allowed-directories.ts';
+import { requireAllowedGuestFolder } from '../../../storage/core/config/allowed-directories.ts';
 import { dirEntries, dirProblems, requireMapping } from '../../core/mappings.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';

@@ -11,7 +11,7 @@ import { messageOf } from '@ryokan/api/errors.ts';
 import { ensureDir } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import type { ImageSource } from '../../../storage/driver.ts';
+import type { ImageSource } from '../../../storage/core/driver.ts';
 import { readImageHeader, withImageFile } from '../../../storage/images/image-header.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { ctimeResolutionMs, fingerprintOf, hasExactCtime, isOnTrustedFileSystem } from './fingerprint.ts';

@@ -6,7 +6,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { removeGuestVolume } from '../../../storage/deletion/guest-volumes.ts';
 import { InheritedVolumes } from '../../../storage/deletion/inherited-volumes.ts';
-import { stagedFileUndo } from '../../../storage/uploads/undos.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { stateBytes } from '../../core/config/guest-size.ts';
 import { assertStorageFreeSpace } from '../../core/free-space.ts';

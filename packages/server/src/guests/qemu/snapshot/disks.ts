@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { needsNfsMountError } from '../../../storage/errors.ts';
-import { isOn } from '../../../storage/storage-config.ts';
+import { isOn } from '../../../storage/core/config/storage-config.ts';
+import { needsNfsMountError } from '../../../storage/core/errors.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import {

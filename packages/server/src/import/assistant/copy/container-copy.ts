@@ -15,7 +15,7 @@ import { unpackTemplate } from '../../../guests/lxc/template/unpack.ts';
 import { flushVolumes, withVolume } from '../../../guests/lxc/volumes/task-mount.ts';
 import { formatVolume, parseVolume } from '../../../guests/lxc/volumes/volume-value.ts';
 import { prepareVolume } from '../../../guests/lxc/volumes/volumes.ts';
-import { mustWaitFor } from '../../../storage/waiting-for-space.ts';
+import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import { discardDisks, requireClaim, writeClaim } from '../claim.ts';
 import type { FileReader, SourceView, SourceVolume } from '../source.ts';
 import type { MappedVolume } from '../translate.ts';

@@ -19,13 +19,13 @@ import { recordVolumeSize, reserveConfig } from '../../../guests/core/quota/rese
 import { rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { takeSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
+import type { UpdateRecord } from '../../../guests/image-update-record.ts';
 import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { parseVolume, volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { RateLimit } from '../../../util/rate-limit.ts';
 import { unusedName } from '../../../util/text/unused-name.ts';
 import type { LaunchTask } from '../../steps.ts';
-import type { UpdateRecord } from './record.ts';
 
 const rules = lxcDriver.config;
 

@@ -2,10 +2,10 @@
 import { messageOf } from '@ryokan/api/errors.ts';
 import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
+import { readRecord, removeRecord, vmidsWithRecord } from '../../../guests/image-update-record.ts';
 import { every } from '../../../host/every.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
 import type { TaskManager } from '../../../tasks/task-manager.ts';
-import { readRecord, removeRecord, vmidsWithRecord } from './record.ts';
 import { isRecordCurrent } from './update.ts';
 
 const roundIntervalMs = 5000;

@@ -24,6 +24,12 @@ import { endOutage, recordOutage } from '../../../guests/core/outages.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
 import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
 import { type LockedGuest, withLockedGuest } from '../../../guests/guest.ts';
+import {
+  readRecord,
+  removeRecord,
+  saveRecord,
+  type UpdateRecord,
+} from '../../../guests/image-update-record.ts';
 import { awaitsRestart } from '../../../guests/lxc/application/exit.ts';
 import { imageSource } from '../../../guests/lxc/application/image-settings.ts';
 import { assertFromImage } from '../../../guests/lxc/application/kind.ts';
@@ -40,7 +46,6 @@ import { replicationJobs } from '../../../replication/jobs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { LaunchTask } from '../../steps.ts';
-import { readRecord, removeRecord, saveRecord, type UpdateRecord } from './record.ts';
 import {
   assertSpaceToGoBack,
   goBack,

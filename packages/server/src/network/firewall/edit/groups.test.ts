@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { DelayedStore } from '../../../config-store/delayed-store.fixture.ts';
+import { DelayedStore } from '../../../config-store/testing/delayed-store.fixture.ts';
 import { clusterFirewall, readDocument } from '../documents.ts';
 import { createOrRenameSecurityGroup } from './groups.ts';
 import { listSections } from './named-sections.ts';

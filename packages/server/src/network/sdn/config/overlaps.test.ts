@@ -1,5 +1,5 @@
 import { overlaps, parseNetwork } from '@ryokan/api/ip-address.ts';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, test } from 'vitest';
 import { findOverlaps } from './overlaps.ts';
 

@@ -1,4 +1,4 @@
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { expect, test } from 'vitest';
 import { compileRouting } from './compile.ts';
 import { evpnConfig, factsOf } from './testing/samples.ts';

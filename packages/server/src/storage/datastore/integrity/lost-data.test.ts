@@ -11,8 +11,15 @@ import { copyBackup } from '../copy.ts';
 import type { Datastore } from '../datastore.ts';
 import { FolderDatastore } from '../folder-datastore.ts';
 import { sha256 } from '../index-file.ts';
-import { archiveFile, backUp, MemoryObjects, restore, siteOn, writeBackup } from '../s3/bucket-testbed.ts';
 import { chunkKey } from '../s3/layout.ts';
+import {
+  archiveFile,
+  backUp,
+  MemoryObjects,
+  restore,
+  siteOn,
+  writeBackup,
+} from '../s3/testing/bucket-testbed.ts';
 import { listSnapshots, removeSnapshot, type SnapshotInfo } from '../snapshots.ts';
 
 let root: string;

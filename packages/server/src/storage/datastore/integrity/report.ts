@@ -4,7 +4,7 @@ import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { listOf } from '../../../host/health-check.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { StorageManager } from '../../manager.ts';
+import type { StorageManager } from '../../core/manager.ts';
 import type { NewBackup } from '../datastore.ts';
 import { riskLine } from './risks.ts';
 

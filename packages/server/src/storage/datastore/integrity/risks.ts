@@ -2,8 +2,8 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../../../host/health-check.ts';
-import type { StorageManager } from '../../manager.ts';
-import { isOn, storageConfigPath } from '../../storage-config.ts';
+import { isOn, storageConfigPath } from '../../core/config/storage-config.ts';
+import type { StorageManager } from '../../core/manager.ts';
 import type { StorageRisk } from '../datastore.ts';
 
 function describeRisk(

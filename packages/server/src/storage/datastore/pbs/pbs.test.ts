@@ -22,7 +22,7 @@ import { decodeManifest, encodeManifest } from '../manifest.ts';
 import { verifyBackup } from '../verify.ts';
 import { BackupServerApi, BackupServerHttpError, type BackupServerLogin, serverError } from './api.ts';
 import { ServerDatastore } from './server-datastore.ts';
-import { TestBackupServer, type TestCredentials } from './server-testbed.ts';
+import { TestBackupServer, type TestCredentials } from './testing/server-testbed.ts';
 
 // Client and server share one thread, and both hash and encrypt every chunk.
 vi.setConfig({ testTimeout: 60_000 });

@@ -2,13 +2,13 @@
 import { once } from 'node:events';
 import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createS3Driver } from '../../drivers/backup-only.ts';
 import { bucketSettingsCheck } from '../integrity/risks.ts';
-import { backUp, MemoryObjects, siteOn } from './bucket-testbed.ts';
 import { parseLifecycle } from './responses.ts';
+import { backUp, MemoryObjects, siteOn } from './testing/bucket-testbed.ts';
 
 interface Service {
   /** The rules or the content of the document. The request is denied without it. */

@@ -5,9 +5,9 @@
  */
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { backUp, MemoryObjects, restore, siteOn, writeBackup } from './bucket-testbed.ts';
+import { backUp, MemoryObjects, restore, siteOn, writeBackup } from './testing/bucket-testbed.ts';
 
 let bucket: MemoryObjects;
 beforeEach(() => {

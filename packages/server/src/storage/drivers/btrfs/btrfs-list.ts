@@ -2,7 +2,7 @@
 import type { Stats } from 'node:fs';
 import { lstat, readdir } from 'node:fs/promises';
 import { errorCode } from '../../../host/files.ts';
-import type { VolumeInfo } from '../../driver.ts';
+import type { VolumeInfo } from '../../core/driver.ts';
 import { isSubvolume, listSubvolumeUsage, type SubvolumeUsage, usageOf } from '../../tools/btrfs.ts';
 import { ignoreNonVolume, notFound, statInside } from '../dir/dir-files.ts';
 import type { DirLayout } from '../dir/dir-layout.ts';

@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { syncFolder } from '../../../host/files.ts';
 import { mayHaveDefaultAcl } from '../../../host/native/default-acl.ts';
 import { run } from '../../../host/process/exec.ts';
-import type { SnapshotStreams } from '../../streams/snapshot-streams.ts';
+import type { SnapshotStreams } from '../../copy/streams/snapshot-streams.ts';
 import {
   btrfs,
   isSubvolume,

@@ -5,9 +5,14 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import type { AllocateRequest } from '../../driver.ts';
+import { isSyncPoint } from '../../copy/streams/snapshot-streams.ts';
+import type { AllocateRequest } from '../../core/driver.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
-import { isSyncPoint } from '../../streams/snapshot-streams.ts';
+import {
+  ownStagingPath,
+  removeAbandonedStaging,
+  removeStaleStagingFiles,
+} from '../../sources/uploads/staging.ts';
 import {
   assertNoNestedFiles,
   createSubvolume,
@@ -21,7 +26,6 @@ import {
   subvolumeId,
   usageOf,
 } from '../../tools/btrfs.ts';
-import { ownStagingPath, removeAbandonedStaging, removeStaleStagingFiles } from '../../uploads/staging.ts';
 import { exists, finalizeFile, makeFolder, notFound, takeImageName } from '../dir/dir-files.ts';
 import { type DirLayout, folderMode } from '../dir/dir-layout.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';

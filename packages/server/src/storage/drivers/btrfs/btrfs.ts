@@ -12,8 +12,9 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { assertStorageMounted } from '../../activation/mount-point.ts';
-import type { Datastore } from '../../datastore/datastore.ts';
+import type { SnapshotStreams } from '../../copy/streams/snapshot-streams.ts';
+import { assertStorageMounted } from '../../core/activation/mount-point.ts';
+import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -28,12 +29,11 @@ import type {
   StorageStatus,
   VolumeAttributes,
   VolumeInfo,
-} from '../../driver.ts';
+} from '../../core/driver.ts';
+import { withVolumeRules } from '../../core/volumes.ts';
+import type { Datastore } from '../../datastore/datastore.ts';
 import type { Preallocation } from '../../images/qemu-img.ts';
-import { isOn } from '../../storage-config.ts';
-import type { SnapshotStreams } from '../../streams/snapshot-streams.ts';
 import { isBtrfs } from '../../tools/btrfs.ts';
-import { withVolumeRules } from '../../volumes.ts';
 import { createPlainDirDriver, type DirOptions } from '../dir/dir.ts';
 import { chownToGuestUser, openFoldersToGuestUser } from '../dir/dir-files.ts';
 import { DirLayout } from '../dir/dir-layout.ts';

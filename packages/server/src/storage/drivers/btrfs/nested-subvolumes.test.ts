@@ -14,7 +14,7 @@ import { assertCanRollBack } from '../../../guests/core/snapshots/rollback.ts';
 import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { testServices } from '../../../node/testing/services.ts';
-import type { StorageDriver } from '../../driver.ts';
+import type { StorageDriver } from '../../core/driver.ts';
 import { createBtrfsDriver } from './btrfs.ts';
 
 const [volume, base] = ['100/subvol-100-disk-0.subvol', '100/basevol-100-disk-1.subvol'];

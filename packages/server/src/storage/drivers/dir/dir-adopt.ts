@@ -7,8 +7,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type FileContent, isSafeFileName, tryParseFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { moveIntoStaging, stagingPath } from '../../uploads/staging.ts';
-import { stagedFileUndo } from '../../uploads/undos.ts';
+import { moveIntoStaging, stagingPath } from '../../sources/uploads/staging.ts';
+import { stagedFileUndo } from '../../sources/uploads/undos.ts';
 import { claim, exists, finalizeFile, makeFolder } from './dir-files.ts';
 import { type DirLayout, folderMode } from './dir-layout.ts';
 

@@ -3,6 +3,7 @@
  * `backup/vm/100/2026-01-31T23:59:59Z`.
  */
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import type { VolumeAttributes, VolumeInfo } from '../../core/driver.ts';
 import { FolderDatastore } from '../../datastore/folder-datastore.ts';
 import {
   changeManifest,
@@ -12,7 +13,6 @@ import {
   type SnapshotInfo,
   snapshotInfo,
 } from '../../datastore/snapshots.ts';
-import type { VolumeAttributes, VolumeInfo } from '../../driver.ts';
 import { notFound } from './dir-files.ts';
 
 const prefix = 'backup/';

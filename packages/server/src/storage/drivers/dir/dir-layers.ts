@@ -7,11 +7,11 @@
 import { link, lstat, readdir, rename, rm, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, type Owner, syncFolder } from '../../../host/files.ts';
+import type { QemuBlockSource } from '../../core/driver.ts';
 import { ignoreMissing } from '../../datastore/damage.ts';
-import type { QemuBlockSource } from '../../driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
-import { stagingPrefix } from '../../uploads/staging.ts';
+import { stagingPrefix } from '../../sources/uploads/staging.ts';
 import { corruptImageError, type Layer, type LayerStore, type Moved } from '../layer-snapshots.ts';
 import { finalizeFile } from './dir-files.ts';
 import type { SnapshotImage } from './dir-snapshots.ts';

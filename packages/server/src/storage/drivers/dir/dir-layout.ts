@@ -10,7 +10,7 @@ import {
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ContentType } from '../../driver.ts';
+import type { ContentType } from '../../core/driver.ts';
 
 /** Returns true for snapshot layer files (see dir-layers.ts), which are not volumes. */
 const isLayerFile = (file: string): boolean => /^snap-.*\.qcow2$/.test(file);

@@ -6,9 +6,9 @@ import { fileContents } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import type { Leftover } from '../../driver.ts';
+import type { Leftover } from '../../core/driver.ts';
+import { hasMounts, holdsReplacedVolume, stagingPrefix } from '../../sources/uploads/staging.ts';
 import { deleteSubvolume, isSubvolume, removeWithSubvolumes } from '../../tools/btrfs.ts';
-import { hasMounts, holdsReplacedVolume, stagingPrefix } from '../../uploads/staging.ts';
 import { notFound } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
 

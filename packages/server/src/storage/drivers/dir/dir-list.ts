@@ -16,8 +16,8 @@ import {
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../../host/files.ts';
+import type { ContentType, VolumeInfo } from '../../core/driver.ts';
 import { ignoreMissing } from '../../datastore/damage.ts';
-import type { ContentType, VolumeInfo } from '../../driver.ts';
 import { type ImageHeader, readImageHeader } from '../../images/image-header.ts';
 import { diskSizeIn } from '../../images/luks.ts';
 import { imageDetails } from '../../images/qemu-img.ts';

@@ -1,7 +1,7 @@
 /** Internal qcow2 snapshots, which keep a guest's disk in a single file. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ImageSource } from '../../driver.ts';
+import type { ImageSource } from '../../core/driver.ts';
 import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
 
 /** A resolved image on a `dir` storage. */

@@ -20,9 +20,9 @@ import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { assertStorageMounted } from '../../activation/mount-point.ts';
-import { backupLogOf } from '../../backup-log.ts';
-import type { DatastoreKeys } from '../../datastore/data-key.ts';
+import { assertStorageMounted } from '../../core/activation/mount-point.ts';
+import { backupLogOf } from '../../core/backup-log.ts';
+import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -38,14 +38,14 @@ import type {
   StorageStatus,
   VolumeAttributes,
   VolumeInfo,
-} from '../../driver.ts';
+} from '../../core/driver.ts';
+import { withVolumeRules } from '../../core/volumes.ts';
+import type { DatastoreKeys } from '../../datastore/data-key.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import type { Naming } from '../../images/image-names.ts';
 import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
-import { isOn } from '../../storage-config.ts';
-import { removeStaleStagingFiles, stagingPath } from '../../uploads/staging.ts';
-import { withVolumeRules } from '../../volumes.ts';
+import { removeStaleStagingFiles, stagingPath } from '../../sources/uploads/staging.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { adoptFile } from './dir-adopt.ts';
 import { DirDatastore } from './dir-datastore.ts';

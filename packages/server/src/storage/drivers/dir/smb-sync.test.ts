@@ -8,8 +8,8 @@ import { type FileHandle, mkdtemp, open, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { fileSink } from '../../copy/streams/file-sink.ts';
 import { fillImage } from '../../images/qemu-img.ts';
-import { fileSink } from '../../streams/file-sink.ts';
 import { finalizeFile } from './dir-files.ts';
 
 const raw = (filename: string) => ({ source: { driver: 'file', filename }, format: 'raw' }) as const;

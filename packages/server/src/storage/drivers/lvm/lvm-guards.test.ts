@@ -7,8 +7,8 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import type { DriverHost } from '../../driver.ts';
-import { canSkipZeros } from '../../volumes.ts';
+import type { DriverHost } from '../../core/driver.ts';
+import { canSkipZeros } from '../../core/volumes.ts';
 import { createLvmDriver } from './lvm.ts';
 import { createLvmThinDriver } from './lvm-thin.ts';
 

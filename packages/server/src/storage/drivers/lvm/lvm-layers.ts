@@ -11,7 +11,7 @@
 import { basename, dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { QemuBlockSource } from '../../driver.ts';
+import type { QemuBlockSource } from '../../core/driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
 import type { FlatSnapshots } from '../block-base.ts';

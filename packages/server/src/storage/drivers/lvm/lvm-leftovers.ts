@@ -1,5 +1,5 @@
 /** Recognizes the logical volumes that interrupted operations have left in a volume group or thin pool. */
-import type { Leftover } from '../../driver.ts';
+import type { Leftover } from '../../core/driver.ts';
 
 type Row = Readonly<
   Record<'lv_name' | 'lv_size' | 'lv_attr' | 'lv_time' | 'lv_tags' | 'data_percent', string>

@@ -2,8 +2,8 @@ import fs from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, expect, test, vi } from 'vitest';
-import type { DriverHost } from '../../driver.ts';
-import * as lvmFilter from '../../san/lvm-filter.ts';
+import type { DriverHost } from '../../core/driver.ts';
+import * as lvmFilter from '../../hardware/san/lvm-filter.ts';
 import * as lvmTools from '../../tools/lvm.ts';
 import { SharedMappings } from './lvm-mappings.ts';
 

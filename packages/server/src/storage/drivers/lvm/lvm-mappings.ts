@@ -9,8 +9,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { clearOperationCache } from '../../../util/operation-cache.ts';
-import type { DriverHost } from '../../driver.ts';
-import { assertMappingsReachable } from '../../san/lvm-filter.ts';
+import type { DriverHost } from '../../core/driver.ts';
+import { assertMappingsReachable } from '../../hardware/san/lvm-filter.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
 import { waitForUdev } from '../../tools/udev.ts';
 

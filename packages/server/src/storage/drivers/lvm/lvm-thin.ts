@@ -11,7 +11,7 @@ import type {
   StorageConfig,
   StorageDriver,
   StorageStatus,
-} from '../../driver.ts';
+} from '../../core/driver.ts';
 import { lvm } from '../../tools/lvm.ts';
 import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
 import { exists } from '../dir/dir-files.ts';

@@ -10,6 +10,7 @@ import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { volumeRemovalFields } from '@ryokan/api/schema/storage-options.ts';
 import { run } from '../../../host/process/exec.ts';
 import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
+import { isOn } from '../../core/config/storage-config.ts';
 import type {
   DriverHost,
   LayeredSnapshots,
@@ -18,10 +19,9 @@ import type {
   StorageConfig,
   StorageDriver,
   StorageStatus,
-} from '../../driver.ts';
-import { imageInUseError } from '../../errors.ts';
+} from '../../core/driver.ts';
+import { imageInUseError } from '../../core/errors.ts';
 import { createImage, resizeImage } from '../../images/qemu-img.ts';
-import { isOn } from '../../storage-config.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
 import { waitForUdev } from '../../tools/udev.ts';
 import {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import * as mountTable from '../../../host/mount-table.ts';
-import type { DriverHost } from '../../driver.ts';
+import type { DriverHost } from '../../core/driver.ts';
 import { CephClient } from '../../tools/ceph.ts';
 import { recordCluster } from './cephfs-cluster.ts';
 import { cephFsMount } from './cephfs-mount.ts';

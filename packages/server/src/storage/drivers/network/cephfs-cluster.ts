@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../../host/files.ts';
-import type { DriverHost, StorageConfig } from '../../driver.ts';
+import type { DriverHost, StorageConfig } from '../../core/driver.ts';
 import { CephClient } from '../../tools/ceph.ts';
 
 /** Outside of the run folder, because the test of a changed definition gets a temporary one. */

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import type { DriverHost } from '../../driver.ts';
+import type { DriverHost } from '../../core/driver.ts';
 import { cephFsMount, isMountOf, kernelArguments, resumeMount, suspendMount } from './cephfs-mount.ts';
 
 const properties = { 'fs-name': 'files', subdir: '/iso/' };

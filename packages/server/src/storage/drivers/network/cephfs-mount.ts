@@ -12,8 +12,8 @@ import { claimPidFile, readPidFile, releasePidFile } from '../../../host/process
 import { runTool } from '../../../host/process/tools.ts';
 import { KeyedQueue } from '../../../util/keyed-queue.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
-import type { DriverHost, StorageConfig } from '../../driver.ts';
-import { isOn, mountPointOf } from '../../storage-config.ts';
+import { isOn, mountPointOf } from '../../core/config/storage-config.ts';
+import type { DriverHost, StorageConfig } from '../../core/driver.ts';
 import { CephClient } from '../../tools/ceph.ts';
 import { assertSameCluster, queryFsid, recordCluster } from './cephfs-cluster.ts';
 import { mountAt, mountTimeout, NetworkMount, trimTrailingSlashes } from './network-mount.ts';

@@ -9,8 +9,6 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { keysOf } from '../../datastore/data-key.ts';
-import type { Datastore } from '../../datastore/datastore.ts';
 import type {
   DriverHost,
   LayeredSnapshots,
@@ -18,7 +16,9 @@ import type {
   StorageCapabilities,
   StorageConfig,
   StorageDriver,
-} from '../../driver.ts';
+} from '../../core/driver.ts';
+import { keysOf } from '../../datastore/data-key.ts';
+import type { Datastore } from '../../datastore/datastore.ts';
 import { createDirDriver } from '../dir/dir.ts';
 import type { AdoptingTask } from '../dir/dir-adopt.ts';
 import { cephFsMount } from './cephfs-mount.ts';

@@ -17,9 +17,9 @@ import { ExecError, run } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import { deadline } from '../../../util/deadline.ts';
-import type { DriverHost, StorageConfig } from '../../driver.ts';
-import { serverUnreachableError } from '../../errors.ts';
-import { mountPointOf } from '../../storage-config.ts';
+import { mountPointOf } from '../../core/config/storage-config.ts';
+import type { DriverHost, StorageConfig } from '../../core/driver.ts';
+import { serverUnreachableError } from '../../core/errors.ts';
 
 /** Timeouts for connecting to the server and for mounting. */
 const connectTimeout = deadline(3000, 'load');

@@ -10,9 +10,9 @@ import { createLogger } from '../../../host/log.ts';
 import * as mountTable from '../../../host/mount-table.ts';
 import { testTask } from '../../../node/testing/services.ts';
 import type { UndoArgs } from '../../../tasks/undo.ts';
-import { DriverCache } from '../../activation/driver-cache.ts';
-import type { DriverHost } from '../../driver.ts';
-import { storageTypes } from '../../registry.ts';
+import { DriverCache } from '../../core/activation/driver-cache.ts';
+import type { DriverHost } from '../../core/driver.ts';
+import { storageTypes } from '../../core/registry.ts';
 import { createCifsDriver, createNetworkDirDriver } from './network-folder.ts';
 import { FolderProcess } from './network-process.ts';
 

@@ -9,8 +9,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { installedPath } from '../../../host/install-layout.ts';
 import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { deadline } from '../../../util/deadline.ts';
-import { foreignMountTimeoutMs } from '../../activation/network-paths.ts';
-import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../driver.ts';
+import { foreignMountTimeoutMs } from '../../core/activation/network-paths.ts';
+import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../core/driver.ts';
 
 /** `dir` driver methods that access files and therefore run in the helper process. */
 export const remoteMethods = [

@@ -1,6 +1,6 @@
 /** @module-tag safety */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { NfsClient, NfsError } from '../../nfs/client.ts';
+import { NfsClient, NfsError } from '../../tools/nfs/client.ts';
 import { createNfsImagesDriver } from './nfs-images.ts';
 
 /** Backing file of each image on the share. */

@@ -18,6 +18,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import { deadline } from '../../../util/deadline.ts';
+import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
   ContentType,
@@ -31,17 +32,16 @@ import type {
   StorageDriver,
   StorageStatus,
   VolumeInfo,
-} from '../../driver.ts';
-import { needsNfsMountError, serverUnreachableError } from '../../errors.ts';
+} from '../../core/driver.ts';
+import { needsNfsMountError, serverUnreachableError } from '../../core/errors.ts';
+import { withVolumeRules } from '../../core/volumes.ts';
 import { type ImageHeader, readImageHeaderOf } from '../../images/image-header.ts';
 import { freeDiskNumber, type Naming } from '../../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../../images/luks.ts';
 import { createImage, imageDetails, imageSnapshot, resizeImage } from '../../images/qemu-img.ts';
 import { assertSnapshotFits } from '../../images/snapshot-size.ts';
-import { NfsClient, type NfsEntry, NfsError } from '../../nfs/client.ts';
-import { isOn } from '../../storage-config.ts';
-import { stagingPrefix } from '../../uploads/staging.ts';
-import { withVolumeRules } from '../../volumes.ts';
+import { stagingPrefix } from '../../sources/uploads/staging.ts';
+import { NfsClient, type NfsEntry, NfsError } from '../../tools/nfs/client.ts';
 import { notFound } from '../dir/dir-files.ts';
 import { noSnapshot, snapshotExists } from '../dir/dir-snapshots.ts';
 

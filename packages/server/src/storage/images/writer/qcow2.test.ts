@@ -5,7 +5,7 @@
 import { createCipheriv } from 'node:crypto';
 import { mkdtemp, open, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { seededRandom } from '@ryokan/api/random.fixture.ts';
+import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
 import { Qcow2Writer } from './qcow2.ts';

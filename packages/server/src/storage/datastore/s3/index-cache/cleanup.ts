@@ -2,8 +2,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readDirOrEmpty } from '../../../../host/files.ts';
-import { type HostContext, storageStateFolder } from '../../../driver-host.ts';
-import { parseStorageConfig, storageConfigPath } from '../../../storage-config.ts';
+import { parseStorageConfig, storageConfigPath } from '../../../core/config/storage-config.ts';
+import { type HostContext, storageStateFolder } from '../../../core/driver-host.ts';
 
 export const indexCacheFolder = (stateFolder: string): string => join(stateFolder, 'index-cache');
 

@@ -1,0 +1,59 @@
+/**
+ * The record of an image update in progress, from which a later task can complete it. It is a file on the node
+ * rather than part of the config, which can come from elsewhere: the resumed task acts on it as root.
+ */
+import { join } from 'node:path';
+import { type Static, Type } from '@ryokan/api/schema/types.ts';
+import {
+  makeFolders,
+  readDirOrEmpty,
+  readTextIfPresent,
+  removeFiles,
+  writeFileAtomic,
+} from '../host/files.ts';
+import type { DataPaths } from '../host/paths.ts';
+import { inspectJson } from '../host/records/json-record.ts';
+
+const Optional = Type.Optional;
+
+const schema = Type.Object({
+  vmid: Type.Integer(),
+  /** Tells the container from a later one with its VMID. */
+  uid: Optional(Type.String()),
+  wasRunning: Type.Boolean(),
+  /** The program had exited, and its restart policy was about to start it again. */
+  wasRestarting: Optional(Type.Boolean()),
+  waitSeconds: Type.Integer(),
+  keepsData: Type.Boolean(),
+  /** Volume IDs. The config's `rootfs` says whether the new root is in use. */
+  oldRoot: Type.String(),
+  newRoot: Type.String(),
+  /** The options that describe the previous image. */
+  previous: Type.Record(Type.String(), Type.String()),
+  /** The restore point: one of the two is set before the new root is used. */
+  snapshot: Optional(Type.String()),
+  backup: Optional(Type.String()),
+  /** Set once it is decided to go back. */
+  failure: Optional(Type.String()),
+});
+
+export type UpdateRecord = Static<typeof schema>;
+
+const folderOf = (paths: DataPaths) => join(paths.root, 'image-updates');
+const fileOf = (paths: DataPaths, vmid: number) => join(folderOf(paths), String(vmid));
+
+export async function saveRecord(paths: DataPaths, record: UpdateRecord): Promise<UpdateRecord> {
+  await makeFolders(folderOf(paths), 0o700);
+  await writeFileAtomic(fileOf(paths, record.vmid), JSON.stringify(record));
+  return record;
+}
+
+export const readRecord = (paths: DataPaths, vmid: number): UpdateRecord | undefined =>
+  inspectJson<UpdateRecord>(schema, readTextIfPresent(fileOf(paths, vmid)) ?? '').value;
+
+export const removeRecord = (paths: DataPaths, vmid: number): void => void removeFiles([fileOf(paths, vmid)]);
+
+export const vmidsWithRecord = (paths: DataPaths): number[] =>
+  readDirOrEmpty(folderOf(paths))
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number);

@@ -1,0 +1,122 @@
+/**
+ * Interface to all storages of this node, covering their config, volume IDs and content types. Implemented by
+ * configured-storages.ts.
+ */
+
+import type { TaskContext } from '../../tasks/task.ts';
+import type { VolumeDeletionGround } from '../deletion/rule.ts';
+import type { SetAsideRecord } from '../deletion/set-aside-records.ts';
+import type {
+  AllocateRequest,
+  ContentType,
+  ImageSource,
+  LinkedCloneOptions,
+  QemuBlockSource,
+  RenameOptions,
+  StorageConfig,
+  StorageDriver,
+  StorageStatus,
+  VolumeAttributes,
+  VolumeInfo,
+} from './driver.ts';
+
+export interface StorageSummary extends StorageStatus {
+  readonly config: StorageConfig;
+  /** Content types enabled in the storage config. */
+  readonly content: readonly ContentType[];
+  readonly shared: boolean;
+  readonly enabled: boolean;
+}
+
+/**
+ * A volume with its ID. Here `parent` is also a volume ID, and container disks have the content type
+ * `rootdir`.
+ */
+export interface Volume extends VolumeInfo {
+  /** Volume ID, such as `local:iso/debian.iso`. */
+  readonly volid: string;
+  /** Present if the volume was set aside. Only an explicit request may then remove or attach it. */
+  readonly setAside?: SetAsideRecord;
+  /** True for a damaged backup whose server does not know of the damage, and so reuses its chunks for new backups. */
+  readonly spreadsDamage?: boolean;
+}
+
+/** A finished file that a task is about to add to a storage. */
+export interface IncomingFile {
+  readonly user: string;
+  readonly storage: string;
+  readonly content: ContentType;
+  readonly fileName: string;
+  readonly sourcePath: string;
+}
+
+export interface StorageManager {
+  /** Returns the storages configured for this node, including disabled ones, in the order of storage.cfg. */
+  configs(): StorageConfig[];
+  /**
+   * Returns the activated driver of a storage. Rejects with 'not-found' (`storage 'x' does not exist`), or
+   * with 'state' if the storage is disabled or not available on this node.
+   */
+  driver(storage: string): Promise<StorageDriver>;
+  config(storage: string): StorageConfig;
+  summary(storage: string): Promise<StorageSummary>;
+  /**
+   * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if
+   * it filled up. The running task is notified when the pause begins and ends.
+   */
+  mustWait(storage: string): Promise<boolean>;
+  /**
+   * Throws 'unsupported', listing the allowed content types, if the storage does not accept this content
+   * type.
+   */
+  assertContentAllowed(storage: string, content: ContentType): void;
+  /** Omits the volumes in which this node stages changes to replicas. */
+  list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
+  info(volid: string): Promise<Volume>;
+  /**
+   * Must be awaited before a driver is asked directly to create a volume for `vmid`, because the new volume may reuse
+   * the name of a removed one. The methods of this interface call it themselves.
+   */
+  beforeCreate(storage: string, vmid: number): Promise<void>;
+  allocate(storage: string, request: AllocateRequest): Promise<string>;
+  /** Rejects with 'state' if the ground does not cover the volume. See deletion/rule.ts. */
+  remove(volid: string, ground: VolumeDeletionGround): Promise<void>;
+  path(volid: string): Promise<string>;
+  blockSource(volid: string): Promise<QemuBlockSource>;
+  /**
+   * Returns the source with which QEMU tools open an image or one of its snapshots. Rejects with
+   * 'unsupported' if the volume is not an image.
+   */
+  imageSource(volid: string, snapshot?: string): Promise<ImageSource>;
+  /**
+   * Deactivates the volumes of a guest that are neither open nor claimed by a task on this node. Failures are
+   * only logged, because a volume is refreshed before its next use.
+   */
+  releaseVolumes(vmid: number): Promise<void>;
+  /** Drops the claims of the task that has just ended and releases their volumes. Never rejects. */
+  releaseClaimedVolumes(): Promise<void>;
+  /** Converts an image into a base for linked clones and returns its new volume ID. */
+  makeBase(volid: string): Promise<string>;
+  /**
+   * Creates a linked clone of `volid` that is owned by `vmid`, and returns its volume ID. As with `allocate`,
+   * the callbacks receive volume IDs.
+   */
+  linkedClone(volid: string, vmid: number, options?: LinkedCloneOptions): Promise<string>;
+  /** Reassigns an image to `vmid` and returns its new volume ID. */
+  rename(volid: string, vmid: number, options?: RenameOptions): Promise<string>;
+  /**
+   * Grows an image. `isOpen` means that a running VM has it open, in which case QEMU is told to grow it
+   * afterwards.
+   */
+  resize(volid: string, size: number, isOpen?: boolean): Promise<void>;
+  /** Returns the key for a guest's encrypted disks as a string. */
+  diskKey(vmid: number): Promise<string>;
+  setAttributes(volid: string, attributes: VolumeAttributes): Promise<void>;
+  adopt(
+    storage: string,
+    content: ContentType,
+    fileName: string,
+    sourcePath: string,
+    task?: TaskContext,
+  ): Promise<string>;
+}

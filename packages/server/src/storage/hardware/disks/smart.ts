@@ -1,0 +1,94 @@
+/** Reads the SMART data of disks with `smartctl --json`. */
+
+import { runTool } from '../../../host/process/tools.ts';
+import { remainingEndurance } from './endurance.ts';
+
+export interface AtaAttribute {
+  readonly id: number;
+  readonly name: string;
+  readonly value: number;
+  readonly worst: number;
+  readonly thresh: number;
+  readonly when_failed: string;
+  readonly flags: { readonly string: string };
+  readonly raw: { readonly string: string };
+}
+
+export interface SmartReport {
+  readonly smartctl?: { readonly messages?: readonly { readonly string: string }[] };
+  /** Only for a disk in the drive database of smartmontools. */
+  readonly model_family?: string;
+  readonly model_name?: string;
+  readonly ata_device_statistics?: {
+    readonly pages?: readonly {
+      readonly table?: readonly { readonly name: string; readonly value?: number }[];
+    }[];
+  };
+  readonly endurance_used?: { readonly current_percent?: number };
+  readonly smart_support?: { readonly available?: boolean };
+  readonly scsi_grown_defect_list?: number;
+  /** By operation: `read`, `write` and `verify`. */
+  readonly scsi_error_counter_log?: Readonly<Record<string, { readonly total_uncorrected_errors?: number }>>;
+  readonly smart_status?: { readonly passed?: boolean };
+  readonly ata_smart_attributes?: { readonly table: readonly AtaAttribute[] };
+  readonly nvme_smart_health_information_log?: Readonly<Record<string, number | readonly number[]>>;
+  readonly scsi_percentage_used_endurance_indicator?: number;
+}
+
+export interface SmartState {
+  /** PASSED, FAILED or UNKNOWN. */
+  readonly health: string;
+  /** Remaining lifetime of an SSD in percent. */
+  readonly wearout?: number;
+  readonly attributes?: readonly AtaAttribute[];
+  /** Health data for disks without ATA attributes, one value per line. */
+  readonly text?: string;
+}
+
+/**
+ * Accept every smartctl exit code, because it reports problems with the disk rather than a failure of the
+ * command.
+ */
+const allExitCodes = Array.from({ length: 256 }, (_, code) => code);
+
+export const readSmart = async (path: string): Promise<SmartState> =>
+  smartState(await readSmartReport(path, { wakes: true }));
+
+/** Unless `wakes` is set, a disk in standby stays there, and its report has only a message. */
+export async function readSmartReport(
+  path: string,
+  { wakes }: { readonly wakes: boolean },
+): Promise<SmartReport> {
+  const args = [
+    '--json',
+    '--info',
+    '--health',
+    '--attributes',
+    // SAS disks report their uncorrected errors only in the error log. Page 7 has the endurance of a SATA SSD.
+    ...(path.startsWith('/dev/sd') ? ['--log=error', '--log=devstat,7'] : []),
+    ...(wakes ? [] : ['--nocheck=standby']),
+    path,
+  ];
+  const { stdout } = await runTool('smartctl', args, { okCodes: allExitCodes, timeout: 15_000 });
+  return JSON.parse(stdout) as SmartReport;
+}
+
+export function smartState(report: SmartReport): SmartState {
+  const passed = report.smart_status?.passed;
+  const health = passed === undefined ? 'UNKNOWN' : passed ? 'PASSED' : 'FAILED';
+  const attributes = report.ata_smart_attributes?.table;
+  const log = report.nvme_smart_health_information_log;
+  const wearout = remainingEndurance(report);
+  return {
+    health,
+    ...(wearout === undefined ? {} : { wearout }),
+    ...(attributes ? { attributes } : {}),
+    ...(log
+      ? {
+          text: Object.entries(log)
+            .map(([key, value]) => `${key}: ${String(value)}`)
+            .join('\n'),
+        }
+      : {}),
+  };
+}

@@ -1,0 +1,62 @@
+/** Writes unpacked data, whose size is not known in advance, without filling the file system. */
+import { type FileHandle, open, statfs } from 'node:fs/promises';
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { readableSize } from '../../../util/readable-size.ts';
+import { splitZeroRanges } from '../../copy/streams/image-stream.ts';
+
+/** Other writers use the same file system, so its free space is checked again after this many bytes. */
+const checkIntervalBytes = 16 * 1024 ** 2;
+
+/** Returns the free bytes at `path`, less a margin for the node and its guests of 2%, at most 1 GiB. */
+export async function usableBytes(path: string): Promise<number> {
+  const { bavail, blocks, bsize } = await statfs(path);
+  return Math.max(0, bavail * bsize - Math.min(1024 ** 3, (blocks * bsize) / 50));
+}
+
+/** A new file in which runs of zeros become holes. */
+export class SparseOutput {
+  /** Length so far in bytes, including the holes. */
+  size = 0;
+  private written = 0;
+  private allowed = 0;
+
+  private constructor(
+    private readonly file: FileHandle,
+    private readonly path: string,
+    private readonly maxBytes: number,
+  ) {}
+
+  static async create(path: string, maxBytes = Number.POSITIVE_INFINITY): Promise<SparseOutput> {
+    return new SparseOutput(await open(path, 'wx', 0o600), path, maxBytes);
+  }
+
+  /** Rejects with 'no-space' if the data exceeds `maxBytes` or the usable space. */
+  async append(bytes: Buffer): Promise<void> {
+    if (this.size + bytes.length > this.maxBytes) throw tooLargeError(this.maxBytes);
+    for (const { begin, end, zero } of splitZeroRanges(bytes)) {
+      if (zero) continue;
+      await this.claim(end - begin);
+      for (let at = begin; at < end; )
+        at += (await this.file.write(bytes, at, end - at, this.size + at)).bytesWritten;
+    }
+    this.size += bytes.length;
+  }
+
+  async close(): Promise<void> {
+    await this.file.truncate(this.size).finally(() => this.file.close());
+  }
+
+  private async claim(length: number): Promise<void> {
+    if (this.written + length > this.allowed)
+      this.allowed = this.written + Math.min(checkIntervalBytes, await usableBytes(this.path));
+    this.written += length;
+    if (this.written > this.allowed) throw tooLargeError(this.allowed);
+  }
+}
+
+const tooLargeError = (maxBytes: number) =>
+  new RyokanError(
+    'no-space',
+    msg`[storage.unpackedTooLarge] the unpacked file does not fit into the free space (${readableSize(maxBytes)})`,
+  );
