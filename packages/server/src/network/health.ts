@@ -5,6 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck, textNumber } from '../host/health-check.ts';
 import { isBridge } from './bridge.ts';
 import { type FirewallHost, type FirewallState, firewallState } from './firewall/guard.ts';
+import { isFailsClosedText } from './firewall/references/resolve.ts';
 import type { FirewallWatch } from './firewall/watch.ts';
 
 export const bridgeCheck: HealthCheck = {
@@ -29,8 +30,10 @@ export const firewallCheck = (paths: FirewallHost['paths'], watch: FirewallWatch
 function firewallWarnings({ failure, problems, log }: FirewallState): Finding[] {
   const texts =
     failure === undefined
-      ? problems.map(
-          ({ text }) => msg`[firewall.skipped] Firewall: skipped, all other rules are in effect: ${text}`,
+      ? problems.map(({ text }) =>
+          isFailsClosedText(text)
+            ? msg`[firewall.problem] Firewall: ${text}`
+            : msg`[firewall.skipped] Firewall: skipped, all other rules are in effect: ${text}`,
         )
       : [msg`[firewall.problem] Firewall: ${failure}`];
   const remedy = msg`[health.firewallRemedy] Remove the cause, then check the rules with 'pve-firewall compile'.`;

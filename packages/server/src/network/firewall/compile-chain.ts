@@ -1,17 +1,17 @@
 /** Pure functions that compile the options, rules, logging and policy shared by guest and node chains. */
-import { textOf } from '@ryokan/api/errors.ts';
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Direction, type FirewallNameScope, ruleMatches } from './compile-rule.ts';
-import { entries, entryLines, type FirewallDocument, sections, validEntries } from './document.ts';
-import { type Rule, type Verdict, verdicts } from './rule.ts';
+import { type Direction, ruleMatches } from './compile-rule.ts';
+import { entries, type FirewallDocument } from './document.ts';
+import type { ResolvedRule } from './references/resolve.ts';
+import { type Verdict, verdicts } from './rule.ts';
 
 /** The part of the compiler input that a single chain needs. */
 export interface ChainInput {
   readonly cluster: FirewallDocument;
   /** NFLOG group for logged packets. packet-log.ts listens on it. */
   readonly logGroup: number;
-  /** Called with the reason whenever a rule or option is skipped. */
+  /** Called with the reason whenever a rule or option does not apply as written. */
   readonly report?: ((problem: AnyText) => void) | undefined;
 }
 
@@ -24,6 +24,8 @@ export interface ChainContext {
   readonly vmid: number;
   /** nft statement that implements REJECT in this chain. */
   readonly refuse: string;
+  /** nft statement that replaces the action of a rule that fails closed. */
+  readonly fallbackVerdict?: string | undefined;
   /**
    * Returns the match expression for a rule's interface, `''` if none is needed, or undefined if the rule
    * does not apply to this chain.
@@ -51,67 +53,21 @@ export function isEnabled(document: FirewallDocument): boolean {
   return isOn(optionsOf(document).enable, false);
 }
 
-/**
- * Compiles a document's rules for one chain. An invalid rule, such as one with an unknown alias, is skipped
- * and reported, and the other rules still apply. `where` identifies the document in reports.
- */
+/** Compiles those of the rules that apply to one chain. */
 export function ruleStatements(
   input: ChainInput,
   chain: ChainContext,
-  document: FirewallDocument,
-  names: FirewallNameScope,
-  where: string,
+  rules: readonly ResolvedRule[],
 ): string[] {
-  return entryLines(document, 'rules').flatMap(({ entry: rule, problem }, pos) => {
-    if (!rule?.enable || problem !== undefined) return [];
-    const match = rule.iface === undefined ? '' : chain.interfaceMatch(rule.iface);
-    if (match === undefined) return [];
-    if (rule.type === 'group') return groupStatements(input, chain, match, rule.action, where);
-    return compileRule(input, chain, match, rule, names, `${where} rule ${pos}`);
-  });
-}
-
-/** Compiles a security group's rules, which can refer only to datacenter aliases and IP sets. */
-function groupStatements(
-  input: ChainInput,
-  chain: ChainContext,
-  match: string,
-  name: string,
-  where: string,
-): string[] {
-  if (sections(input.cluster, 'group', name).length === 0) {
-    input.report?.(
-      msg`[firewall.problemAt] ${where}: ${msg`[firewall.groupMissing] there is no security group '${name}'`}`,
-    );
-    return [];
-  }
-  const names = { dc: input.cluster, report: input.report };
-  return validEntries(input.cluster, 'group', name)
-    .filter((rule) => rule.enable && rule.type !== 'group')
-    .flatMap((rule) => compileRule(input, chain, match, rule, names, `firewall/cluster.fw group ${name}`));
-}
-
-function compileRule(
-  input: ChainInput,
-  chain: ChainContext,
-  prefix: string,
-  rule: Rule,
-  names: FirewallNameScope,
-  where: string,
-): string[] {
-  if (rule.type !== chain.direction) return [];
-  try {
+  return rules.flatMap(({ rule, names, fallback }) => {
+    const prefix = rule.iface === undefined ? '' : chain.interfaceMatch(rule.iface);
+    if (prefix === undefined || rule.type !== chain.direction) return [];
+    const action = (fallback && chain.fallbackVerdict) || verdict(chain, rule.action);
     return ruleMatches(rule, names).flatMap((found) => {
       const match = `${prefix} ${found}`.trim();
-      return [
-        ...logStatement(input, chain, rule.log, `${rule.action}`, match),
-        `${match} ${verdict(chain, rule.action)}`.trim(),
-      ];
+      return [...logStatement(input, chain, rule.log, rule.action, match), `${match} ${action}`.trim()];
     });
-  } catch (error) {
-    input.report?.(msg`[firewall.problemAt] ${where}: ${textOf(error)}`);
-    return [];
-  }
+  });
 }
 
 export interface Policy {

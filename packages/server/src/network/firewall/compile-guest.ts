@@ -18,8 +18,15 @@ import {
   policyStatements,
   ruleStatements,
 } from './compile-chain.ts';
-import { blacklistStatements, type FirewallNameScope, nftSet, setRanges } from './compile-rule.ts';
+import {
+  blacklistStatements,
+  type FirewallNameScope,
+  nftSet,
+  setContent,
+  setRanges,
+} from './compile-rule.ts';
 import { type FirewallDocument, sections } from './document.ts';
+import { blacklistFallback, resolveRules } from './references/resolve.ts';
 
 /** A network device that the firewall applies to. */
 export interface FirewallNetDevice {
@@ -93,7 +100,10 @@ export function netDeviceStatements(
     'meta protocol arp accept',
     ...establishedStatements[input.tracking],
     ...(out ? [] : blacklistStatements(input)),
-    ...ruleStatements(input, chain, guest.document, names, where),
+    ...ruleStatements(input, chain, [
+      ...blacklistFallback(names),
+      ...resolveRules(guest.document, names, where),
+    ]),
     ...policyStatements(
       input,
       chain,
@@ -153,13 +163,15 @@ function ipFilter(
   const set = `ipfilter-${netDevice.key}`;
   const hasSet = names.guest !== undefined && sections(names.guest, 'ipset', set).length > 0;
   if (!hasSet && !isOn(options.ipfilter, false)) return [];
+  // A set with an unresolved exclusion would allow too much.
+  const isUsable = hasSet && !setContent(names, 'guest', set).unresolved.some(({ nomatch }) => nomatch);
   const allowedSources = (family: IpFamily, ...implied: string[]): string => {
     const own = [...(netDevice.addresses ?? []), ...implied].flatMap((text) => {
       const range = parseRange(text);
       return range ? [{ range, nomatch: false }] : [];
     });
     const listed = hasSet ? setRanges(names, 'guest', set, family) : [];
-    const all = [...own, ...listed.map((range) => ({ range, nomatch: false }))];
+    const all = [...own, ...(isUsable ? listed : []).map((range) => ({ range, nomatch: false }))];
     return nftSet(effectiveRanges(all, family).map(formatRange));
   };
   // A guest that has no address yet sends requests from the unspecified address.

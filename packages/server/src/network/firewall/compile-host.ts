@@ -27,9 +27,9 @@ import {
 } from './compile-chain.ts';
 import {
   addressMatch,
+  addressRanges,
   blacklistStatements,
   type Direction,
-  type FirewallNameScope,
   nftSet,
   setRanges,
 } from './compile-rule.ts';
@@ -37,6 +37,7 @@ import { helperChains, namedHelpers } from './conntrack/connection-helpers.ts';
 import { openConnectionRules } from './conntrack/open-connections.ts';
 import { entries, type FirewallDocument, sections } from './document.ts';
 import { smurfs, synFlood, tcpFlags } from './host-protection.ts';
+import { blacklistFallback, type ResolvedRule, resolveRules } from './references/resolve.ts';
 import type { Verdict } from './rule.ts';
 
 export interface FirewallNode {
@@ -126,6 +127,7 @@ export function hostChains(input: ChainInput, node: FirewallNode): Record<string
     );
   return {
     ...helperChains(helpers),
+    ...fallbackChains(input, node),
     'host-in': ['type filter hook input priority 0; policy accept;', ...inbound(input, node)],
     'host-out': ['type filter hook output priority 0; policy accept;', ...outbound(input, node)],
     // After iptables, so that foreign-filters/probe.ts can tell which of the two has dropped a packet.
@@ -213,16 +215,67 @@ const chainContext = (direction: Direction): ChainContext => ({
   name: `host-${direction}`,
   vmid: 0,
   refuse: direction === 'forward' ? 'drop' : 'jump refuse',
+  fallbackVerdict: direction === 'forward' ? undefined : `jump unresolved-${direction}`,
   interfaceMatch: (iface) => `${direction === 'out' ? 'oifname' : 'iifname'} "${iface}"`,
 });
 
-const namesOf = ({ cluster, report }: ChainInput): FirewallNameScope => ({ dc: cluster, report });
+/**
+ * Returns the node's rules before the datacenter's, so that the node can override them. Rules that are unknown
+ * altogether do not close the node's outbound traffic, on which its storages and the logins through a directory depend.
+ */
+export function nodeRules(
+  { cluster, report }: Omit<ChainInput, 'logGroup'>,
+  node: FirewallNode,
+): ResolvedRule[] {
+  const names = { dc: cluster, report };
+  return [
+    ...blacklistFallback(names),
+    ...resolveRules(node.document, names, node.path),
+    ...resolveRules(cluster, names, 'firewall/cluster.fw'),
+  ].filter(({ rule, fallback }) => fallback !== 'rules' || rule.type !== 'out');
+}
 
-/** Compiles the node's rules before the datacenter's, so that the node can override them. */
-const rules = (input: ChainInput, node: FirewallNode, chain: ChainContext): string[] => [
-  ...ruleStatements(input, chain, node.document, namesOf(input), node.path),
-  ...ruleStatements(input, chain, input.cluster, namesOf(input), 'firewall/cluster.fw'),
-];
+const rules = (input: ChainInput, node: FirewallNode, chain: ChainContext): string[] =>
+  ruleStatements(input, chain, nodeRules(input, node));
+
+/**
+ * A rule that fails closed jumps to one of these chains, which return the administrator's connections to the remaining
+ * rules. Those are the management access, and connections to the API from a source that an ACCEPT rule names.
+ */
+function fallbackChains(input: ChainInput, node: FirewallNode): Record<string, string[]> {
+  const all = nodeRules(input, node);
+  const spare = (match: string | undefined, ports: readonly string[]) =>
+    match === undefined ? [] : [`${match} tcp dport ${nftSet(ports)} return`];
+  const ports = managementPorts(node.apiPort);
+  const exceptions = (direction: 'in' | 'out', family: IpFamily) =>
+    direction === 'out'
+      ? spare(addressMatch('daddr', localRanges(input.cluster, node, family)), ports)
+      : [
+          ...spare(addressMatch('saddr', managementRanges(input.cluster, node, family)), ports),
+          ...spare(addressMatch('saddr', acceptedSources(all, family)), [String(node.apiPort)]),
+        ];
+  return Object.fromEntries(
+    (['in', 'out'] as const)
+      .filter((direction) => all.some(({ rule, fallback }) => fallback && rule.type === direction))
+      .map((direction) => [
+        `unresolved-${direction}`,
+        [...exceptions(direction, 4), ...exceptions(direction, 6), 'drop'],
+      ]),
+  );
+}
+
+/** Returns the sources that the inbound ACCEPT rules name. */
+export const acceptedSources = (all: readonly ResolvedRule[], family: IpFamily): IpRange[] =>
+  effectiveRanges(
+    all
+      .flatMap(({ rule: { type, action, source }, names }) =>
+        type === 'in' && action === 'ACCEPT' && source !== undefined
+          ? addressRanges(names, source, family)
+          : [],
+      )
+      .map((range) => ({ range, nomatch: false })),
+    family,
+  );
 
 function policy(
   input: ChainInput,

@@ -37,35 +37,60 @@ function aliasRange(names: FirewallNameScope, scope: Scope | undefined, name: st
   );
 }
 
-/**
- * Returns the addresses of an IP set in one family, skipping members with an unknown alias. Throws if the set
- * does not exist.
- */
+interface SetContent {
+  readonly members: readonly SetEntry[];
+  /** The members that are invalid or name an unknown alias. */
+  readonly unresolved: readonly { readonly nomatch: boolean; readonly problem: AnyText }[];
+}
+
+/** Throws if the set does not exist. A guest's aliases have no effect on the sets of the datacenter. */
+export function setContent(names: FirewallNameScope, scope: Scope | undefined, name: string): SetContent {
+  const document = documentsOf(names, scope).find(
+    (candidate) => sections(candidate, 'ipset', name).length > 0,
+  );
+  const generated = !document && (scope ?? 'sdn') === 'sdn' ? names.dc.sdnSet?.(name) : undefined;
+  if (generated) return { members: generated, unresolved: [] };
+  if (!document)
+    throw new RyokanError(
+      'parameter',
+      msg`[firewall.noSuchSet] there is no IP set '+${scope ? `${scope}/` : ''}${name}'`,
+    );
+  const visible = document === names.dc ? { dc: document } : names;
+  const members: SetEntry[] = [];
+  const unresolved: SetContent['unresolved'][number][] = [];
+  for (const { text, entry, problem } of sections(document, 'ipset', name).flatMap(({ lines }) => lines)) {
+    const nomatch = text.trim().startsWith('!');
+    const addUnresolved = (reason: AnyText) =>
+      unresolved.push({ nomatch, problem: msg`[firewall.inSet] IP set ${name}: ${reason}` });
+    try {
+      if (entry) members.push({ range: rangeOf(visible, parseSetAddress(entry.cidr)), nomatch });
+      else if (problem !== undefined) addUnresolved(problem);
+    } catch (error) {
+      addUnresolved(textOf(error));
+    }
+  }
+  return { members, unresolved };
+}
+
+/** Returns the addresses of an IP set in one family, without its unresolved members. Throws if the set does not exist. */
 export function setRanges(
   names: FirewallNameScope,
   scope: Scope | undefined,
   name: string,
   family: IpFamily,
 ): IpRange[] {
-  const document = documentsOf(names, scope).find(
-    (candidate) => sections(candidate, 'ipset', name).length > 0,
-  );
-  const generated = !document && (scope ?? 'sdn') === 'sdn' ? names.dc.sdnSet?.(name) : undefined;
-  if (generated) return effectiveRanges(generated, family);
-  if (!document)
-    throw new RyokanError(
-      'parameter',
-      msg`[firewall.noSuchSet] there is no IP set '+${scope ? `${scope}/` : ''}${name}'`,
-    );
-  const members = entries(document, 'ipset', name).flatMap(({ cidr, nomatch }): SetEntry[] => {
-    try {
-      return [{ range: rangeOf(names, parseSetAddress(cidr)), nomatch }];
-    } catch (error) {
-      names.report?.(msg`[firewall.inSet] IP set ${name}: ${textOf(error)}`);
-      return [];
-    }
-  });
+  const { members, unresolved } = setContent(names, scope, name);
+  for (const { problem } of unresolved) names.report?.(problem);
   return effectiveRanges(members, family);
+}
+
+/** Returns the unresolved members of the IP set in a source or destination. Throws if a name itself is unknown. */
+export function unresolvedMembers(names: FirewallNameScope, text: string): SetContent['unresolved'] {
+  return splitAddresses(text).flatMap((part) => {
+    if (part.kind === 'ipset') return setContent(names, part.scope, part.name).unresolved;
+    rangeOf(names, part);
+    return [];
+  });
 }
 
 function documentsOf({ dc, guest }: FirewallNameScope, scope: Scope | undefined): FirewallDocument[] {
@@ -90,16 +115,11 @@ export function addressRanges(names: FirewallNameScope, text: string, family: Ip
   );
 }
 
-interface BlacklistInput {
-  readonly cluster: FirewallDocument;
-  readonly report?: FirewallNameScope['report'];
-}
-
 /** Returns rules that drop packets from the datacenter's `blacklist` IP set, if it exists. */
-export function blacklistStatements({ cluster: dc, report }: BlacklistInput): string[] {
+export function blacklistStatements({ cluster: dc }: { readonly cluster: FirewallDocument }): string[] {
   if (sections(dc, 'ipset', 'blacklist').length === 0) return [];
   return ([4, 6] as const).flatMap((family) => {
-    const match = addressMatch('saddr', setRanges({ dc, report }, 'dc', 'blacklist', family));
+    const match = addressMatch('saddr', setRanges({ dc }, 'dc', 'blacklist', family));
     return match === undefined ? [] : [`${match} drop`];
   });
 }

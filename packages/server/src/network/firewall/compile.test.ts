@@ -81,7 +81,6 @@ const english = (problems: readonly CompileProblem[]) =>
 
 const badLines = [
   ['IN ACCEPT -source nobody', "rule 1: there is no alias 'nobody'"],
-  ['GROUP nothing', "there is no security group 'nothing'"],
   ['IN ACCEPT -p tcp -dport x', 'line 5'],
   ['who knows', 'line 5'],
 ] as const;
@@ -112,7 +111,7 @@ test.each(badLines)(
   },
 );
 
-test('skips invalid datacenter options, IP set members and group rules', () => {
+test('reports invalid datacenter options, IP set members and group rules', () => {
   const cluster = parseDocument(
     '[OPTIONS]\nenable: 1\npolicy_in: DORP\nwhat is this\n[IPSET blacklist]\n203.0.113.9\nnobody\n' +
       '[group web]\nIN ACCEPT -source nobody\nIN ACCEPT -p tcp -dport 80\n[RULES]\nGROUP web\n',
@@ -125,7 +124,7 @@ test('skips invalid datacenter options, IP set members and group rules', () => {
   });
   expect(problems.map((problem) => String(problem.text))).toEqual([
     expect.stringMatching(/^firewall\/cluster.fw line 4: /),
-    "IP set blacklist: there is no alias 'nobody'",
+    expect.stringMatching(/^IP set blacklist: there is no alias 'nobody'. .* is blocked$/),
     "firewall/cluster.fw group web: there is no alias 'nobody'",
     expect.stringMatching(/^firewall\/cluster.fw: policy_in is 'DORP'.* using DROP$/),
   ]);

@@ -5,9 +5,9 @@
  * between guests as well as traffic to and from the node. The node's own traffic is filtered in the inet
  * family.
  *
- * As in Proxmox VE, invalid lines and rules are skipped and reported, and all others take effect.
+ * Invalid lines and unknown names are reported, and fail closed as described in references/resolve.ts.
  */
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import { type FirewallVnet, vnetChains } from '../sdn/firewall/compile.ts';
 import { type ChainInput, isEnabled } from './compile-chain.ts';
 import {
@@ -21,7 +21,8 @@ import {
 import { type FirewallNode, hostChains, isNodeEnabled } from './compile-host.ts';
 import { helperObjects } from './conntrack/connection-helpers.ts';
 import { openConnectionSets } from './conntrack/open-connections.ts';
-import { documentProblems, type FirewallDocument } from './document.ts';
+import type { FirewallDocument } from './document.ts';
+import { lineProblems } from './references/resolve.ts';
 
 export interface FirewallInput extends ChainInput, BridgeFeatures {
   /** Name of the nftables tables. Each node has its own. */
@@ -33,7 +34,7 @@ export interface FirewallInput extends ChainInput, BridgeFeatures {
   readonly node?: FirewallNode | undefined;
 }
 
-/** A line, rule or option that was skipped. */
+/** A line, rule or option that does not apply as written. */
 export interface CompileProblem {
   /** VMID of the affected guest, or 0 for the node and the datacenter. */
   readonly vmid: number;
@@ -112,9 +113,7 @@ class Compiler {
 
   /** Reports the lines of a document that could not be parsed. */
   reportLines(vmid: number, path: string, document: FirewallDocument): void {
-    const report = this.#reporter(vmid);
-    for (const { line, text } of documentProblems(document))
-      report(msg`[firewall.problemInLine] ${path} line ${line}: ${text}`);
+    lineProblems(path, document).forEach(this.#reporter(vmid));
   }
 
   text(): string {

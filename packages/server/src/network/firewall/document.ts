@@ -10,7 +10,15 @@ import { parseRange } from '@ryokan/api/ip-address.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import type { SetEntry } from './address.ts';
 import { parseSetAddress } from './address-spec.ts';
-import { formatRule, invalid, parseRule, type Rule, ruleProblems, singleLine } from './rule.ts';
+import {
+  fallbackRules,
+  formatRule,
+  invalid,
+  parseRule,
+  type Rule,
+  ruleProblems,
+  singleLine,
+} from './rule.ts';
 
 export interface Option {
   readonly key: string;
@@ -71,6 +79,8 @@ export interface DocumentProblem {
   /** One-based line number. */
   readonly line: number;
   readonly text: AnyText;
+  /** True if the line blocks traffic instead of being skipped. */
+  readonly failsClosed?: true;
 }
 
 const parsers: { readonly [K in SectionKind]: (text: string) => Entries[K] } = {
@@ -199,9 +209,11 @@ export function documentProblems(document: FirewallDocument): DocumentProblem[] 
     for (const line of section.lines) {
       number++;
       if (line.problem !== undefined) {
+        const isRule = section.kind === 'rules' || section.kind === 'group';
         problems.push({
           line: number,
           text: msg`[firewall.problemAt] ${`'${line.text.trim()}'`}: ${line.problem}`,
+          ...(isRule && fallbackRules(line.text).length > 0 ? { failsClosed: true } : {}),
         });
       }
     }

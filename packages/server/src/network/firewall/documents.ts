@@ -8,7 +8,7 @@ export const clusterFirewall = catalog.clusterFirewall.path();
 export const guestFirewall = (vmid: number): string => catalog.guestFirewall.path(vmid);
 export const nodeFirewall = (node: string): string => catalog.nodeFirewall.path(node);
 
-export function readDocument(store: ConfigStore, path: string): FirewallDocument {
+export function readDocument(store: Pick<ConfigStore, 'get'>, path: string): FirewallDocument {
   return parseDocument(store.get(path)?.text ?? '');
 }
 

@@ -7,9 +7,10 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestFirewall as methods } from '@ryokan/api/methods/firewall/firewall.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { isEnabled } from './compile-chain.ts';
-import { documentProblems } from './document.ts';
 import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
 import { type FirewallHost, type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
+import { datacenterNames } from './references/follow.ts';
+import { lineProblems, resolveRules } from './references/resolve.ts';
 
 export function guestFirewallStatus(
   { store, paths }: FirewallHost,
@@ -24,10 +25,10 @@ export function guestFirewallStatus(
       .map(({ text }) => text),
     // Also check the config directly. The compiler reports no problems for a guest that is stopped or has its
     // firewall disabled, because it skips that guest's rules.
-    ...documentProblems(own).map(
-      ({ line, text }) => msg`[firewall.problemInLine] ${guestFirewall(vmid)} line ${line}: ${text}`,
-    ),
+    ...lineProblems(guestFirewall(vmid), own),
   ];
+  const dc = datacenterNames(store, readDocument(store, clusterFirewall));
+  resolveRules(own, { dc, guest: own, report: (problem) => found.push(problem) }, guestFirewall(vmid));
   return {
     datacenter: isEnabled(readDocument(store, clusterFirewall)) ? 1 : 0,
     guest: isEnabled(own) ? 1 : 0,

@@ -32,7 +32,11 @@ test.each([
   ['a rule of the node', on, '[RULES]\nIN ACCEPT -source 198.51.100.7\n'],
   ['a group', `${on}[RULES]\nGROUP web\n[group web]\nIN PMG(ACCEPT)\n`, undefined],
   ['the rule above decides', `${on}[RULES]\nIN ACCEPT -source 198.51.100.7\nIN DROP\n`, undefined],
-  ['a skipped rule does not drop', `${on}policy_in: ACCEPT\n[RULES]\nIN DROP -source nobody\n`, undefined],
+  [
+    'an unresolved rule spares a named source',
+    `${on}[RULES]\nIN DROP -source nobody\nIN ACCEPT -source 198.51.100.7\n`,
+    undefined,
+  ],
 ])('allows the change: %s', (_what, cluster, host) => {
   expect(refuses(cluster, host)).toBe(false);
 });
@@ -41,6 +45,7 @@ test.each([
   ['the policy drops', on],
   ['a rule for another port', `${on}[RULES]\nIN ACCEPT -p tcp -dport 22\n`],
   ['a skipped rule does not accept', `${on}[RULES]\nIN ACCEPT -source nobody\n`],
+  ['an unresolved rule drops', `${on}policy_in: ACCEPT\n[RULES]\nIN DROP -source nobody\n`],
   ['a rule that is off', `${on}[RULES]\n|IN ACCEPT\n`],
   ['an accept that rests on the network device', `${on}[RULES]\nIN ACCEPT -i eno1\n`],
   ['the blacklist', `${on}policy_in: ACCEPT\n[IPSET blacklist]\n198.51.100.0/24\n`],

@@ -6,9 +6,16 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { contains, type IpAddress, type IpRange, isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isOn, optionsOf } from './compile-chain.ts';
-import { type FirewallNode, isNodeEnabled, managementRanges } from './compile-host.ts';
+import {
+  acceptedSources,
+  type FirewallNode,
+  isNodeEnabled,
+  managementRanges,
+  nodeRules,
+} from './compile-host.ts';
 import { addressRanges, setRanges } from './compile-rule.ts';
 import { type FirewallDocument, sections, validEntries } from './document.ts';
+import { withLocalNetwork } from './documents.ts';
 import { findMacro } from './macros.ts';
 import { protocolNumber } from './names.ts';
 import { parsePorts, type Rule } from './rule.ts';
@@ -63,49 +70,25 @@ function admits(cluster: FirewallDocument, node: FirewallNode, source: IpAddress
     const bad = setRanges({ dc: cluster }, 'dc', 'blacklist', source.family);
     if (anyContains(bad, source)) return false;
   }
-  for (const rule of [...validEntries(node.document, 'rules'), ...validEntries(cluster, 'rules')]) {
-    const verdict = verdictOf(cluster, rule, node.apiPort, source);
-    if (verdict !== undefined) return verdict;
+  const rules = nodeRules(
+    { cluster: { ...cluster, ...withLocalNetwork(cluster, node.localNetworks) } },
+    node,
+  );
+  const isManagement = anyContains(managementRanges(cluster, node, source.family), source);
+  const isSpared = isManagement || anyContains(acceptedSources(rules, source.family), source);
+  for (const { rule, names, fallback } of rules) {
+    if (
+      rule.type !== 'in' ||
+      (fallback && isSpared) ||
+      !matchesConnection(names.dc, rule, node.apiPort, source)
+    )
+      continue;
+    if (rule.action !== 'ACCEPT') return false;
+    // The connection's interface, destination address and source port are unknown here. To be safe, assume that
+    // a condition on these fields matches in a blocking rule and does not match in an ACCEPT rule.
+    if (rule.iface === undefined && rule.dest === undefined && rule.sport === undefined) return true;
   }
-  if (anyContains(managementRanges(cluster, node, source.family), source)) return true;
-  return optionsOf(cluster).policy_in === 'ACCEPT';
-}
-
-/**
- * Returns true if the rule accepts the connection, false if it blocks it, or undefined if it does not apply.
- */
-function verdictOf(
-  cluster: FirewallDocument,
-  rule: Rule,
-  port: number,
-  source: IpAddress,
-): boolean | undefined {
-  if (!rule.enable) return undefined;
-  if (rule.type === 'group') {
-    for (const inner of validEntries(cluster, 'group', rule.action)) {
-      const verdict = verdictOf(cluster, { ...inner, iface: rule.iface }, port, source);
-      if (verdict !== undefined) return verdict;
-    }
-    return undefined;
-  }
-  if (rule.type !== 'in' || !matches(cluster, rule, port, source)) return undefined;
-  // The connection's interface, destination address and source port are unknown here. To be safe, assume that
-  // a condition on these fields matches in a blocking rule and does not match in an ACCEPT rule.
-  const unsure = rule.iface !== undefined || rule.dest !== undefined || rule.sport !== undefined;
-  if (rule.action === 'ACCEPT') return unsure ? undefined : true;
-  return false;
-}
-
-/**
- * Returns true if the rule matches. An invalid rule, such as one with an unknown alias, never matches because
- * the compiler skips it.
- */
-function matches(cluster: FirewallDocument, rule: Rule, port: number, source: IpAddress): boolean {
-  try {
-    return matchesConnection(cluster, rule, port, source);
-  } catch {
-    return false;
-  }
+  return isManagement || optionsOf(cluster).policy_in === 'ACCEPT';
 }
 
 function matchesConnection(cluster: FirewallDocument, rule: Rule, port: number, source: IpAddress): boolean {

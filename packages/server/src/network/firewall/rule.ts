@@ -137,6 +137,40 @@ export function ruleProblems(rule: Rule): Record<string, AnyText> {
   return problems;
 }
 
+/** Stands in for rules that are unknown altogether. */
+export const dropAll = (iface?: string): Rule[] =>
+  (['in', 'out', 'forward'] as const).map((type) => ({ type, action: 'DROP', enable: true, iface }));
+
+/**
+ * Returns the rules that replace an invalid line. A line that may be meant to block traffic does so without its invalid
+ * conditions. A line that only accepts, is disabled or is not a rule at all has no replacement.
+ */
+export function fallbackRules(line: string): Rule[] {
+  const words = (line.split('#')[0] ?? '').trim().split(/\s+/);
+  if (words[0]?.startsWith('|')) return [];
+  const rule = longestRule(words);
+  if (!rule) return words.some((word) => /\b(?:DROP|REJECT)\b/i.test(word)) ? dropAll() : [];
+  if (rule.type !== 'group' && /ACCEPT/i.test(rule.action)) return [];
+  const problems = Object.keys(ruleProblems(rule));
+  const hasProtocol = !problems.includes('proto') && !problems.includes('macro');
+  const omitted = [...problems, ...(hasProtocol ? [] : ['proto', 'dport', 'sport', 'icmp-type'])];
+  const valid: Rule = { ...rule, ...Object.fromEntries(omitted.map((field) => [field, undefined])) };
+  if (rule.type === 'group') return dropAll(valid.iface);
+  return [{ ...valid, action: rule.action === 'REJECT' ? 'REJECT' : 'DROP' }];
+}
+
+/** Parses as many of the leading words as form a rule. */
+function longestRule(words: readonly string[]): Rule | undefined {
+  for (let length = Math.min(words.length, 2 + 2 * fieldsByOption.size); length >= 2; length--) {
+    try {
+      return parseRule(words.slice(0, length).join(' '));
+    } catch {
+      // The invalid word is among these.
+    }
+  }
+  return undefined;
+}
+
 function portProblems(rule: Rule, problems: Record<string, AnyText>): void {
   const protocol = rule.proto === undefined ? undefined : protocolNumber(rule.proto);
   if (rule.proto !== undefined && protocol === undefined) {

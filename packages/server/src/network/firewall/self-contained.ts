@@ -1,7 +1,7 @@
 /** Resolves the datacenter's security groups, aliases and IP sets into the rules of a guest, for use at another site. */
 import { formatRange } from '@ryokan/api/ip-address.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { addressRanges, type FirewallNameScope } from './compile-rule.ts';
+import { addressRanges, type FirewallNameScope, unresolvedMembers } from './compile-rule.ts';
 import {
   entryLines,
   type FirewallDocument,
@@ -11,10 +11,9 @@ import {
   removeLine,
   sections,
   setEntry,
-  validEntries,
 } from './document.ts';
 import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
-import { formatRule, type Rule } from './rule.ts';
+import { fallbackRules, formatRule, type Rule } from './rule.ts';
 
 /** The file of a deduplicated backup that has the result of `selfContainedRulesOf`. */
 export const selfContainedBlob = 'fw-resolved.conf';
@@ -47,7 +46,8 @@ export function selfContainedRules(text: string, dc: FirewallDocument): string {
 
 function groupRules(rule: Rule, dc: FirewallDocument): Rule[] {
   if (sections(dc, 'group', rule.action).length === 0) return [rule];
-  return validEntries(dc, 'group', rule.action)
+  return entryLines(dc, 'group', rule.action)
+    .flatMap(({ text, entry, problem }) => (problem === undefined ? (entry ?? []) : fallbackRules(text)))
     .filter(({ enable, type }) => enable && (type === 'in' || type === 'out'))
     .flatMap((member) => resolveRule(member, { dc }))
     .map((member) => ({ ...member, iface: rule.iface, comment: member.comment ?? rule.action }));
@@ -63,6 +63,8 @@ function resolveRule(rule: Rule, names: FirewallNameScope): Rule[] {
 function resolve(text: string, names: FirewallNameScope): string {
   const addressesIn = (scope: FirewallNameScope) => {
     try {
+      // The addresses of an incomplete set would make its rule fail open.
+      if (unresolvedMembers(scope, text).length > 0) return undefined;
       return ([4, 6] as const)
         .flatMap((family) => addressRanges(scope, text, family).map(formatRange))
         .join(',');

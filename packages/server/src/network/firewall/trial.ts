@@ -23,6 +23,7 @@ import { bootId } from '../host/trial/state.ts';
 import { assertNewConnection } from '../new-connection.ts';
 import { clusterFirewall, nodeFirewall } from './documents.ts';
 import { type FirewallHost, loadedRules } from './guard.ts';
+import { type Rename, revertedReferences } from './references/follow.ts';
 import { type DocumentChange, revertDocumentChange } from './revert.ts';
 
 /** Time to confirm a trial, counted from its latest change. */
@@ -44,6 +45,8 @@ interface TrialState {
    * daemon is killed at that point, the revert restores the saved documents in full.
    */
   readonly changes?: readonly DocumentChange[];
+  /** The renames, oldest first, which guests, VNets and other nodes have followed. Each is recorded before it is made. */
+  readonly renames?: readonly Rename[] | undefined;
 }
 
 /** Document text by path, or null if the document does not exist. */
@@ -73,23 +76,27 @@ let lastChange: Promise<void> = Promise.resolve();
  * Runs `change` as part of a trial. The first change starts the trial and saves the documents, and later ones
  * extend the deadline. If `change` throws, rejects with its error and adds nothing to the trial.
  */
-export function changeFirewallOnTrial(host: FirewallHost, change: () => Promise<void>): Promise<void> {
+export function changeFirewallOnTrial(
+  host: FirewallHost,
+  change: () => Promise<void>,
+  rename?: Rename,
+): Promise<void> {
   // Serialize changes, so that each one's diff contains only its own edits.
-  const done = lastChange.then(() => tryChange(host, change));
+  const done = lastChange.then(() => tryChange(host, change, rename));
   lastChange = done.catch(() => {});
   return done;
 }
 
-async function tryChange(host: FirewallHost, change: () => Promise<void>): Promise<void> {
+async function tryChange(host: FirewallHost, change: () => Promise<void>, rename?: Rename): Promise<void> {
   const found = stateFile.read(folderOf(host));
-  const state = await begin(host, found);
+  const state = await begin(host, found, rename);
   const earlier = found ? found.changes : [];
   const save = (changes: TrialState['changes']) => writeState(host, { ...state, changes });
   const before = documentsOf(host);
   try {
     await change();
   } catch (error) {
-    if (found) await save(earlier);
+    if (found) await writeState(host, { ...state, changes: earlier, renames: found.renames });
     else end(host);
     throw error;
   }
@@ -123,14 +130,19 @@ const documentsOf = ({ store, settings }: FirewallHost): Documents =>
 const writeState = (host: TrialHost, state: TrialState): Promise<void> =>
   stateFile.write(folderOf(host), state);
 
-async function begin(host: FirewallHost, found: TrialState | undefined): Promise<TrialState> {
+async function begin(
+  host: FirewallHost,
+  found: TrialState | undefined,
+  rename?: Rename,
+): Promise<TrialState> {
   const folder = folderOf(host);
   const files = filesOf(folder);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   rmSync(files.reverted, { force: true });
   if (!found) await writeFileAtomic(files.rules, loadedRules(host.paths));
   const documents = found?.documents ?? documentsOf(host);
-  const state: TrialState = { boot: bootId(), deadline: uptime() + firewallTrialSeconds, documents };
+  const renames = [...(found?.renames ?? []), ...(rename ? [rename] : [])];
+  const state: TrialState = { boot: bootId(), deadline: uptime() + firewallTrialSeconds, documents, renames };
   await writeState(host, state);
   const script = installedPath('network-trial.js');
   launch(process.execPath, [script, '--firewall', folder], { env: process.env });
@@ -185,7 +197,12 @@ export async function revertFirewallTrial(host: FirewallHost): Promise<void> {
       return { path, text: rest === undefined ? before : rest };
     })
     .filter(({ path, text }) => (current[path] ?? null) !== text);
-  if (writes.length > 0) await host.store.commit([], writes, { author: 'firewall trial' });
+  const references = revertedReferences(host.store, state.renames ?? []).filter(
+    ({ path }) => !(path in current),
+  );
+  const conditions = references.map(({ path }) => ({ path, revision: host.store.get(path)?.revision ?? 0 }));
+  if (writes.length > 0)
+    await host.store.commit(conditions, [...writes, ...references], { author: 'firewall trial' });
   await writeFileAtomic(filesOf(folderOf(host)).reverted, '');
   end(host);
 }

@@ -29,7 +29,7 @@ export const firewall = {
   'firewall.groupNone': 'No security groups have been defined in this datacenter.',
   'firewall.icmpType': 'ICMP type',
   'firewall.in': 'In',
-  'firewall.kept': 'These lines are skipped; all other rules apply.',
+  'firewall.kept': 'These lines do not apply as written. All other rules apply.',
   'firewall.log': 'Log level',
   'firewall.logLast': 'Log of the last hour',
   'firewall.logLevelIn': 'Log level for dropped inbound packets',

@@ -30,7 +30,7 @@ export const firewall = {
   'firewall.groupNone': 'このデータセンターにはセキュリティグループが定義されていません。',
   'firewall.icmpType': 'ICMP タイプ',
   'firewall.in': '受信',
-  'firewall.kept': 'これらの行は無視され、ほかのルールはすべて適用されます。',
+  'firewall.kept': 'これらの行は記述どおりには適用されません。ほかのルールはすべて適用されます。',
   'firewall.log': 'ログレベル',
   'firewall.logLast': '過去 1 時間のログ',
   'firewall.logLevelIn': '破棄した受信パケットのログレベル',

@@ -28,11 +28,10 @@ import {
   guestFirewall,
   nodeFirewall,
   readDocument,
-  withLocalNetwork,
 } from '../../../network/firewall/documents.ts';
 import * as aliases from '../../../network/firewall/edit/aliases.ts';
 import { changeDocument } from '../../../network/firewall/edit/change.ts';
-import { createOrRenameSecurityGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
+import { createOrRenameGroup, removeGroup } from '../../../network/firewall/edit/groups.ts';
 import { listSections, type SectionFields } from '../../../network/firewall/edit/named-sections.ts';
 import {
   clusterOptions,
@@ -47,13 +46,14 @@ import * as sets from '../../../network/firewall/edit/sets.ts';
 import { guestFirewallStatus } from '../../../network/firewall/guest-status.ts';
 import { macros } from '../../../network/firewall/macros.ts';
 import { readPacketLog } from '../../../network/firewall/packet-log.ts';
+import { datacenterNames, type Rename } from '../../../network/firewall/references/follow.ts';
 import {
   changeFirewallOnTrial,
   confirmFirewallTrial,
   waitForFirewallTrialEnd,
 } from '../../../network/firewall/trial.ts';
 import { authorizeVnet, readPrivileges } from '../../../network/sdn/config/access.ts';
-import { sdnSetReferences, withSdnSets } from '../../../network/sdn/ipam/ip-sets.ts';
+import { sdnSetReferences } from '../../../network/sdn/ipam/ip-sets.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
@@ -76,6 +76,9 @@ interface Level {
  * Empty parameter set for method definitions. Level-specific parameters are typed as `PathParams` instead.
  */
 type None = Record<never, never>;
+
+const renameOf = (kind: Rename['kind'], from?: string, to?: string): Rename | undefined =>
+  from === undefined || to === undefined ? undefined : { kind, from, to };
 
 export function firewallHandlers(table: HandlerTable, services: DaemonServices): void {
   const handlers = new LevelHandlers(table, services);
@@ -165,11 +168,14 @@ function groupHandlers(table: HandlerTable, services: DaemonServices, handlers: 
     })),
   );
   table.on(groups.create, async ({ group, ...fields }, call) => {
-    await createOrRenameSecurityGroup(store, group, fields, call.user);
+    const rename = renameOf('group', fields.rename, group);
+    await changeDocument({ store, path: clusterFirewall, caller: call, rename }, (document) =>
+      createOrRenameGroup(document, group, fields),
+    );
     return null;
   });
   table.on(groups.remove, async ({ group }, call) => {
-    await changeDocument({ store, path: clusterFirewall, author: call.user }, (document) =>
+    await changeDocument({ store, path: clusterFirewall, caller: call }, (document) =>
       removeGroup(document, group),
     );
     return null;
@@ -192,11 +198,13 @@ class LevelHandlers {
       level.owner === 'group'
         ? { kind: 'group', name: group, owner: 'group' }
         : { kind: 'rules', owner: level.owner };
-    table.on(methods.list, (params: PathParams) =>
-      rules.listRules(this.read(level, params), listOf(params)).map((rule, pos) => ({ ...rule, pos })),
-    );
+    const rowsOf = (params: PathParams) => {
+      const document = this.read(level, params);
+      return rules.listRules(document, listOf(params), this.names(level, document));
+    };
+    table.on(methods.list, (params: PathParams) => rowsOf(params).map((rule, pos) => ({ ...rule, pos })));
     table.on(methods.get, (params: PathParams & { pos: number }) => ({
-      ...rules.ruleAt(rules.listRules(this.read(level, params), listOf(params)), params.pos),
+      ...rules.ruleAt(rowsOf(params), params.pos),
       pos: String(params.pos),
     }));
     table.on(methods.create, (params: PathParams & rules.RuleFields, call) =>
@@ -234,7 +242,13 @@ class LevelHandlers {
       this.change(level, params, call, (document) => aliases.addAlias(document, params.name, params)),
     );
     table.on(methods.update, (params: Fields, call) =>
-      this.change(level, params, call, (document) => aliases.changeAlias(document, params.name, params)),
+      this.change(
+        level,
+        params,
+        call,
+        (document) => aliases.changeAlias(document, params.name, params),
+        renameOf('alias', params.name, params.rename),
+      ),
     );
     table.on(methods.remove, (params: NamedWithDigest, call) =>
       this.change(level, params, call, (document) =>
@@ -249,9 +263,13 @@ class LevelHandlers {
     type Named = PathParams & { name: string };
     type Member = Named & { cidr: string } & sets.SetMemberFields;
     table.on(methods.list, (params: PathParams) => listSections(this.read(level, params), 'ipset'));
-    table.on(methods.create, (params: Named & SectionFields, call) =>
-      this.change(level, params, call, (document) => sets.createOrRenameIpSet(document, params.name, params)),
-    );
+    table.on(methods.create, (params: Named & SectionFields, call) => {
+      const edit = (document: FirewallDocument) => {
+        sets.createOrRenameIpSet(document, params.name, params);
+        sets.assertKeepsFiltering(level.owner === 'guest' ? 'guest' : 'cluster', params.name, params);
+      };
+      return this.change(level, params, call, edit, renameOf('ipset', params.rename, params.name));
+    });
     table.on(methods.remove, (params: Named & { force?: boolean }, call) =>
       this.change(level, params, call, (document) =>
         sets.removeSet(document, params.name, params.force === true),
@@ -340,15 +358,16 @@ class LevelHandlers {
     params: PathParams,
     call: Call,
     edit: (document: FirewallDocument) => void,
+    rename?: Rename,
   ): Promise<null> {
     const { store } = this.services;
     level.assertChangeable?.(params);
     const path = level.path(params);
     const isForGuests = level.owner === 'guest' || level.owner === 'vnet';
     const check = isForGuests ? undefined : await reachabilityCheck(this.services, path, call.remote);
-    const work = () => changeDocument({ store, path, author: call.user, check }, edit);
+    const work = () => changeDocument({ store, path, caller: call, rename, check }, edit);
     const affectsNodes = !isForGuests && !isInDryRun();
-    if (affectsNodes && call.confirms) await changeFirewallOnTrial(this.services, work);
+    if (affectsNodes && call.confirms) await changeFirewallOnTrial(this.services, work, rename);
     else {
       if (affectsNodes) await waitForFirewallTrialEnd(this.services, call.remote === 'local');
       await work();
@@ -356,16 +375,13 @@ class LevelHandlers {
     return null;
   }
 
-  /**
-   * Returns the documents in which a rule's aliases and IP sets are looked up. `local_network` gets a
-   * placeholder value, because only the rule loader needs the real network.
-   */
+  /** Returns the documents in which a rule's aliases and IP sets are looked up. */
   private names(level: Level, document: FirewallDocument) {
     const stored =
       level.owner === 'guest' || level.owner === 'node' || level.owner === 'vnet'
         ? readDocument(this.services.store, clusterFirewall)
         : document;
-    const dc = withSdnSets(this.services.store, withLocalNetwork(stored, ['0.0.0.0/0']));
+    const dc = datacenterNames(this.services.store, stored);
     return level.owner === 'guest' ? { dc, guest: document } : { dc };
   }
 }

@@ -3,7 +3,7 @@ import { errorFields } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg, type TextsByProperty } from '@ryokan/api/text.ts';
-import { type FirewallNameScope, ruleMatches } from '../compile-rule.ts';
+import { type FirewallNameScope, unresolvedMembers } from '../compile-rule.ts';
 import {
   addEntry,
   digestOf,
@@ -16,7 +16,7 @@ import {
   setEntry,
 } from '../document.ts';
 import { findMacro } from '../macros.ts';
-import { type Rule, type RuleType, ruleProblems } from '../rule.ts';
+import { formatRule, type Rule, type RuleType, ruleProblems } from '../rule.ts';
 import { assertListDigest } from './change.ts';
 
 /** Identifies a rule list within a document. */
@@ -53,15 +53,19 @@ const optional = [
 
 type RuleLine = Line<Rule>;
 
-export function listRules(document: FirewallDocument, list: RuleList): RuleRow[] {
+export function listRules(document: FirewallDocument, list: RuleList, names: FirewallNameScope): RuleRow[] {
   const lines = linesOf(document, list);
   const digest = digestOf(lines);
-  return lines.map((line) => ({
-    ...(line.entry as Rule),
-    enable: line.entry?.enable ? 1 : 0,
-    digest,
-    ...(line.problem === undefined ? {} : errorFields(errorsOf(line))),
-  }));
+  return lines.map((line) => {
+    const rule = line.entry as Rule;
+    const errors = line.problem === undefined ? nameProblems(rule, names) : errorsOf(line);
+    return {
+      ...rule,
+      enable: rule.enable ? 1 : 0,
+      digest,
+      ...(Object.keys(errors).length > 0 ? errorFields(errors) : {}),
+    };
+  });
 }
 
 /** Returns the rule at `pos`. If there is none, throws with the exact message that clients match on. */
@@ -110,7 +114,10 @@ export function changeRule(
     return insertLine(document, list.kind, line, { name: list.name, before: lines[moveto] });
   }
   const rule = withoutFields(withFields(line.entry as Rule, fields), fields.delete as string | undefined);
-  assertValidRule(rule, list, names);
+  // Disabling is one way to lift the block of a rule that names something unknown.
+  const isDisabling =
+    line.problem === undefined && formatRule(rule) === formatRule({ ...(line.entry as Rule), enable: false });
+  if (!isDisabling) assertValidRule(rule, list, names);
   setEntry(list.kind, line, rule);
 }
 
@@ -206,7 +213,7 @@ function nameProblems(rule: Rule, names: FirewallNameScope): Record<string, AnyT
     const value = rule[field];
     if (value === undefined) continue;
     try {
-      ruleMatches({ type: rule.type, action: rule.action, enable: true, [field]: value }, names);
+      unresolvedMembers(names, value);
     } catch (error) {
       problems[field] = textOf(error);
     }

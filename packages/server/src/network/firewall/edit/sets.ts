@@ -34,6 +34,22 @@ export function createOrRenameIpSet(document: FirewallDocument, name: string, fi
   addSection(document, 'ipset', name, fields.comment);
 }
 
+/** The firewall applies these sets because of their names, so no reference could follow a rename. */
+const implicitSets = { cluster: /^blacklist$/i, guest: /^ipfilter-net\d+$/i };
+
+/** Throws if the rename would stop a set from filtering. */
+export function assertKeepsFiltering(
+  owner: 'cluster' | 'guest',
+  name: string,
+  { rename }: SectionFields,
+): void {
+  if (rename === undefined || !implicitSets[owner].test(rename) || implicitSets[owner].test(name)) return;
+  throw new RyokanError(
+    'state',
+    msg`[firewall.implicitSetRenamed] the IP set '${rename}' filters traffic only under this name. To stop filtering, remove the IP set`,
+  );
+}
+
 export function removeSet(document: FirewallDocument, name: string, force: boolean): void {
   const found = requireIpSet(document, name);
   if (!force && entryLines(document, 'ipset', name).length > 0) {

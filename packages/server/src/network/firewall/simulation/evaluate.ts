@@ -22,10 +22,17 @@ const condition = /^([io]ifname|\w+ \w+) (!= )?(\{[^}]*\}|\S+) ?/;
 export function evaluateChain(
   statements: readonly string[],
   packet: Packet,
+  otherChains: Readonly<Record<string, readonly string[]>> = {},
 ): { action: Verdict; statement: string } {
   for (const statement of statements) {
-    const verdict = /(?:^| )(accept|drop|jump refuse)$/.exec(statement);
+    const verdict = /(?:^| )(accept|drop|return|jump refuse|jump (unresolved-\w+))$/.exec(statement);
     if (!verdict || !matchesAll(statement.slice(0, verdict.index), packet)) continue;
+    if (verdict[2] !== undefined) {
+      if (evaluateChain(otherChains[verdict[2]] ?? [], packet).action === 'DROP')
+        return { statement, action: 'DROP' };
+      continue;
+    }
+    if (verdict[1] === 'return') break;
     return {
       statement,
       action: verdict[1] === 'accept' ? 'ACCEPT' : verdict[1] === 'drop' ? 'DROP' : 'REJECT',

@@ -77,9 +77,12 @@ export async function simulateConnection(
     });
   const iface = from.name === to.name ? 'lo' : (from.bridge ?? to.bridge ?? own[0]?.iface ?? '');
   const packet = { protocol, saddr, daddr, sport, dport, iface };
-  const sent = evaluateChain(chainOf(host, facts, from, 'out'), packet);
-  const received =
-    sent.action === 'ACCEPT' ? evaluateChain(chainOf(host, facts, to, 'in'), packet) : undefined;
+  const evaluate = (zone: Zone, direction: 'in' | 'out') => {
+    const [statements = [], otherChains] = chainOf(host, facts, zone, direction);
+    return evaluateChain(statements, packet, otherChains);
+  };
+  const sent = evaluate(from, 'out');
+  const received = sent.action === 'ACCEPT' ? evaluate(to, 'in') : undefined;
   return {
     packet: {
       from: from.name,
@@ -103,19 +106,23 @@ function chainOf(
   facts: NodeFacts,
   { name, guest }: Zone,
   direction: 'in' | 'out',
-): string[] {
+): [statements?: string[], otherChains?: Record<string, string[]>] {
   const cluster = withLocalNetwork(readDocument(store, clusterFirewall), facts.localNetworks);
   const input = { cluster: withSdnSets(store, cluster), logGroup: 0 };
   const path = guest ? guestFirewall(guest.vmid) : nodeFirewall(settings.node);
   const document = readDocument(store, path);
-  if (name === 'host' && isNodeEnabled(cluster, document))
-    return hostChains(input, { ...facts, path, document })[`host-${direction}`] ?? [];
+  if (name === 'host' && isNodeEnabled(cluster, document)) {
+    const chains = hostChains(input, { ...facts, path, document });
+    return [chains[`host-${direction}`] ?? [], chains];
+  }
   if (!guest || !isEnabled(cluster) || !isEnabled(document)) return [];
   const features = firewallState(paths).features ?? ({ tracking: 'bridge', reject: true } as const);
-  return netDeviceStatements(
-    { ...input, ...features },
-    { vmid: guest.vmid, document, netDevices: [guest.device] },
-    withAllocatedAddresses(store, guest.vmid, guest.device),
-    direction,
-  );
+  return [
+    netDeviceStatements(
+      { ...input, ...features },
+      { vmid: guest.vmid, document, netDevices: [guest.device] },
+      withAllocatedAddresses(store, guest.vmid, guest.device),
+      direction,
+    ),
+  ];
 }

@@ -1,10 +1,14 @@
 /** Transactions on the SDN configuration: edits, the lock, rollback and the record of an apply. */
 import { randomUUID } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
+import { readUserConfig } from '../../../access/access-documents.ts';
+import { privilegesOnPath } from '../../../access/permissions.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { scanSections } from '../../../config-store/documents/section-document.ts';
 import { type ConfigStore, ConflictError, queueUpdate, type Write } from '../../../config-store/store.ts';
+import { assertVnetSetsUnused } from '../../firewall/references/follow.ts';
 import type { PendingConfig, RunningConfig, SdnConfig, SdnObject } from '../model.ts';
 import type { Host } from './cluster-rules.ts';
 import {
@@ -100,9 +104,23 @@ export async function changeSdn(
       .filter((problem) => isError(problem) || problem.refusesEdit)
       .map((problem) => [problem.option, describeProblem(problem)] as const);
     if (errors.length > 0) throw new ParameterError(Object.fromEntries(errors));
+    assertRemovedVnetsUnused(store, author, previous, next);
     return [...pendingWrites(store, previous, next), ...writes, ...otherWrites()];
   });
   return added.map(describeProblem);
+}
+
+function assertRemovedVnetsUnused(
+  store: ConfigStore,
+  author: string,
+  previous: SdnConfig,
+  next: SdnConfig,
+): void {
+  const remaining = new Set(next.vnets.map(({ id }) => id));
+  const removed = previous.vnets.map(({ id }) => id).filter((id) => !remaining.has(id));
+  const can = (path: string, privileges: readonly Privilege[]) =>
+    privileges.some((privilege) => privilegesOnPath(readUserConfig(store), author, path).set.has(privilege));
+  assertVnetSetsUnused(store, { can }, removed, [...remaining]);
 }
 
 /** Returns the configuration from which changes count as pending. While an apply runs, that is the one it applies. */

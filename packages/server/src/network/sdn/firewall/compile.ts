@@ -10,6 +10,7 @@ import {
   ruleStatements,
 } from '../../firewall/compile-chain.ts';
 import type { FirewallDocument } from '../../firewall/document.ts';
+import { resolveRules } from '../../firewall/references/resolve.ts';
 
 export interface FirewallVnet {
   readonly name: string;
@@ -34,7 +35,11 @@ function statements(input: ChainInput, { name, path, document }: FirewallVnet): 
   return [
     'meta protocol ip6 icmpv6 type { nd-router-solicit, nd-neighbor-solicit, nd-neighbor-advert, mld-listener-query, mld-listener-report, mld2-listener-report } accept',
     'meta protocol { ip, ip6 } ct state established,related accept',
-    ...ruleStatements(input, chain, document, { dc: input.cluster, report: input.report }, path),
+    ...ruleStatements(
+      input,
+      chain,
+      resolveRules(document, { dc: input.cluster, report: input.report }, path),
+    ),
     ...policyStatements(
       input,
       chain,
