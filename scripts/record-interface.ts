@@ -5,7 +5,8 @@
  *   npx esbuild scripts/record-interface.ts --bundle --platform=node --format=esm --outfile=dist/record.js
  *   node dist/record.js >interface-COMMIT.json
  *
- * Then copy the file to scripts/data and add the release to scripts/check/interface/interface.test.ts.
+ * Then replace the snapshot in scripts/data, name the new one in scripts/check/interface/interface.test.ts, and empty
+ * scripts/check/interface/corrections.ts.
  */
 import { currentInterface } from './check/interface/current.ts';
 

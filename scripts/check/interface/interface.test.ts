@@ -10,51 +10,36 @@ import { corrections } from './corrections.ts';
 import { currentInterface } from './current.ts';
 import { type Command, createInterfaceSnapshot, type InterfaceSnapshot } from './snapshot.ts';
 
-/** The `./ryokan` commands of each release with all their options. Only the syntax of the values matters. */
-const commandLines = {
-  '01b17fb': [
-    'up --data D --listen A --port 1 --node N --detach --with-nat-bridge',
-    'down --data D --guests --timeout 5',
-    'status --data D --output-format json',
-    'install-service --data D --listen A --port 1 --node N --with-nat-bridge',
-  ],
-  cf882228: [
-    'up --data D --listen A --port 1 --node N --detach --with-nat-bridge --config-folder F --watchdog W',
-    'down --data D --guests --timeout 5',
-    'status --data D --output-format json',
-    'install-service --data D --listen A --port 1 --node N --with-nat-bridge --config-folder F --watchdog W',
-    'restore-config FILE --data D --list --cluster',
-    'restore-node FILE --data D',
-    'shutdown-guests --data D',
-    'witness A --data D --fingerprint F --join-token T --address A --name N --detach --service',
-    'ha simulate DIR --timing pve --output-format json',
-    'lab status --data D --nodes 3 --output-format json',
-  ],
-  // The commands of cf882228 are unchanged in this release, which adds the following ones.
-  ce00d67d: [
-    'login-link --data D --url U',
-    'serve --data D',
-    'take-over',
-    'upgrade-shell --data D',
-    'cluster shutdown --data D --timeout 5',
-    'cluster update plan --data D --nodes N --reboot auto --shutdown-guests --allow-removals --no-refresh --yes --detach --output-format json',
-    'lab up --data D --nodes 3 --ceph --output-format json',
-  ],
-  df0cbc99: [
-    'cluster shutdown --data D --timeout 5 --resume-on-mains',
-    'rename-node N --data D',
-    'restore-node FILE --data D --force',
-  ],
-};
+/** The `./ryokan` commands of the previous release with all their options. Only the syntax of the values matters. */
+const commandLines = [
+  'up --data D --listen A --port 1 --node N --detach --with-nat-bridge --config-folder F --watchdog W',
+  'down --data D --guests --timeout 5',
+  'status --data D --output-format json',
+  'login-link --data D --url U',
+  'rename-node N --data D',
+  'restore-config FILE --data D --list --cluster',
+  'restore-node FILE --data D --force',
+  'install-service --data D --listen A --port 1 --node N --with-nat-bridge --config-folder F --watchdog W',
+  'serve --data D',
+  'take-over',
+  'shutdown-guests --data D',
+  'upgrade-shell --data D',
+  'cluster shutdown --data D --timeout 5 --resume-on-mains',
+  'cluster update plan --data D --nodes N --reboot auto --shutdown-guests --allow-removals --no-refresh --yes --detach --output-format json',
+  'witness A --data D --fingerprint F --join-token T --address A --name N --detach --service',
+  'ha simulate DIR --timing pve --output-format json',
+  'lab status --data D --nodes 3 --output-format json',
+  'lab up --data D --nodes 3 --ceph --output-format json',
+];
 
-describe.each(Object.entries(commandLines))('release %s', (release, lines) => {
+describe('release 0.3.0', () => {
   test('the API and the CLI have no breaking changes', () => {
-    const path = inProject('scripts', 'data', `interface-${release}.json`);
+    const path = inProject('scripts', 'data', 'interface-cd879e65.json');
     const old = JSON.parse(readFileSync(path, 'utf8')) as InterfaceSnapshot;
     expect(breakingChanges(old, currentInterface()).filter((line) => !(line in corrections))).toEqual([]);
   });
 
-  test.each(lines)('./ryokan accepts %s', async (line) => {
+  test.each(commandLines)('./ryokan accepts %s', async (line) => {
     const [name = '', ...args] = line.split(' ');
     const command = findCommand(commandTable, name);
     // The parser reports the first unknown option. If that is the appended one, all others were accepted, and
