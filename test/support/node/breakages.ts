@@ -164,7 +164,7 @@ export function storageBreakages(lab: ContainerLab, folder: string): Breakage[] 
       'failed',
       '-read-only',
       () => failExt4(join(folder, 'failed')),
-      `umount -l "$1"; ${newExt4}`,
+      `cp -a "$1" "$1.copy"; umount -l "$1"; ${newExt4}; cp -a "$1.copy/." "$1"`,
       newExt4,
     ),
     entry(

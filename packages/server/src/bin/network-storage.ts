@@ -4,13 +4,17 @@
  * with its parent.
  */
 import { RemoteCalls } from '../host/ipc/remote-calls.ts';
-import { assertStorageMounted } from '../storage/core/activation/mount-point.ts';
+import { type NodeFolders, OwnFileSystem } from '../storage/core/activation/own-file-system.ts';
 import type { StorageConfig } from '../storage/core/driver.ts';
 import { createDirDriver } from '../storage/drivers/dir/dir.ts';
+import { DirLayout } from '../storage/drivers/dir/dir-layout.ts';
 import { remoteLayerMethods, remoteMethods } from '../storage/drivers/network/network-process.ts';
 
 const config = JSON.parse(process.argv[2] ?? '') as StorageConfig;
-const driver = createDirDriver(config);
+const node = JSON.parse(process.argv[3] ?? '{}') as NodeFolders;
+const driver = createDirDriver(config, { node });
+const layout = new DirLayout(config.properties.path ?? '', config.properties['content-dirs']);
+const fileSystem = new OwnFileSystem(config, layout, node);
 type Work = (...args: unknown[]) => Promise<unknown>;
 
 /**
@@ -20,7 +24,7 @@ type Work = (...args: unknown[]) => Promise<unknown>;
 const mounted =
   (work: Work): Work =>
   async (...args) => {
-    await assertStorageMounted(config.storage, config.properties.path ?? '', config.properties.is_mountpoint);
+    await fileSystem.assertPresent();
     return work(...args);
   };
 

@@ -34,7 +34,7 @@
  *     selftest/               report of the last self-test, and what a running one has created
  *     staged-volumes/         records of the volumes that hold changes to replicas
  *     storage/                the storage `local`: images/, template/iso/, template/cache/, dump/, snippets/, import/
- *     storage-state/          what storage drivers remember about their backends, such as the GUID of a ZFS pool
+ *     storage-state/          what storage drivers remember about their backends, such as a folder's file system
  *     spool/                  uploads in progress, owned by the gateway user
  *     log/                    daemon.log (with --detach), access/, audit/, tasks/, qemu/<vmid>.log, lxc/<vmid>.log
  *     run/                    daemon.sock, gateway.sock, worker.sock

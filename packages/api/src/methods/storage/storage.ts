@@ -212,6 +212,20 @@ export const nodeStorageIdentity = defineMethod({
   proxyTo: 'node',
 });
 
+export const nodeStorageAcceptDisk = defineMethod({
+  id: 'storage.node.acceptDisk',
+  verb: 'POST',
+  path: `${base}/accept-disk`,
+  description:
+    'Makes a folder storage use the file system that is now at its path on this node, after a move to another disk.',
+  extension: true,
+  params: Type.Object(storageParams),
+  returns: Null(),
+  permission: allocatePermission,
+  proxyTo: 'node',
+  cli: { command: 'pvesm accept-disk', args: ['storage'] },
+});
+
 export const volumeList = defineMethod({
   id: 'storage.content.list',
   verb: 'GET',

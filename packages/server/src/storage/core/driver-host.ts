@@ -62,6 +62,7 @@ export function driverHost(
   return {
     runFolder: join(paths.root, 'run', 'storage', storage),
     stateFolder: join(storageStateFolder(paths), storage),
+    dataFolder: paths.root,
     exclusive: (name, work) => withClusterLock(store, `storage-${name}`, work, { node }),
     secret: (name) =>
       parseSecret(name, fresh[name] === undefined ? readSecret(store, storage, name)?.text : fresh[name]),

@@ -450,6 +450,8 @@ export interface DriverHost {
   readonly runFolder: string;
   /** Directory for what the driver must remember on this node across reboots. It may not exist yet. */
   readonly stateFolder?: string;
+  /** The node's data directory. */
+  readonly dataFolder?: string;
   /** Returns a secret of the storage, or undefined if it is not set. */
   secret(name: StorageSecret): string | undefined;
   /** Returns a number that changes whenever a secret of the storage changes. */

@@ -68,11 +68,13 @@ const withFacts = (facts: Facts, create: DriverFactory): StorageType => ({
 const typeOf = (name: StorageTypeName, create: DriverFactory): StorageType => withFacts(facts[name], create);
 
 const types: Record<string, StorageType> = {
-  btrfs: typeOf('btrfs', (config, host) => createBtrfsDriver(config, { backupKeys: keysOf(host) })),
+  btrfs: typeOf('btrfs', (config, host) =>
+    createBtrfsDriver(config, { backupKeys: keysOf(host), node: host }),
+  ),
   cephfs: { ...typeOf('cephfs', createCephFsDriver), suspendMount, resumeMount },
   cifs: typeOf('cifs', createCifsDriver),
   dir: {
-    ...typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host) })),
+    ...typeOf('dir', (config, host) => createDirDriver(config, { backupKeys: keysOf(host), node: host })),
     createOnNetwork: createNetworkDirDriver,
   },
   esxi: typeOf('esxi', createEsxiDriver),

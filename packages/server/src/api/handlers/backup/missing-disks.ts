@@ -52,6 +52,7 @@ export function missingDisksHandlers(table: HandlerTable, services: Services): v
       runRecovery(
         {
           ...contextOf(params, task, (text) => task.warn(text)),
+          mayAcceptDisk: services.access.privileges(task.user, '/storage').has('Datastore.Allocate'),
           start: params.start === true,
           limitFor: bandwidthLimitFor(services, task.user, 'restore', undefined),
         },

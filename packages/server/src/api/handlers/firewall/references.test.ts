@@ -6,8 +6,8 @@ import { expect, test } from 'vitest';
 import { registerGuest } from '../../../guests/core/guest-store.ts';
 import { revertedReferences } from '../../../network/firewall/references/follow.ts';
 import { changeSdn } from '../../../network/sdn/config/change.ts';
-import { addressTestbed } from '../../../node/sdn/testing/address-testbed.ts';
 import { testServices } from '../../../node/testing/services.ts';
+import { addressTestbed } from '../../../procedures/sdn/testing/address-testbed.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
 import { firewallHandlers } from './firewall.ts';
 

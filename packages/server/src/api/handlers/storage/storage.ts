@@ -3,6 +3,7 @@
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
+  nodeStorageAcceptDisk,
   nodeStorageIdentity,
   nodeStorageIndex,
   nodeStorageList,
@@ -18,8 +19,10 @@ import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { managedLogin, renewedLogin } from '../../../ceph/pools/storages.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
+import { acceptDisk, assertFolderStorage } from '../../../storage/core/activation/accept-disk.ts';
 import { mountPointDefault } from '../../../storage/core/activation/mount-point.ts';
 import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
 import {
@@ -175,6 +178,20 @@ function stateHandlers(table: HandlerTable, services: Services): void {
       features: featuresOf((await manager.driver(storage)).capabilities),
     };
   });
+
+  table.on(
+    nodeStorageAcceptDisk,
+    async ({ storage }) => {
+      await acceptDisk(services, storage);
+      return null;
+    },
+    {
+      plan: ({ storage }) => {
+        assertFolderStorage(manager.config(storage));
+        skipInDryRun(`uses the file system that is now at the path of '${storage}'`);
+      },
+    },
+  );
 
   table.on(nodeStorageIdentity, ({ storage }) => {
     const config = manager.config(storage);

@@ -10,9 +10,10 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { markNodeRestored } from '../../../config-store/backup-files.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { testServices, testTask } from '../../../node/testing/services.ts';
+import { savedMountPoints } from '../../../storage/core/activation/declared-mounts.ts';
 import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
 import type { ObjectStore } from '../../../storage/datastore/s3/client.ts';
-import { createRecoveryKey, savedMountPoints, storeNodeCopy } from './node-copy.ts';
+import { createRecoveryKey, storeNodeCopy } from './node-copy.ts';
 import { newerCopies, restoreNodeCopy } from './restore-copy.ts';
 import { unsealFile } from './sealed-file.ts';
 

@@ -15,6 +15,7 @@ import { syncFolder, writeFileAtomic } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import { openSqlite } from '../../../host/sqlite.ts';
+import { savedMountPoints } from '../../../storage/core/activation/declared-mounts.ts';
 import { backupFolder } from '../../../storage/core/backup-folder.ts';
 import { ignoreMissing } from '../../../storage/datastore/damage.ts';
 import type { Datastore } from '../../../storage/datastore/datastore.ts';
@@ -43,9 +44,6 @@ export function copyName(node: string, restoredAtMs?: number): string {
 const parts = ['node.json', 'nat-bridge.json', 'pki', 'tpm'];
 /** Host files that are included for reference only and are not meant to be restored. */
 const machineFiles = ['/etc/network/interfaces', '/etc/network/interfaces.d/sdn', '/etc/hosts', '/etc/fstab'];
-/** Paths in the copy, and in the data directory of a restored node. */
-export const savedFstab = 'machine/_etc_fstab';
-export const savedMountPoints = 'machine/mount-points';
 
 /**
  * Stores the copy next to the storage's backups. A failure is only a warning, because the guest backups are

@@ -7,7 +7,7 @@ import {
   parseVolumeId,
   tryParseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
-import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, asSentence, msg, withTexts } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../../guests/core/driver.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
@@ -20,6 +20,7 @@ import {
 } from '../../../guests/core/guest-store.ts';
 import { attachedVolumesIn, volumeExists } from '../../../guests/core/owned-volumes.ts';
 import { parseStartup, warnOfAbsentGuests } from '../../../guests/startup-order.ts';
+import { lacksFileSystem } from '../../../storage/core/activation/own-file-system.ts';
 import { backupStrategies } from '../../strategies.ts';
 import { findAbsentMount } from './absent-mounts.ts';
 import { listBackups, type SearchContext, type UsableBackup, usableBackups } from './backups.ts';
@@ -111,7 +112,12 @@ export async function missingDisks(
 ): Promise<GuestDisk[]> {
   const missing: GuestDisk[] = [];
   for (const disk of attachedVolumesIn(properties, backupStrategies[type].driver.config)) {
+    let offline: AnyText | undefined;
     const exists = await volumeExists(services, disk.volid).catch((cause: unknown) => {
+      if (lacksFileSystem(cause)) {
+        offline = asSentence(textOf(cause));
+        return false;
+      }
       throw new RyokanError(
         'state',
         msg`[diskRecovery.diskUnknown] it is unknown whether '${disk.volid}' exists. Bring its storage online, or remove the storage if it is lost. Cause: ${textOf(cause)}`,
@@ -120,7 +126,7 @@ export async function missingDisks(
     });
     const absentMount = exists
       ? undefined
-      : await findAbsentMount(services, parseVolumeId(disk.volid).storage);
+      : ((await findAbsentMount(services, parseVolumeId(disk.volid).storage)) ?? offline);
     if (absentMount && targetStorage === undefined)
       throw new RyokanError(
         'state',

@@ -1,9 +1,13 @@
 /** Restores one guest after the other. The failure of one does not hold up the rest. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, asSentence, joinSentences, joinTexts, msg } from '@ryokan/api/text.ts';
 import { guestLabel } from '../../../guests/core/guest-store.ts';
 import { parseStartup, startInOrder } from '../../../guests/startup-order.ts';
+import { acceptDisk } from '../../../storage/core/activation/accept-disk.ts';
+import { lacksFileSystem } from '../../../storage/core/activation/own-file-system.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableTime } from '../../../util/readable-time.ts';
 import { damagedBackup } from './backups.ts';
@@ -11,6 +15,8 @@ import { isBackupDamaged, restoreMissingDisks } from './guest-disks.ts';
 import { type PlannedGuest, planRecovery, type RecoveryContext } from './plan.ts';
 
 export interface RunContext extends RecoveryContext {
+  /** The caller may change the file system of a storage. */
+  readonly mayAcceptDisk?: boolean;
   readonly start: boolean;
   /** Returns the bandwidth limit in bytes per second for writing to these storages. */
   limitFor(storages: readonly string[]): number | undefined;
@@ -41,6 +47,7 @@ export async function runRecovery(context: RunContext, task: TaskContext): Promi
   if (plan.length === 0)
     return task.log(msg`[diskRecovery.nothingMissing] No guest of this node has a missing disk.`);
   for (const guest of plan) task.log(summaryOf(guest));
+  await acceptTargetDisk(context, plan, task);
   const results: PlannedGuest[] = [];
   let nextStartMs = 0;
   for (const [index, guest] of plan.entries()) {
@@ -70,6 +77,23 @@ export async function runRecovery(context: RunContext, task: TaskContext): Promi
       'failed',
       msg`[diskRecovery.incomplete] these guests still lack disks: ${failed.join(', ')}. Correct the causes in the log, and run the restore again`,
     );
+}
+
+/** Choosing the lost disks' own storage as the target declares that its former file system is gone. */
+async function acceptTargetDisk(
+  { services, targetStorage, mayAcceptDisk }: RunContext,
+  plan: readonly PlannedGuest[],
+  task: TaskContext,
+): Promise<void> {
+  const disks = plan.flatMap(({ restore }) => restore?.disks ?? []);
+  if (!mayAcceptDisk || targetStorage === undefined) return;
+  if (!disks.some(({ volid }) => parseVolumeId(volid).storage === targetStorage)) return;
+  const status = services.storage.driver(targetStorage).then((driver) => driver.status());
+  if (!(await status.then(() => false, lacksFileSystem))) return;
+  await acceptDisk(services, targetStorage);
+  task.log(
+    msg`[diskRecovery.diskAccepted] Storage '${targetStorage}' now uses the file system that is at its path.`,
+  );
 }
 
 /** Returns the plan that was carried out, or the guest with the reason for its failure. */

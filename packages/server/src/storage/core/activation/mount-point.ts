@@ -5,6 +5,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMounts } from '../../../host/mount-table.ts';
+import { mountsItself } from '../config/storage-config.ts';
 import type { StorageConfig } from '../driver.ts';
 import { networkFileSystemOf, realPathWithoutBlocking } from './network-paths.ts';
 
@@ -32,7 +33,7 @@ export async function mountPointDefault(
 }
 
 /** `mount` is the `is_mountpoint` property, which is either a path or `yes` for the storage's own path. */
-function requiredMountPoint(root: string | undefined, mount: string | undefined): string | undefined {
+export function requiredMountPoint(root: string | undefined, mount: string | undefined): string | undefined {
   if (mount === undefined || /^(no|0|off|false)$/i.test(mount)) return undefined;
   return mount.startsWith('/') ? mount : root;
 }
@@ -52,8 +53,9 @@ export async function assertStorageMounted(
 }
 
 /** Makes `umount` of a local disk fail as busy, until the returned function is called. */
-export async function holdMount({ properties }: StorageConfig): Promise<() => Promise<void>> {
-  const path = requiredMountPoint(properties.path, properties.is_mountpoint);
+export async function holdMount(config: StorageConfig): Promise<() => Promise<void>> {
+  const { path: root, is_mountpoint: mount } = config.properties;
+  const path = mountsItself(config) ? undefined : (requiredMountPoint(root, mount) ?? root);
   const isLocal = path !== undefined && !(await networkFileSystemOf(path));
   // The storage's activation reports a missing directory.
   const directory = isLocal ? await open(path).catch(() => undefined) : undefined;

@@ -11,6 +11,7 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { type ConfigStore, update, type Write } from '../../../config-store/store.ts';
 import { parseKeyFile, parseMasterKey } from '../../datastore/data-key.ts';
 import { reservationOption, usesReservations } from '../../hardware/san/reservations.ts';
+import { followMountOption, prepareNewFolder } from '../activation/accept-disk.ts';
 import type { StorageConfig } from '../driver.ts';
 import {
   driverHost,
@@ -149,6 +150,7 @@ export async function createDefinition(
   assertSubsystemUnused(parseStorageConfigStrict(currentText(context)), config);
   const folders = await authorizeStorageFolders(context, config, context.author);
   await prepareBackend?.();
+  await prepareNewFolder(context, config);
   await probeStorage(context, type, config, fresh);
   await change(
     context,
@@ -207,6 +209,7 @@ export async function updateDefinition(
   assertDeduplicationEnabled(wanted);
   assertMasterKeyHasEncryptionKey(wanted);
   const folders = await authorizeStorageFolders(context, wanted, context.author);
+  await followMountOption(context, current, wanted);
   await probeStorage(context, requireStorageType(storageTypes, wanted.type), wanted, secrets);
   let changed = wanted;
   await change(

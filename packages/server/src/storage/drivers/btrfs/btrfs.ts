@@ -13,7 +13,7 @@ import type { Owner } from '../../../host/files.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { SnapshotStreams } from '../../copy/streams/snapshot-streams.ts';
-import { assertStorageMounted } from '../../core/activation/mount-point.ts';
+import { OwnFileSystem } from '../../core/activation/own-file-system.ts';
 import { isOn } from '../../core/config/storage-config.ts';
 import type {
   AllocateRequest,
@@ -56,16 +56,16 @@ class BtrfsDriver implements StorageDriver {
   private readonly files: StorageDriver;
   private readonly layout: DirLayout;
   private readonly volumes: BtrfsVolumes;
-  private readonly mount: string | undefined;
+  private readonly fileSystem: OwnFileSystem;
   private readonly owner: Owner | undefined;
 
   constructor(config: StorageConfig, options: DirOptions) {
     const { path = '', 'content-dirs': contentDirs, preallocation, nocow, format } = config.properties;
     this.storage = config.storage;
-    this.mount = config.properties.is_mountpoint;
     this.files = createPlainDirDriver(config, options);
     if (this.files.datastore) this.datastore = this.files.datastore;
     this.layout = new DirLayout(path, contentDirs);
+    this.fileSystem = new OwnFileSystem(config, this.layout, options.node);
     this.owner = options.owner ?? findUser(guestUser);
     this.volumes = new BtrfsVolumes(this.layout, {
       owner: this.owner,
@@ -91,7 +91,7 @@ class BtrfsDriver implements StorageDriver {
 
   async activate(): Promise<void> {
     const { root } = this.layout;
-    await assertStorageMounted(this.storage, root, this.mount);
+    await this.fileSystem.assertPresent();
     // Check the file system before creating any directories. If the root does not exist yet, check its
     // nearest existing parent.
     if (!(await isBtrfs(await nearestExistingPath(root)))) {
@@ -121,7 +121,7 @@ class BtrfsDriver implements StorageDriver {
     const image = this.locate(name);
     if (!image) return this.files.info(name);
     return infoOfSubvolume(this.layout, image).catch(async (error: unknown) => {
-      await assertStorageMounted(this.storage, this.layout.root, this.mount);
+      await this.fileSystem.assertPresent();
       throw error;
     });
   }
@@ -129,6 +129,7 @@ class BtrfsDriver implements StorageDriver {
   async allocate(request: AllocateRequest): Promise<string> {
     const format = subvolumeFormats.find((candidate) => candidate === request.format);
     if (format === undefined) return this.files.allocate(request);
+    await this.fileSystem.assertPresent();
     return this.volumes.create({ ...request, format }, request.size);
   }
 

@@ -20,7 +20,7 @@ import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { assertStorageMounted } from '../../core/activation/mount-point.ts';
+import { lacksFileSystem, type NodeFolders, OwnFileSystem } from '../../core/activation/own-file-system.ts';
 import { backupLogOf } from '../../core/backup-log.ts';
 import { isOn } from '../../core/config/storage-config.ts';
 import type {
@@ -73,6 +73,7 @@ export interface DirOptions {
   readonly owner?: Owner;
   /** Encryption keys for deduplicated backups. */
   readonly backupKeys?: DatastoreKeys;
+  readonly node?: NodeFolders;
   /** See `FolderDatastoreOptions`. */
   readonly assertResponds?: () => Promise<unknown>;
 }
@@ -91,6 +92,7 @@ class DirDriver implements StorageDriver {
   private readonly storage: string;
   private readonly properties: Readonly<Record<string, string>>;
   private readonly layout: DirLayout;
+  private readonly fileSystem: OwnFileSystem;
   private readonly contents: DirList;
   private readonly owner: Owner | undefined;
   private readonly snapshots: DirSnapshots;
@@ -109,12 +111,13 @@ class DirDriver implements StorageDriver {
     this.storage = config.storage;
     this.properties = config.properties;
     this.layout = new DirLayout(path, contentDirs);
+    this.fileSystem = new OwnFileSystem(config, this.layout, options.node);
     this.contents = new DirList(this.layout);
     this.datastore = new DirDatastore(this.layout.folder('backup'), {
       isTarget: isOn(config.properties.deduplicate),
       ...options.backupKeys,
       assertResponds: options.assertResponds,
-      assertMounted: () => this.assertRootMounted(),
+      assertMounted: () => this.fileSystem.assertPresent('backup'),
       immutableDays: Number(config.properties['immutable-days'] ?? 0),
     });
     this.owner = options.owner ?? findUser(guestUser);
@@ -144,14 +147,16 @@ class DirDriver implements StorageDriver {
   }
 
   async activate(): Promise<void> {
-    await this.assertRootMounted();
+    await this.fileSystem.assertPresent();
     const { root } = this.layout;
     if (this.mayCreate('create-base-path')) await makeFolder(root, root, 0o755);
     else await statfs(root);
+    await this.fileSystem.remember();
     // A read-only system disk must not take the storage offline.
     await repairMountParent(root).catch(() => {});
     if (!this.mayCreate('create-subdirs')) return;
     for (const content of ['images', ...fileContents] as const) {
+      if (content === 'backup' && (await this.lacksBackupDisk())) continue;
       // A full storage must stay available, so that the user can delete from it.
       await makeFolder(root, this.layout.folder(content), folderMode(content)).catch(ignoreNoSpace);
     }
@@ -160,7 +165,7 @@ class DirDriver implements StorageDriver {
   async deactivate(): Promise<void> {}
 
   async status(): Promise<StorageStatus> {
-    await this.assertRootMounted();
+    await this.fileSystem.assertPresent();
     const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(this.layout.root);
     return {
       total: blocks * bsize,
@@ -186,14 +191,14 @@ class DirDriver implements StorageDriver {
   async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
     const files = await this.contents.list(filter);
     // The file system may have been unmounted since the activation. Its volumes are then unknown, not absent.
-    await this.assertRootMounted();
+    await this.fileSystem.assertPresent(filter.content);
     if (filter.content !== undefined && filter.content !== 'backup') return files;
     return [...files, ...(await this.datastore.list(filter.vmid))];
   }
 
   async info(name: string): Promise<VolumeInfo> {
     const unlessUnmounted = async (error: unknown): Promise<never> => {
-      await this.assertRootMounted();
+      await this.fileSystem.assertPresent(name.startsWith('backup/') ? 'backup' : undefined);
       throw error;
     };
     if (this.datastore.has(name)) return this.datastore.info(name).catch(unlessUnmounted);
@@ -355,6 +360,7 @@ class DirDriver implements StorageDriver {
     sourcePath: string,
     task?: TaskContext,
   ): Promise<string> {
+    await this.fileSystem.assertPresent(content);
     return adoptFile(this.layout, content as FileContent, fileName, sourcePath, task);
   }
 
@@ -369,6 +375,7 @@ class DirDriver implements StorageDriver {
   }
 
   async stagingFolder(content: FileContent): Promise<string> {
+    await this.fileSystem.assertPresent(content);
     const folder = this.layout.folder(content);
     await makeFolder(this.layout.root, folder, folderMode(content));
     await removeStaleStagingFiles(folder);
@@ -393,6 +400,7 @@ class DirDriver implements StorageDriver {
     make: (path: string) => Promise<void>,
     onPlaced?: (name: string) => void,
   ): Promise<string> {
+    await this.fileSystem.assertPresent();
     const folder = this.layout.imageFolder(vmid);
     for (let attempt = 1; ; attempt++) {
       await makeFolder(this.layout.root, folder, folderMode('images'));
@@ -467,8 +475,8 @@ class DirDriver implements StorageDriver {
     throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first`);
   }
 
-  private assertRootMounted(): Promise<void> {
-    return assertStorageMounted(this.storage, this.layout.root, this.properties.is_mountpoint);
+  private lacksBackupDisk(): Promise<boolean> {
+    return this.fileSystem.assertPresent('backup').then(() => false, lacksFileSystem);
   }
 
   private mayCreate(property: 'create-base-path' | 'create-subdirs'): boolean {

@@ -68,13 +68,18 @@ class NetworkFolder implements StorageDriver {
       ? { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' }
       : config.properties;
     const folder = { ...config, type: 'dir', properties };
-    this.names = createDirDriver(folder, { backupKeys: keysOf(host), assertResponds: () => this.status() });
+    const node = mount ? {} : { stateFolder: host.stateFolder, dataFolder: host.dataFolder };
+    this.names = createDirDriver(folder, {
+      backupKeys: keysOf(host),
+      node,
+      assertResponds: () => this.status(),
+    });
     this.capabilities = {
       ...this.names.capabilities,
       avoidIoUring: ['cifs', 'smb3'].includes(fileSystem) ? 'always' : undefined,
     };
     if (this.names.datastore) this.datastore = this.names.datastore;
-    this.process = new FolderProcess(folder, { isForeignMount: !mount });
+    this.process = new FolderProcess(folder, { isForeignMount: !mount, node });
     if (this.names.layers) this.layers = remoteLayers(this.process);
     if (this.names.finishRename) this.finishRename = this.remote('finishRename');
   }

@@ -10,6 +10,7 @@ import { installedPath } from '../../../host/install-layout.ts';
 import { RemoteCalls } from '../../../host/ipc/remote-calls.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { foreignMountTimeoutMs } from '../../core/activation/network-paths.ts';
+import type { NodeFolders } from '../../core/activation/own-file-system.ts';
 import type { LayeredSnapshots, StorageConfig, StorageDriver } from '../../core/driver.ts';
 
 /** `dir` driver methods that access files and therefore run in the helper process. */
@@ -83,7 +84,7 @@ export class FolderProcess {
   /** `folder` is the storage's config, converted to type `dir`. */
   constructor(
     private readonly folder: StorageConfig,
-    private readonly options = { isForeignMount: false },
+    private readonly options: { readonly isForeignMount?: boolean; readonly node?: NodeFolders } = {},
   ) {}
 
   get isUnresponsive(): boolean {
@@ -147,7 +148,12 @@ export class FolderProcess {
     if (this.running) return this.running;
     const child = spawn(
       process.execPath,
-      ['--max-semi-space-size=2', program(), JSON.stringify(this.folder)],
+      [
+        '--max-semi-space-size=2',
+        program(),
+        JSON.stringify(this.folder),
+        JSON.stringify(this.options.node ?? {}),
+      ],
       {
         stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
         serialization: 'advanced',

@@ -8,6 +8,7 @@ export const diskRecovery = {
     '「{0}」が存在するかどうかを確認できません。ストレージをオンラインにするか、失われている場合はストレージを削除してください。原因: {1}',
   'diskRecovery.diskNotMounted':
     '「{0}」が存在するかどうかを確認できません。{1}マウントするか、失われている場合はリストア先のストレージ (--target-storage) を指定してください。',
+  'diskRecovery.diskAccepted': 'ストレージ「{0}」は、現在そのパスにあるファイルシステムを使用します。',
   'diskRecovery.notMounted':
     'ストレージ「{0}」は {1} のファイルシステム上にあるはずですが、何もマウントされていません。',
   'diskRecovery.incomplete':

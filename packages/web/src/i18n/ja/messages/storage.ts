@@ -163,6 +163,16 @@ export const storage = {
   'storage.notBtrfs':
     'ストレージ「{0}」の {1} は btrfs ファイルシステムではありません。btrfs をマウントするか、種類「dir」を使用してください。',
   'storage.notImage': 'ボリューム「{0}」はディスクイメージではありません。',
+  'storage.foreignFileSystem':
+    'ストレージ「{0}」はオフラインです。{1} のファイルシステムは、これまで使用していたものと異なります。正しいディスクをマウントしてください。今後このディスクを使用する場合は、ノードで「pvesm accept-disk {2}」を実行してください。',
+  'storage.ownMountAbsent':
+    'ストレージ「{0}」はオフラインです。{1} に何もマウントされていません。ディスクをマウントしてください。今後そのディスクなしでフォルダを使用する場合は、ノードで「pvesm accept-disk {2}」を実行してください。',
+  'storage.requiredMountAbsent':
+    'ストレージ「{0}」はオフラインです。{1} に何もマウントされていません。ディスクをマウントしてください。専用のディスクがない場合は、オプション「is_mountpoint」を削除してください。',
+  'storage.declaredMountAbsent':
+    '{0} はマウントポイントとして設定されていますが、何もマウントされていません。先にディスクをマウントしてください。ディスクなしでフォルダを使用する場合は、「--is_mountpoint no」を指定してください。',
+  'storage.notFolder':
+    'ストレージ「{0}」の種類は dir でも btrfs でもないため、ディスクを切り替える必要はありません。',
   'storage.notMounted': 'ストレージ「{0}」はオフラインです。{1} に何もマウントされていません。',
   'storage.notMultipart': 'ファイルは multipart/form-data としてアップロードしてください。',
   'storage.notOnNode': 'ストレージ「{0}」はノード「{1}」では使用できません。',

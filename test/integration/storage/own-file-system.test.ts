@@ -1,0 +1,131 @@
+/** Folder storages without options, whose disks are unmounted, swapped and moved. */
+import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+
+let node: TestNode;
+beforeAll(async () => {
+  node = await startNode();
+  await node.cli('qm', 'create', '100', '--memory', '32', '--scsi0', 'local:0.001');
+});
+afterAll(() => node?.stop());
+
+/** Returns an empty mount point, and functions that put disks there. A disk is formatted at its first use. */
+async function mountPoint(mkfs = 'mkfs.ext4') {
+  const folder = await mkdtemp('/tmp/ryokan-own-disk-');
+  const point = join(folder, 'usb');
+  await mkdir(point);
+  const unplug = (at = point) => run('umount', [at], { okCodes: [0, 32] });
+  const plug = async (disk: string, at = point) => {
+    const image = join(folder, disk);
+    if (!(await readdir(folder)).includes(disk)) {
+      await run('truncate', ['--size', '200M', image]);
+      await run(mkfs, ['-q', image]);
+    }
+    await unplug(at);
+    await run('mount', ['-o', 'loop', image, at]);
+  };
+  onTestFinished(async () => {
+    await run('umount', ['--lazy', point, join(point, 'dump')], { okCodes: [0, 1, 32, 64] });
+    await rm(folder, { recursive: true });
+  });
+  return { point, path: join(point, 'ryokan'), plug, unplug };
+}
+
+const add = (type: string, storage: string, path: string, content: string, ...options: string[]) =>
+  node.cli('pvesm', 'add', type, storage, '--path', path, '--content', content, ...options);
+const backUp = (storage: string) => node.cli('vzdump', '100', '--storage', storage);
+const allocate = (storage: string, disk: number) =>
+  node.cli('pvesm', 'alloc', storage, '100', `vm-100-disk-${disk}.raw`, '1M');
+
+test.each([
+  ['dir', '0', 'mkfs.ext4'],
+  ['dir', '1', 'mkfs.ext4'],
+  ['btrfs', '0', 'mkfs.btrfs'],
+])('writes nothing to the system disk for a %s storage with deduplicate=%s', async (type, dedup, mkfs) => {
+  const { point, path, plug, unplug } = await mountPoint(mkfs);
+  const storage = `${type}${dedup}`;
+  await plug('a');
+  await add(type, storage, path, 'backup,images', '--deduplicate', dedup);
+  await backUp(storage);
+  await unplug();
+  await expect(backUp(storage)).rejects.toThrow(/nothing is mounted.*pvesm accept-disk/);
+  await expect(allocate(storage, 1)).rejects.toThrow('nothing is mounted');
+  expect(await readdir(point)).toEqual([]);
+  await plug('a');
+  await allocate(storage, 1);
+});
+
+test('rotates prepared backup disks at one mount point, and refuses other disks', async () => {
+  const { point, path, plug } = await mountPoint();
+  await plug('other');
+  await add('dir', 'other', path, 'backup');
+  await node.cli('pvesm', 'remove', 'other');
+  await plug('a');
+  await add('dir', 'rotated', path, 'backup');
+  await plug('other');
+  await expect(backUp('rotated')).rejects.toThrow('is not the one');
+  await plug('b');
+  await expect(backUp('rotated')).rejects.toThrow('is not the one');
+  expect(await readdir(point)).toEqual(['lost+found']);
+  await mkdir(path);
+  await backUp('rotated');
+  await plug('a');
+  await backUp('rotated');
+});
+
+test("moves guests' disks to another disk or to the system disk only on request", async () => {
+  const { point, plug, unplug } = await mountPoint();
+  await add('dir', 'moved', point, 'images');
+  await plug('a');
+  await node.cli('pvesm', 'set', 'moved', '--content', 'images');
+  await plug('b');
+  await expect(allocate('moved', 1)).rejects.toThrow('pvesm accept-disk moved');
+  await node.cli('pvesm', 'accept-disk', 'moved');
+  await allocate('moved', 1);
+  await plug('a');
+  await expect(allocate('moved', 2)).rejects.toThrow('is not the one');
+  await unplug();
+  await expect(allocate('moved', 2)).rejects.toThrow('nothing is mounted');
+  await node.cli('pvesm', 'accept-disk', 'moved');
+  await allocate('moved', 2);
+  expect(await readdir(join(point, 'images/100'))).toEqual(['vm-100-disk-2.raw']);
+});
+
+test('restores lost disks to their own storage on a new disk if it is the target', async () => {
+  const { path, plug } = await mountPoint();
+  await plug('a');
+  await add('dir', 'lost', path, 'images');
+  await node.cli('qm', 'create', '101', '--memory', '32', '--scsi0', 'lost:0.001');
+  await node.cli('vzdump', '101', '--storage', 'local');
+  await plug('b');
+  await expect(node.cli('vzdump', 'restore-missing', '--vms', '101')).rejects.toThrow('still lack disks');
+  await node.cli('vzdump', 'restore-missing', '--vms', '101', '--target-storage', 'lost');
+  expect(await readdir(join(path, 'images/101'))).toHaveLength(1);
+});
+
+test('moves to the system disk when is_mountpoint is removed', async () => {
+  const { point, plug, unplug } = await mountPoint();
+  await plug('a');
+  await add('dir', 'optional', point, 'images');
+  await unplug();
+  await expect(node.cli('pvesm', 'accept-disk', 'optional')).rejects.toThrow(
+    "remove the option 'is_mountpoint'",
+  );
+  await node.cli('pvesm', 'set', 'optional', '--delete', 'is_mountpoint');
+  await allocate('optional', 1);
+});
+
+test('refuses only backups without the disk of the backup folder', async () => {
+  const { point, plug, unplug } = await mountPoint();
+  const dump = join(point, 'dump');
+  await mkdir(dump);
+  await plug('a', dump);
+  await add('dir', 'nested', point, 'backup,images');
+  await unplug(dump);
+  await expect(backUp('nested')).rejects.toThrow(`nothing is mounted at ${dump}`);
+  expect(await readdir(dump)).toEqual([]);
+  await allocate('nested', 1);
+});
