@@ -30,6 +30,13 @@ it('replaces the snakeoil key in a clone of a saved image', async () => {
   expect(await text(path)).toContain('PRIVATE KEY');
 });
 
+it('replaces the SSH host key in a clone', async () => {
+  const path = '/etc/ssh/ssh_host_ed25519_key';
+  await createRootfs({ ...systems.debian, [path]: 'of the original' });
+  await setUp({}, { origin: 'clone' });
+  expect(await text(path)).toContain('PRIVATE KEY');
+});
+
 it("replaces a template's snakeoil key and certificate once", async () => {
   const path = '/etc/ssl/private/ssl-cert-snakeoil.key';
   await createRootfs({ ...systems.debian, [path]: 'known to all' });

@@ -297,7 +297,9 @@ export const lxcCreateFields = {
   'remove-first': removeFirst,
   'keep-replaced': keepReplaced,
   'allow-identity-mismatch': allowIdentityMismatch,
-  unique: flag('Give the restored container new MAC addresses.', { requires: 'restore' }),
+  unique: flag('Give the restored container new MAC addresses. Default: if the original still exists.', {
+    requires: 'restore',
+  }),
   bwlimit: Optional(Type.Number({ minimum: 0, description: 'Limit in KiB/s.' })),
   'ignore-unpack-errors': flag('Ignore errors when unpacking the template.'),
   'ha-managed': flag('Add the guest as an HA resource.', { default: false }),

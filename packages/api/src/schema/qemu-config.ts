@@ -280,7 +280,9 @@ export const qemuCreateFields = {
     maxLength: 255,
   }),
   force: flag('Replace an existing guest.', { requires: 'archive' }),
-  unique: flag('Give the restored guest new MAC addresses.', { requires: 'archive' }),
+  unique: flag('Give the restored guest new MAC addresses. Default: if the original still exists.', {
+    requires: 'archive',
+  }),
   storage: Optional(StorageId('Storage for the restored disks.')),
   'live-restore': flag('Start the guest while its disks are being restored.'),
   'remove-first': removeFirst,

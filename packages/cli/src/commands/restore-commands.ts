@@ -30,7 +30,7 @@ const paramHelp = {
   storage: { description: 'Storage for all disks. Default: the original storages.' },
   pool: { description: 'Add the guest to this pool.' },
   force: { description: 'Replace the guest with this ID, including its disks.' },
-  unique: { description: 'Give the guest new MAC addresses.' },
+  unique: { description: 'Give the guest new MAC addresses. Default: if the original still exists.' },
   start: { description: 'Start the guest afterwards.' },
   'ha-managed': { description: 'Add the guest as an HA resource.' },
   'live-restore': { description: 'Start the VM immediately and restore its disks while it is running.' },

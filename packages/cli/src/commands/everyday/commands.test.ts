@@ -147,7 +147,7 @@ const backups = {
 
 test('restores a guest whose VMID has been reused under a new one', async () => {
   expect((await run('ryokan restore mail', backups)).changes).toEqual([
-    'POST /nodes/pve2/qemu archive=old&unique=1&vmid=105',
+    'POST /nodes/pve2/qemu archive=old&vmid=105',
   ]);
 });
 

@@ -247,8 +247,6 @@ export const restoreCommand: LocalCommand = {
     const code = await runTask(session, 'POST', `/nodes/${node}/${type}`, {
       ...options,
       ...(type === 'lxc' ? { ostemplate: volid, restore: '1' } : { archive: volid }),
-      // Without a permanent ID, the guest with the old VMID may be the original, with the same MAC addresses.
-      ...(isTaken && backup.uid === undefined ? { unique: '1' } : {}),
       vmid,
     });
     if (code === exitCode.ok)

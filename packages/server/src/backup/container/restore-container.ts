@@ -16,6 +16,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { withoutUid } from '../../guests/core/identity.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
+import { resetIdentity } from '../../guests/lxc/copy/clone.ts';
 import { lxcDriver } from '../../guests/lxc/driver.ts';
 import { idRanges } from '../../guests/lxc/ids.ts';
 import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
@@ -133,6 +134,7 @@ async function restoreVolumes(
     },
     task,
   );
+  if (options.unique) await renewIdentity(services, vmid, values, task);
   const isChosen = (key: string) => salvageVolume(key, changes[key] ?? '')?.backup !== undefined;
   const added = addedFlagsIn(text).filter((key) => !isChosen(key));
   return {
@@ -146,6 +148,24 @@ async function restoreVolumes(
         return undefined;
       }),
   };
+}
+
+/** Gives a copy its own machine ID and SSH host keys. Its files are worth having even if that fails. */
+async function renewIdentity(
+  services: GuestServices,
+  vmid: number,
+  values: ConfigProperties,
+  task: TaskContext,
+): Promise<void> {
+  // A root file system in a directory of the node belongs to the original.
+  if (values.ostype === 'unmanaged' || lxcDriver.config.volumeOf('rootfs', values.rootfs ?? '') === undefined)
+    return;
+  await resetIdentity(services, vmid, values, task).catch((error: unknown) => {
+    task.signal.throwIfAborted();
+    task.warn(
+      msg`[backup.identityNotRenewed] the container may still have the machine ID and the SSH host keys of its original. Replace them before you start it. The cause: ${textOf(error)}`,
+    );
+  });
 }
 
 export async function approveRestoredScript(

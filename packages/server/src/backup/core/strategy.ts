@@ -143,6 +143,8 @@ export interface RestoreOptions {
   readonly limit: RateLimit;
   /** Generates new MAC addresses and identifiers, so that the restored guest can run alongside the original. */
   readonly unique: boolean;
+  /** Config keys of the network devices whose link is set down, because the original has their IP address. */
+  readonly disconnected?: readonly string[];
   /** Config options that override the values in the backup. */
   readonly changes: ConfigProperties;
   /**

@@ -22,6 +22,7 @@ import { volumesIn } from '../core/replaced-volumes.ts';
 import { withBackup } from '../core/source.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
+import { planCopyIdentity, withDisconnected } from './copy-identity.ts';
 import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { removeReplacedFirst } from './remove-first.ts';
@@ -93,7 +94,8 @@ export function withRestoreOptions(
     if (options.changes.hookscript !== undefined) await approveScript(services, options.changes.hookscript);
     await guestLock(services, type, vmid, task, async (lock) => {
       await reserveConfig(services.store, vmid, { ...properties, ...options.changes });
-      const resolved = { ...options, source, limit, identity: identityOf(properties) };
+      const copy = planCopyIdentity(services.store, request, properties, task);
+      const resolved = { ...options, ...copy, source, limit, identity: identityOf(properties) };
       if (lockOf(services, vmid) === 'create') return work(resolved, lock);
       assertReplaceable(services, type, vmid, requireGuestOwner(services.store, vmid));
       // A damaged record would otherwise fail the restore only after all data has been written.
@@ -129,8 +131,11 @@ export async function commitRestore(
     keepReplaced,
     allowsIdentityMismatch = false,
     identity,
+    disconnected = [],
     isLive = false,
-  }: Pick<RestoreOptions, 'keepReplaced' | 'allowsIdentityMismatch' | 'identity'> & { isLive?: boolean },
+  }: Pick<RestoreOptions, 'keepReplaced' | 'allowsIdentityMismatch' | 'identity' | 'disconnected'> & {
+    isLive?: boolean;
+  },
   task: TaskContext,
 ): Promise<void> {
   const { store, settings } = services;
@@ -159,7 +164,7 @@ export async function commitRestore(
   const properties = withRestoredIdentity(
     store,
     present.file.properties,
-    kept.properties,
+    withDisconnected(kept.properties, disconnected),
     allowsIdentityMismatch,
   );
   const { backup, test, lastGood } = backupState(store, vmid);

@@ -3,7 +3,12 @@ import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { RestoreOptions } from '../core/strategy.ts';
 
 export interface RestoreRequest
-  extends Omit<RestoreOptions, 'source' | 'limit' | 'isolated' | 'identity' | 'beforeAllocate'> {
+  extends Omit<
+    RestoreOptions,
+    'source' | 'limit' | 'isolated' | 'identity' | 'beforeAllocate' | 'unique' | 'disconnected'
+  > {
+  /** If undefined, the guest gets a new identity if its original still exists. */
+  readonly unique: boolean | undefined;
   readonly type: GuestType;
   readonly vmid: number;
   /** Volume ID of the backup, or the path of an archive. */

@@ -2,7 +2,8 @@
 export const snapshots = {
   'clone.full': 'Full clone',
   'clone.fullHelp': 'Copies all disks. The clone is independent of the source.',
-  'clone.identity': 'The clone gets new MAC addresses and a new machine ID.',
+  'clone.identity':
+    'The clone gets new MAC addresses and a new machine ID. A container also gets new SSH host keys.',
   'clone.impossible': 'Full clones are currently not possible',
   'clone.kind': 'Mode',
   'clone.linked': 'Linked clone',

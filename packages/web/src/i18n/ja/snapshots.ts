@@ -2,7 +2,8 @@
 export const snapshots = {
   'clone.full': 'フルクローン',
   'clone.fullHelp': 'すべてのディスクをコピーします。クローンはクローン元に依存しません。',
-  'clone.identity': 'クローンには、新しい MAC アドレスとマシン ID が割り当てられます。',
+  'clone.identity':
+    'クローンには、新しい MAC アドレスとマシン ID が割り当てられます。コンテナでは SSH ホスト鍵も再生成されます。',
   'clone.impossible': '現在、フルクローンは作成できません',
   'clone.kind': 'モード',
   'clone.linked': 'リンククローン',

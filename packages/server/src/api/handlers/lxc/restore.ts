@@ -75,7 +75,7 @@ export function runContainerRestore(
     vmid: params.vmid,
     archive: params.ostemplate,
     storage: params.storage,
-    unique: params.unique === true,
+    unique: params.unique,
     changes: overridesOf(params).set,
     removesFirst: params['remove-first'],
     keepReplaced: params['keep-replaced'],

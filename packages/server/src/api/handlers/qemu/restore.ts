@@ -54,7 +54,7 @@ export function runVmRestore(services: Services, params: RestoreParams, task: Ta
     vmid: params.vmid,
     archive: params.archive,
     storage: params.storage,
-    unique: params.unique === true,
+    unique: params.unique,
     changes: parseVmConfigChange(params).set,
     removesFirst: params['remove-first'],
     keepReplaced: params['keep-replaced'],

@@ -17,14 +17,8 @@ export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Prom
   if (options.sshKeys !== undefined) addSshKeys(files, options.sshKeys);
   if (!options.origin) return;
   clearMachineId(files);
-  // A saved image has empty files in place of its keys.
-  if (
-    options.origin === 'new' ||
-    keyTypes.some((type) => files.tree.readStart(keyPath(type), 1)?.length === 0)
-  ) {
-    await renewHostKeys(files, shortName(options.config));
-    await renewSnakeoilKey(files, shortName(options.config));
-  }
+  await renewHostKeys(files, shortName(options.config));
+  await renewSnakeoilKey(files, shortName(options.config));
   if (options.origin === 'new' && !hasLogin(files)) options.onNoLogin?.();
 }
 

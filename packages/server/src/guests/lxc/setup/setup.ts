@@ -23,10 +23,7 @@ export interface SetUpOptions {
   readonly password?: string;
   /** Lines to add to root's authorized_keys file. */
   readonly sshKeys?: string;
-  /**
-   * Set if the container has just been created from a template or cloned, so that it gets its own identity. A
-   * clone keeps its SSH host keys, because it may be replacing the original.
-   */
+  /** Set if the container has just been created from a template or copied, so that it gets its own identity. */
   readonly origin?: 'new' | 'clone';
   readonly log: (line: AnyText) => void;
   /** Called for a new container whose root user has neither a password nor an SSH key. */

@@ -436,6 +436,12 @@ export const backup = {
   'backup.lastCopyKept': '「{0}」は、容量不足で除外されたボリュームの最後のバックアップのため、保持します',
   'backup.lastCopyUnknown':
     'ボリュームの唯一のコピーが含まれている可能性があるため、古いバックアップは削除しません: {0}',
+  'backup.restoredAsCopy':
+    '元のゲストがゲスト {0} として存在するため、リストアしたゲストには新しい MAC アドレスと識別情報を割り当てます',
+  'backup.copyDisconnected':
+    'ゲスト {1} が同じアドレス {2} を使用しているため、{0} をリンク切断にしました。アドレスを変更してから、ネットワークデバイスを接続してください',
+  'backup.identityNotRenewed':
+    'コンテナのマシン ID と SSH ホスト鍵が、元のコンテナと同じままの可能性があります。起動する前に置き換えてください。原因: {0}',
   'backup.leftOut': 'このバックアップに含まれないもの: {0}',
   'backup.noSizeLimit': 'サイズ制限なし',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',

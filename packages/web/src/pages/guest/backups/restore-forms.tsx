@@ -120,7 +120,6 @@ export function useNewGuestForm(backup: Backup): RestoreForm {
     node,
     vmid: Number(newid),
     ...pool.params,
-    unique: exists || undefined,
   });
   const children = (
     <>

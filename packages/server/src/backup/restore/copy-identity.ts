@@ -1,0 +1,80 @@
+/** Keeps a guest that is restored beside its original from taking over the original's place in the network. */
+import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
+import type { TaskLog } from '../core/strategy.ts';
+import type { RestoreRequest } from './restore-request.ts';
+
+export interface CopyIdentity {
+  readonly unique: boolean;
+  readonly disconnected?: readonly string[];
+}
+
+const netKeysOf = (properties: ConfigProperties): string[] =>
+  Object.keys(properties).filter((key) => /^net\d+$/.test(key));
+
+const macsOf = (properties: ConfigProperties): string[] =>
+  netKeysOf(properties).flatMap(
+    (key) => /=((?:[0-9A-F]{2}:){5}[0-9A-F]{2})(?:,|$)/.exec(properties[key]?.toUpperCase() ?? '')?.[1] ?? [],
+  );
+
+/** A container has its addresses in `netN`, and a VM with cloud-init in `ipconfigN`. */
+function staticAddressesOf(properties: ConfigProperties, key: string): string[] {
+  const members = `${properties[key]},${properties[key.replace('net', 'ipconfig')]}`.split(',');
+  return members.flatMap((member) => /^ip6?=(.+)\/\d+$/.exec(member)?.[1] ?? []);
+}
+
+function propertiesOf(store: ConfigStore, vmid: number): ConfigProperties {
+  const owner = guestOwner(store, vmid);
+  return owner ? salvageGuest(store, owner.type, owner.node, vmid).file.properties : {};
+}
+
+/** Returns the other guest on any node that the backup was made from, or that has one of its MAC addresses. */
+function findOriginal(store: ConfigStore, vmid: number, saved: ConfigProperties, macs: readonly string[]) {
+  const identity = identityOf(saved);
+  const isOriginal = (properties: ConfigProperties) =>
+    properties.lock !== 'create' && isSameGuest(identityOf(properties), identity);
+  // A guest that returns to its own backup keeps its addresses, even if an earlier copy has them too.
+  if (isOriginal(propertiesOf(store, vmid))) return undefined;
+  for (const other of usedVmids(store)) {
+    const properties = other === vmid ? undefined : propertiesOf(store, other);
+    if (properties && (isOriginal(properties) || macsOf(properties).some((mac) => macs.includes(mac))))
+      return { vmid: other, properties };
+  }
+  return undefined;
+}
+
+/** Decides whether the restored guest is a copy, unless the request says so. */
+export function planCopyIdentity(
+  store: ConfigStore,
+  { vmid, unique, changes }: Pick<RestoreRequest, 'vmid' | 'unique' | 'changes'>,
+  saved: ConfigProperties,
+  task: TaskLog,
+): CopyIdentity {
+  if (unique !== undefined) return { unique };
+  const restored = { ...saved, ...changes };
+  const original = findOriginal(store, vmid, saved, macsOf(restored));
+  if (!original) return { unique: false };
+  task.log(
+    msg`[backup.restoredAsCopy] the original still exists as guest ${original.vmid}, so the restored guest gets new MAC addresses and a new identity`,
+  );
+  const taken = netKeysOf(original.properties).flatMap((key) => staticAddressesOf(original.properties, key));
+  const disconnected = netKeysOf(restored).filter((key) => {
+    const address = staticAddressesOf(restored, key).find((own) => taken.includes(own));
+    if (address === undefined || key in changes) return false;
+    task.warn(
+      msg`[backup.copyDisconnected] ${key} is disconnected, because guest ${original.vmid} has the same address ${address}. Change the address, and then connect the network device`,
+    );
+    return true;
+  });
+  return { unique: true, disconnected };
+}
+
+export function withDisconnected(properties: ConfigProperties, keys: readonly string[]): ConfigProperties {
+  const changed = Object.entries(properties)
+    .filter(([key]) => keys.includes(key))
+    .map(([key, text]) => [key, `${text.replace(/,link_down=[^,]*/, '')},link_down=1`]);
+  return { ...properties, ...Object.fromEntries(changed) };
+}
