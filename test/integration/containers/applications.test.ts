@@ -213,7 +213,7 @@ describe.each([
   const damage = 'echo migrated | busybox tee /data/row /cache/row';
 
   test('keeps the volumes and options', async () => {
-    const volumes = { rootfs: `${storage}:0.05`, mp0: `${storage}:0.03,mp=/data,backup=1` };
+    const volumes = { rootfs: `${storage}:0.05`, mp0: `${storage}:0.03,mp=/data` };
     await lab.create(vmid, { ostemplate: await image('v1', serve), ...volumes, env: 'A=2', start: 1 });
     await lab.inside(vmid, 'echo a >/data/row; echo b >/cache/row; busybox chown 33 /*/row');
     await cli('update-image', String(vmid), await image('v2', serve), '--wait', '0');

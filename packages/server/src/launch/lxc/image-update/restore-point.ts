@@ -42,7 +42,7 @@ const writableMounts = (properties: ConfigProperties) =>
   });
 
 const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boolean =>
-  volumeKind(value) === 'volume' && value.backup === true;
+  volumeKind(value) === 'volume' && value.backup !== false;
 
 /** Returns the parameters of the backup, or undefined if a snapshot is taken instead. */
 export async function plannedBackup(services: GuestServices, vmid: number, storage: string | undefined) {
