@@ -2,7 +2,7 @@
  * Keeps the list in docs/deletion.md complete. `StorageManager.remove` demands a ground through its type. This check
  * covers the code that deletes below that level: snapshots, backups in a datastore, chunks and keys.
  */
-import { deletionGrounds } from '@ryokan/server/storage/deletion/rule.ts';
+import { deletionGrounds } from '@ryokan/server/storage/deletion/grounds.ts';
 import type { SourceFile } from './imports.ts';
 
 export const deletionsPage = 'docs/deletion.md';

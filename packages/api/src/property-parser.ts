@@ -4,9 +4,10 @@
  * values.
  */
 import type { Static, TObject, TSchema } from '@sinclair/typebox';
-import type { Checked } from './check-value.ts';
 import { isLaterMember, laterMembers } from './later-members.ts';
 import { type AnyText, msg, type Text } from './text.ts';
+
+export type Checked = { readonly value: unknown; readonly error?: undefined } | { readonly error: AnyText };
 
 export const missingProperty = msg`[parameter.missing] property is missing and it is not optional`;
 

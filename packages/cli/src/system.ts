@@ -2,9 +2,15 @@
  * Interface between commands and the operating system. main.ts provides the real implementation, and tests
  * provide fakes.
  */
-import type { HostCertificate } from './commands/join-prompts.ts';
 import type { CliHelp, CliManifest } from './manifest.ts';
 import type { Transport } from './transport.ts';
+
+export interface HostCertificate {
+  /** SHA-256 fingerprint in the form `AB:CD:…`. */
+  readonly fingerprint: string;
+  /** Whether the certificate is signed by a CA that this machine trusts. */
+  readonly isTrusted: boolean;
+}
 
 export interface System {
   readonly env: Readonly<Record<string, string | undefined>>;

@@ -31,7 +31,7 @@ import { readConfigDb } from '../../../packages/server/src/import/adopt/config-d
 import { assertHostsSilent } from '../../../packages/server/src/import/adopt/old-hosts.ts';
 import { planGuestAdoption } from '../../../packages/server/src/import/adopt/plan.ts';
 import { testTask } from '../../../packages/server/src/node/testing/services.ts';
-import { jobs } from '../../../packages/server/src/tasks/jobs.ts';
+import { jobs } from '../../../packages/server/src/tasks/jobs/jobs.ts';
 import { createOldImage, writeConfigDb } from '../../support/import/old-host.ts';
 
 useTestbed();

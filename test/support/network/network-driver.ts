@@ -6,12 +6,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
 import { bridges, interfaces } from '@ryokan/server/network/bridge.ts';
 import type { FirewallNetDevice } from '@ryokan/server/network/firewall/compile-guest.ts';
-import {
-  applyFirewall,
-  checkFirewall,
-  type FirewallHost,
-  guardGuest,
-} from '@ryokan/server/network/firewall/guard.ts';
+import { applyFirewall, checkFirewall, guardGuest } from '@ryokan/server/network/firewall/guard.ts';
+import { type FirewallHost } from '@ryokan/server/network/firewall/node-facts.ts';
 import { syncFilters } from '@ryokan/server/network/foreign-filters/watch.ts';
 import {
   createNatBridge,

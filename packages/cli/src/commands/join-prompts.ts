@@ -2,18 +2,13 @@
  * Interactive prompts of `pvecm add`: the root password of the existing node, and confirmation of its
  * certificate fingerprint.
  */
+import { type HostCertificate } from '../system.ts';
 import { nodeServerName, splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ParamValues } from '../arguments.ts';
 import { LocalError } from '../errors.ts';
 import { printable } from '../output/width.ts';
 import type { System } from '../system.ts';
 
-export interface HostCertificate {
-  /** SHA-256 fingerprint in the form `AB:CD:…`. */
-  readonly fingerprint: string;
-  /** Whether the certificate is signed by a CA that this machine trusts. */
-  readonly isTrusted: boolean;
-}
 
 /** Timeout for connecting and completing the TLS handshake. */
 const handshakeTimeoutMs = 5000;

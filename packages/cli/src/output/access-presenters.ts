@@ -1,5 +1,5 @@
 /** Formats the effective permissions of a user or token, and the reasons for them, as text. */
-import type { Presenter, PresenterContext } from './presenters.ts';
+import type { Presenter, PresenterContext } from './presenter.ts';
 import { isRecord, tableStyle } from './render.ts';
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';

@@ -1,6 +1,6 @@
 /** Text output of `ryokan import adopt-plan`. */
 import type { AdoptionNote, GuestAdoptionPlan } from '@ryokan/api/methods/migration/adoption.ts';
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { bytes, isRecord } from './render.ts';
 import { printable } from './width.ts';
 

@@ -1,5 +1,5 @@
 /** Text output of `pvenode updates cleanable`. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { bytes, isRecord, tableStyle } from './render.ts';
 import { table } from './table.ts';
 import { printable } from './width.ts';

@@ -1,5 +1,5 @@
 /** Text output of `vzdump missing-disks`. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { isRecord, tableStyle } from './render.ts';
 import { table } from './table.ts';
 import { printable } from './width.ts';

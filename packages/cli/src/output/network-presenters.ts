@@ -2,7 +2,7 @@
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestFirewall } from '@ryokan/api/methods/firewall/firewall.ts';
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { isRecord } from './render.ts';
 import { printable } from './width.ts';
 

@@ -3,6 +3,7 @@
  * units and wording. All other results are rendered from their schema (render.ts).
  */
 
+import { type Presenter } from './presenter.ts';
 import type { ParamValues } from '../arguments.ts';
 import type { CliMethod } from '../manifest.ts';
 import type { Session } from '../session.ts';
@@ -21,14 +22,7 @@ import { sdnChanged, sdnCreated, sdnDiff, sdnStatus } from './sdn-presenters.ts'
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';
 
-export interface PresenterContext {
-  readonly session: Session;
-  readonly params: ParamValues;
-  readonly method: CliMethod;
-}
 
-/** Formats a result as text. Returns undefined to fall back to the generic renderer. */
-export type Presenter<S = PresenterContext> = (data: unknown, context: S) => string | undefined;
 
 type Row = Readonly<Record<string, unknown>>;
 

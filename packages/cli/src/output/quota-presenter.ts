@@ -1,7 +1,7 @@
 /** Text output of `pveum quota list`. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { quotaList } from '@ryokan/api/methods/access/quotas.ts';
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { cell, resultText } from './render.ts';
 
 const units: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 /** Text output of `pvesm reclaimable`, `pvesm adoptable` and `pvesm adopt-backups`. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { bytes, isRecord, tableStyle } from './render.ts';
 import { table } from './table.ts';
 import { printable } from './width.ts';

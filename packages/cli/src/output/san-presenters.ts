@@ -1,5 +1,5 @@
 /** Text output of `pvesm san`. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { bytes, cell, isRecord } from './render.ts';
 import { table } from './table.ts';
 

@@ -1,5 +1,5 @@
 /** The text of `pvenode`, `pve-firewall` and `pct df` in the layout of Proxmox VE, which scripts parse. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { cell, isRecord, keyValueLines, tableStyle } from './render.ts';
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';

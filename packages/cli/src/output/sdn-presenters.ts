@@ -1,5 +1,5 @@
 /** Text output of `ryokan sdn`. */
-import type { Presenter } from './presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { isRecord } from './render.ts';
 import { printable } from './width.ts';
 

@@ -2,6 +2,7 @@
  * The authentication and permission interface that the API kernel uses. It is implemented in
  * access-service.ts.
  */
+import { type LoginResult } from './login-result.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { FactorChanges } from './second-factor/factor-changes.ts';
 import type { Origin, Sessions } from './sessions/sessions.ts';
@@ -49,15 +50,6 @@ export interface Credentials {
   readonly csrfToken?: string | undefined;
 }
 
-export interface LoginResult {
-  readonly username: string;
-  readonly ticket: string;
-  readonly CSRFPreventionToken: string;
-  /** The user's capabilities. Absent in the first step of a two-factor login. */
-  readonly cap?: Readonly<Record<string, Readonly<Record<string, 1>>>>;
-  /** Set if a second factor is required. The ticket is then only valid for completing that step. */
-  readonly NeedTFA?: 1;
-}
 
 /** Looks up users and their groups. `authorize` needs this for permission rules that refer to users. */
 export interface UserDirectory {

@@ -8,14 +8,8 @@ import { membersPath } from '../cluster/members-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
-import type {
-  AccessControl,
-  Client,
-  Credentials,
-  Identity,
-  LoginRequest,
-  LoginResult,
-} from './access-control.ts';
+import type { AccessControl, Client, Credentials, Identity, LoginRequest } from './access-control.ts';
+import type { LoginResult } from './login-result.ts';
 import { readTfaConfig, readTokenSecrets, readUserConfig, userCfg } from './access-documents.ts';
 import { loginBlockingReason } from './auth/account-status.ts';
 import { currentKeys, signingKeyPath } from './auth/cluster-keys.ts';
@@ -25,7 +19,8 @@ import { type Clock, type TicketContent, Tickets } from './auth/ticket.ts';
 import { readApiToken, secretMatches } from './auth/token-secrets.ts';
 import { capabilities } from './capabilities.ts';
 import { groupsOf, privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
-import { canonicalUserId, realmDriver, splitUserId, type Verdict } from './realms/realm.ts';
+import { canonicalUserId, realmDriver, splitUserId } from './realms/realm.ts';
+import { type Verdict } from './realms/verdict.ts';
 import { findRealm } from './realms/realm-config.ts';
 import { FactorChanges, tfaConfigMarker } from './second-factor/factor-changes.ts';
 import {

@@ -1,6 +1,6 @@
 /** Computes the privilege summaries that the login response and GET /access/permissions return. */
 import type { Privilege } from '@ryokan/api/privileges.ts';
-import type { LoginResult } from './access-control.ts';
+import type { LoginResult } from './login-result.ts';
 import { privilegesOnPath } from './permissions.ts';
 import { networkPathsOf } from './pool-networks.ts';
 import type { UserConfigView } from './user-config.ts';

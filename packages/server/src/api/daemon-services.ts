@@ -23,7 +23,7 @@ import type { MetricExport } from '../status/metric-export.ts';
 import type { Peers } from '../status/peers.ts';
 import type { ResourceTable } from '../status/resources.ts';
 import type { EventLog } from '../tasks/event-log.ts';
-import type { UndoRecord } from '../tasks/node-db.ts';
+import type { UndoRecord } from '../tasks/undo.ts';
 import type { TaskManager } from '../tasks/task-manager.ts';
 
 export interface DaemonServices extends Services {

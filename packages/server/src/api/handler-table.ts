@@ -6,7 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
-import type { UndoRecord } from '../tasks/node-db.ts';
+import type { UndoRecord } from '../tasks/undo.ts';
 import type { TaskContext } from '../tasks/task.ts';
 
 /** The caller, with the details of its request and connection. */

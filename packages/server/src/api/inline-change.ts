@@ -8,7 +8,7 @@ import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import { type HotplugProblems, hotplugProblem } from '../guests/core/config/hotplug-result.ts';
 import type { ChangeContext } from '../guests/core/guest-services.ts';
 import type { Services } from '../node/services.ts';
-import type { UndoRecord } from '../tasks/node-db.ts';
+import type { UndoRecord } from '../tasks/undo.ts';
 import { type Call, Reply } from './handler-table.ts';
 
 export interface InlineServices extends Services {

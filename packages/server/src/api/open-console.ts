@@ -1,6 +1,6 @@
 /** Opens a console session for the guest and node console handlers. */
 
-import type { ConsoleTarget } from '../console/sessions.ts';
+import type { ConsoleTarget } from '../console/session.ts';
 import type { DaemonServices } from './daemon-services.ts';
 import type { Call } from './handler-table.ts';
 

@@ -4,7 +4,7 @@
  * get the usual response. A cross-site page cannot send it, because a custom header triggers a CORS preflight
  * and the node refuses OPTIONS requests.
  */
-import type { LoginResult } from '../access/access-control.ts';
+import type { LoginResult } from '../access/login-result.ts';
 import { type Call, Reply } from './handler-table.ts';
 import { type RequestHead, ticketCookie } from './request.ts';
 

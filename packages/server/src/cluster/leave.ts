@@ -6,7 +6,7 @@ import { backUp } from '../config-store/backups.ts';
 import { catalog, identifyDocument } from '../config-store/catalog/catalog.ts';
 import type { Write } from '../config-store/store.ts';
 import { forwardingTokenHeader, type NodeAddress } from '../host/net/peer-https-agent.ts';
-import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
+import type { EtcdReconcilerOptions } from './etcd/reconciler-options.ts';
 import { hasLeftWithGuests, rememberAddress, wasRemoved } from './former-member.ts';
 import { type Members, votersOf } from './members-document.ts';
 import { readServedCertificate } from './pki/served-certificate.ts';

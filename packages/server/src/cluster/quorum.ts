@@ -12,7 +12,7 @@ import type { DataPaths } from '../host/paths.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { deadline } from '../util/deadline.ts';
 import { waitUntil } from '../util/wait-until.ts';
-import type { Membership } from './membership.ts';
+import type { Members } from './members-document.ts';
 
 const pollIntervalMs = 1000;
 /**
@@ -53,7 +53,7 @@ function readLoss(paths: DataPaths): Loss | undefined {
 }
 
 export interface QuorumWatchOptions {
-  readonly membership: Pick<Membership, 'members' | 'hasQuorum'>;
+  readonly membership: { readonly members: Members | undefined; hasQuorum(): Promise<boolean> };
   readonly paths: DataPaths;
   /** Returns the names of the unreachable nodes. */
   readonly missing: () => readonly string[];

@@ -21,7 +21,7 @@ import { openSqliteStore } from '../config-store/sqlite/store.ts';
 import { forwardingTokenHeader } from '../host/net/peer-https-agent.ts';
 import { clusterFiles, type DataPaths } from '../host/paths.ts';
 import type { EtcdProcess } from './etcd/process.ts';
-import type { EtcdReconcilerOptions } from './etcd/reconciler.ts';
+import type { EtcdReconcilerOptions } from './etcd/reconciler-options.ts';
 import {
   allMembers,
   clientUrls,

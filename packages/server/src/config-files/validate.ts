@@ -16,7 +16,7 @@ import { scanOptions } from '../config-store/documents/options-document.ts';
 import { usedGuestIdProblems } from '../config-store/documents/used-guest-ids.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { overridesProblems } from '../storage/hardware/san/multipath-config.ts';
-import { parseVzdumpCron } from '../tasks/vzdump-cron.ts';
+import { parseVzdumpCron } from '../tasks/jobs/vzdump-cron.ts';
 import { firewallFields, firewallProblems } from './firewall-problems.ts';
 import { guestProblems } from './guest-problems.ts';
 import { type Fields, type FileProblem, optionProblems } from './option-problems.ts';

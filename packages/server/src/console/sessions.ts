@@ -4,6 +4,7 @@
  * connects the client to the console's target through the relay socket.
  */
 
+import { type ConsoleCaller, type ConsoleTarget, type ConsoleSession } from './session.ts';
 import { randomBytes } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -15,37 +16,8 @@ import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { SpiceTickets } from './spice-tickets.ts';
 
-export interface ConsoleTarget {
-  /** Opens the backend stream for a session. Called once per connection. */
-  readonly open: (session: ConsoleSession) => Duplex | Promise<Duplex>;
-  /** True if the client uses the terminal protocol (termproxy) instead of raw bytes. */
-  readonly terminal: boolean;
-  /**
-   * Identifies a backend that serves only one client, such as a serial port. A new client takes over from the
-   * previous one.
-   */
-  readonly exclusive?: string;
-}
 
-export interface ConsoleSession {
-  readonly port: number;
-  readonly user: string;
-  /** ACL path that the ticket is bound to. */
-  readonly path: string;
-  readonly ticket: string;
-  readonly target: ConsoleTarget;
-  readonly onEnd: () => void;
-  /**
-   * Returns whether the console's owner may still use it. The owner is the caller who requested the console
-   * until a client connects. From then on, the owner is the connected caller.
-   */
-  isStillAuthorized: () => boolean;
-  /** The relay connection attached to this session. */
-  socket?: Socket;
-}
 
-/** The subset of `Caller` needed to recheck the console owner's session and permissions. */
-export type ConsoleCaller = Pick<Caller, 'user' | 'isStillValid' | 'can'>;
 
 const authorizationCheck = (caller: ConsoleCaller, path: string) => () =>
   caller.isStillValid() && caller.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);

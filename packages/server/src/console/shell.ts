@@ -4,7 +4,7 @@ import { Duplex } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import type { IPty } from '@lydell/node-pty';
 import { withUmask } from '../host/process/exec.ts';
-import type { ConsoleTarget } from './sessions.ts';
+import type { ConsoleTarget } from './session.ts';
 import type { Resizable } from './term-protocol.ts';
 
 /**

@@ -2,7 +2,7 @@
 import type { Duplex } from 'node:stream';
 import type { Logger } from '../host/log.ts';
 import { type ConsoleSettings, spiceDescriptors } from './screen/console-link.ts';
-import type { ConsoleSession, ConsoleTarget } from './sessions.ts';
+import type { ConsoleSession, ConsoleTarget } from './session.ts';
 import { ticketLifetimeMs } from './spice-tickets.ts';
 import { renderTerminal } from './vnc-target.ts';
 

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { ConsoleCaller } from './sessions.ts';
+import type { ConsoleCaller } from './session.ts';
 import { SpiceTickets } from './spice-tickets.ts';
 
 let now = 1_700_000_000_000;

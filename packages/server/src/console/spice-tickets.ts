@@ -8,7 +8,7 @@
  * with the caller who requested it. Connections last only as long as that caller's session and permissions.
  */
 import { randomBytes } from 'node:crypto';
-import type { ConsoleCaller, ConsoleTarget } from './sessions.ts';
+import type { ConsoleCaller, ConsoleTarget } from './session.ts';
 
 /**
  * Port reported to viewers. It is only a placeholder, because the proxy determines the destination from the

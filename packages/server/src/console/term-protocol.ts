@@ -7,7 +7,7 @@ import { timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { guarded } from '../host/unexpected-errors.ts';
-import type { ConsoleSession } from './sessions.ts';
+import type { ConsoleSession } from './session.ts';
 
 /** A backend that can be resized, such as a pseudoterminal. */
 export interface Resizable {

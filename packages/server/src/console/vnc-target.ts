@@ -18,7 +18,7 @@ import {
   terminalDescriptor,
 } from './screen/console-link.ts';
 import { fontPath } from './screen/font.ts';
-import type { ConsoleTarget } from './sessions.ts';
+import type { ConsoleTarget } from './session.ts';
 import { relayTerminal, TerminalParser } from './term-protocol.ts';
 
 const script = installedPath('vnc-console.js');

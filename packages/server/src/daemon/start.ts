@@ -71,7 +71,7 @@ import { unmountUnusedCephFs } from '../storage/core/activation/unused-mounts.ts
 import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cleanup.ts';
 import { watchMultipath } from '../storage/hardware/san/apply.ts';
 import { watchAutoActivation } from '../storage/hardware/san/auto-activation.ts';
-import { JobScheduler } from '../tasks/job-scheduler.ts';
+import { JobScheduler } from '../tasks/jobs/job-scheduler.ts';
 import { assembleDaemon, type Daemon } from './assemble.ts';
 import {
   type BackgroundService,

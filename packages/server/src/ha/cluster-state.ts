@@ -5,7 +5,7 @@ import { votersOf } from '../cluster/members-document.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { vmidOf } from './configuration.ts';
-import type { HaClusterState } from './forecast.ts';
+import type { HaClusterState } from './failover-outlook.ts';
 import type { HighAvailability } from './service.ts';
 
 export interface HaServices {

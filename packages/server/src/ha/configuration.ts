@@ -2,6 +2,7 @@
  * Reads the HA config from its documents, which use the Proxmox VE formats, and resolves the node of each
  * guest.
  */
+import { type RequestedState, type ServiceConfig } from './status.ts';
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
 import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
@@ -24,25 +25,7 @@ export const haPaths = {
   singleLink: catalog.haSingleLink.path(),
 } as const;
 
-/** State that the user requested for a service. 'enabled' is a legacy alias for 'started'. */
-export type RequestedState = 'started' | 'stopped' | 'disabled' | 'ignored';
 
-export interface ServiceConfig {
-  readonly sid: string;
-  readonly state: RequestedState;
-  /** Node that owns the guest, or undefined if the guest does not exist. */
-  readonly node: string | undefined;
-  /** Whether the service moves back to a preferred node when that node becomes available again. */
-  readonly failback: boolean;
-  /** Number of restart attempts on the same node after a failed start, before the service is relocated. */
-  readonly maxRestart: number;
-  /** Number of other nodes to try before the service enters the error state. */
-  readonly maxRelocate: number;
-  /** Whether the service may be moved to balance the load. */
-  readonly autoRebalance: boolean;
-  readonly group?: string;
-  readonly comment?: string;
-}
 
 export interface Scheduling {
   /**

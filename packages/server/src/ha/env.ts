@@ -15,8 +15,15 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ResignationCause } from '../cluster/fencing/keys.ts';
 import type { Configuration } from './configuration.ts';
 import type { Load } from './placement/load.ts';
-import type { NodeFailure } from './runtime/failure-report.ts';
 import type { AgentStatus, ManagerStatus, NodeReadiness } from './status.ts';
+
+export interface NodeFailure {
+  readonly node: string;
+  /** The failed node's services, each with its new node, or undefined if it has not been taken over yet. */
+  readonly services: ReadonlyMap<Sid, string | undefined>;
+  /** Set if the node still sends heartbeats, and may run some of its guests. */
+  readonly resignation?: ResignationCause | undefined;
+}
 
 /** Service ID, such as `vm:100` or `ct:101`. */
 export type Sid = string;

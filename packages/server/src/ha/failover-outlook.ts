@@ -1,11 +1,32 @@
 /** Determines whether each service would fail over if its node failed now, and if not, why. */
+import type { Beat } from '../cluster/fencing/keys.ts';
+import type { Configuration } from './configuration.ts';
+import type { NodeLiveness } from './env.ts';
+import type { Revised } from './env.ts';
+import type { Load } from './placement/load.ts';
+import type { AgentStatus } from './status.ts';
+import type { ManagerStatus } from './status.ts';
 import { type AnyText, capitalized, joinTexts, msg } from '@ryokan/api/text.ts';
-import type { ServiceConfig } from './configuration.ts';
-import type { HaClusterState } from './forecast.ts';
+import type { ServiceConfig } from './status.ts';
 import { effectiveRules } from './placement/effective-rules.ts';
 import { Placement } from './placement/placement.ts';
 import { Usage } from './placement/usage.ts';
 import type { ServiceState } from './status.ts';
+
+export interface HaClusterState {
+  readonly configuration: Configuration;
+  readonly load: Load;
+  readonly nodes: readonly NodeLiveness[];
+  readonly managerStatus: Revised<ManagerStatus> | undefined;
+  readonly agents: Readonly<Record<string, AgentStatus>>;
+  isQuorum(present: readonly string[]): boolean;
+  blockingReason(sid: string, node: string): AnyText | undefined;
+  readonly replicaAge?: (sid: string, node: string) => number | undefined;
+  readonly hasStandbyMark?: (sid: string) => boolean;
+  readonly beatOf?: (node: string) => Beat | undefined;
+  /** Returns why the guard of the guest's node does not cover the guest, or undefined if it does. */
+  unguardedReason(sid: string, node: string): AnyText | undefined;
+}
 
 const unplacedStates: ReadonlySet<ServiceState> = new Set(['stopped', 'request_start', 'recovery', 'error']);
 

@@ -2,6 +2,7 @@
  * Predicts what would happen if a node failed now, by running the real manager and agent code on a simulated
  * copy of the current state. The real cluster is not affected.
  */
+import { type HaClusterState } from './failover-outlook.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Beat, deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
 import { offlineAfterMs } from '../cluster/fencing/peer-liveness.ts';
@@ -13,20 +14,6 @@ import { Simulation } from './simulator/simulation.ts';
 import { timings } from './simulator/timing.ts';
 import type { AgentStatus, ManagerStatus } from './status.ts';
 
-export interface HaClusterState {
-  readonly configuration: Configuration;
-  readonly load: Load;
-  readonly nodes: readonly NodeLiveness[];
-  readonly managerStatus: Revised<ManagerStatus> | undefined;
-  readonly agents: Readonly<Record<string, AgentStatus>>;
-  isQuorum(present: readonly string[]): boolean;
-  blockingReason(sid: string, node: string): AnyText | undefined;
-  readonly replicaAge?: (sid: string, node: string) => number | undefined;
-  readonly hasStandbyMark?: (sid: string) => boolean;
-  readonly beatOf?: (node: string) => Beat | undefined;
-  /** Returns why the guard of the guest's node does not cover the guest, or undefined if it does. */
-  unguardedReason(sid: string, node: string): AnyText | undefined;
-}
 
 export interface GuestForecast {
   readonly sid: string;

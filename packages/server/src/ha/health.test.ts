@@ -1,7 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
-import type { HaClusterState } from './forecast.ts';
+import type { HaClusterState } from './failover-outlook.ts';
 import { capacityCheck, failedGuestsCheck, failoverCheck } from './health.ts';
 
 const GiB = 2 ** 30;

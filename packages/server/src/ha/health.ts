@@ -7,7 +7,7 @@ import { type Finding, finding, type HealthCheck } from '../host/health-check.ts
 import { readableSize } from '../util/readable-size.ts';
 import { vmidOf } from './configuration.ts';
 import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
-import type { HaClusterState } from './forecast.ts';
+import type { HaClusterState } from './failover-outlook.ts';
 import { resignationAdvice, resignationText } from './resignation/texts.ts';
 import type { HighAvailability } from './service.ts';
 

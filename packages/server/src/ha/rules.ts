@@ -1,7 +1,7 @@
 /** HA rules define which nodes a service may run on and which services must be kept together or apart. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import type { ServiceConfig } from './configuration.ts';
+import type { ServiceConfig } from './status.ts';
 import { isSet } from './flags.ts';
 
 interface RuleBase {

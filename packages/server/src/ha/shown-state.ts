@@ -1,5 +1,5 @@
 /** Computes the state of a service as displayed in lists and status output. */
-import type { ServiceConfig } from './configuration.ts';
+import type { ServiceConfig } from './status.ts';
 import type { NodeLiveness } from './env.ts';
 import type { ManagerStatus } from './status.ts';
 

@@ -9,6 +9,26 @@ import type { ResignationCause } from '../cluster/fencing/keys.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 
+/** State that the user requested for a service. 'enabled' is a legacy alias for 'started'. */
+export type RequestedState = 'started' | 'stopped' | 'disabled' | 'ignored';
+
+export interface ServiceConfig {
+  readonly sid: string;
+  readonly state: RequestedState;
+  /** Node that owns the guest, or undefined if the guest does not exist. */
+  readonly node: string | undefined;
+  /** Whether the service moves back to a preferred node when that node becomes available again. */
+  readonly failback: boolean;
+  /** Number of restart attempts on the same node after a failed start, before the service is relocated. */
+  readonly maxRestart: number;
+  /** Number of other nodes to try before the service enters the error state. */
+  readonly maxRelocate: number;
+  /** Whether the service may be moved to balance the load. */
+  readonly autoRebalance: boolean;
+  readonly group?: string;
+  readonly comment?: string;
+}
+
 export type NodeState = 'online' | 'maintenance' | 'unknown' | 'fence' | 'gone';
 
 /**

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { SmartReport } from '../storage/hardware/disks/smart.ts';
+import type { SmartReport } from '../storage/hardware/disks/smart-report.ts';
 import { smartCheck } from '../storage/hardware/disks/smart-health.ts';
 import { withDeviceFaults } from './device-faults.ts';
 

@@ -7,6 +7,7 @@
  * longer needed.
  */
 
+import { type TargetReplica } from './strategy.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
@@ -21,16 +22,6 @@ import { catchUp } from '../transfer/catch-up.ts';
 import { mapName } from './name-mapping.ts';
 import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
 
-export interface TargetReplica {
-  readonly job: ReplicationJob;
-  /**
-   * True if the replica does not exist yet and is created only for this migration. The replication job ends
-   * when the migration ends.
-   */
-  readonly isSeed: boolean;
-  /** The replicated volumes, including their snapshots. The IDs omit the base volume of a linked clone. */
-  readonly volids: readonly string[];
-}
 
 /** Returns the replica that the target node has or needs, or undefined if there is none. Changes nothing. */
 export async function planReplica(

@@ -1,4 +1,5 @@
 /** The part of a migration that depends on the guest type. It is implemented in qemu/ and lxc/. */
+import type { ReplicationJob } from '../replication/jobs.ts';
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestLock } from '../guests/core/guest-lock.ts';
@@ -8,9 +9,19 @@ import type { Guest, LockedGuest } from '../guests/guest.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { TargetTask } from '../transfer/target-task.ts';
 import type { RemoteMigrationStrategy } from './remote/strategy.ts';
-import type { TargetReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
+
+export interface TargetReplica {
+  readonly job: ReplicationJob;
+  /**
+   * True if the replica does not exist yet and is created only for this migration. The replication job ends
+   * when the migration ends.
+   */
+  readonly isSeed: boolean;
+  /** The replicated volumes, including their snapshots. The IDs omit the base volume of a linked clone. */
+  readonly volids: readonly string[];
+}
 
 export interface MigrationStrategy {
   /** Returns all volumes that the guest needs on the target node, whether they are local or shared. */

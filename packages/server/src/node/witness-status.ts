@@ -1,7 +1,7 @@
 /** Reports the state of the cluster's witness, which has no API and is therefore probed. */
 import { clientPort, type Members, votersOf } from '../cluster/members-document.ts';
 import { currentHaState, type HaServices } from '../ha/cluster-state.ts';
-import type { HaClusterState } from '../ha/forecast.ts';
+import type { HaClusterState } from '../ha/failover-outlook.ts';
 import { probePort } from '../host/net/port-probe.ts';
 
 export async function witnessOf(members: Members) {

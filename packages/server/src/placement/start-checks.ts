@@ -4,6 +4,7 @@
  * result for an earlier config is never applied.
  */
 
+import { type StartCheck } from './start-check.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -14,17 +15,6 @@ import { findById } from '../network/sdn/model.ts';
 import { containerStartChecks } from './lxc/start-checks.ts';
 import { vmStartChecks } from './qemu/start-checks.ts';
 
-export interface StartCheck {
-  readonly name: string;
-  /** The config key that the check is about. Absent if it covers the whole config. */
-  readonly key?: string;
-  /** The VNet that the node lacks if the check fails. */
-  readonly vnet?: string;
-  /** True if a VM that arrives by migration does not depend on the check. */
-  readonly isColdStartOnly?: boolean;
-  /** Returns why the start would fail on this node. Rejects if that cannot be determined. */
-  run(services: GuestServices): Promise<AnyText | undefined>;
-}
 
 /** `isFirstStart` adds the checks that a guest passes on every node once it has run on one, as for an imported config. */
 export function startChecks(

@@ -9,7 +9,7 @@ import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
 import { backendId, isShared } from '../storage/core/config/storage-config.ts';
-import { isEnabled, jobs, nextRun } from '../tasks/jobs.ts';
+import { isEnabled, jobs, nextRun } from '../tasks/jobs/jobs.ts';
 
 export interface UpcomingPrune {
   readonly retention: Retention;

@@ -9,7 +9,7 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { ownSnapshots, selectedBy, snapshotGuests, snapshotJobSection } from '../snapshot-jobs/jobs.ts';
 import type { VolumeCaller } from '../storage/core/volume-access.ts';
-import { isEnabled, jobs } from '../tasks/jobs.ts';
+import { isEnabled, jobs } from '../tasks/jobs/jobs.ts';
 
 export function oldSnapshots(store: ConfigStore, caller: VolumeCaller, minDays: number): ReclaimableItem[] {
   const pruning = jobs(store, snapshotJobSection).filter(

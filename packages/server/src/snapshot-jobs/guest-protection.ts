@@ -5,7 +5,7 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { salvageGuest } from '../guests/core/guest-store.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { isShared } from '../storage/core/config/storage-config.ts';
-import { isEnabled, jobs, nextRun } from '../tasks/jobs.ts';
+import { isEnabled, jobs, nextRun } from '../tasks/jobs/jobs.ts';
 import { type SnapshotGuest, selectedBy, snapshotJobSection } from './jobs.ts';
 import { limitsOf } from './limits.ts';
 

@@ -6,7 +6,7 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../host/health-check.ts';
 import type { StorageStatus } from '../storage/core/driver.ts';
-import { isEnabled, jobs, jobsCfg, runsFolder } from '../tasks/jobs.ts';
+import { isEnabled, jobs, jobsCfg, runsFolder } from '../tasks/jobs/jobs.ts';
 import { isInFuture } from '../util/future-time.ts';
 import { expiredSnapshots, markedGuests } from './expiry.ts';
 import { ownSnapshots, type SnapshotGuest, selectedBy, snapshotGuests, snapshotJobSection } from './jobs.ts';

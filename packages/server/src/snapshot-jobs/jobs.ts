@@ -20,7 +20,7 @@ import {
   usedVmids,
 } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
-import { jobs } from '../tasks/jobs.ts';
+import { jobs } from '../tasks/jobs/jobs.ts';
 
 /** Section type of a snapshot job in `jobs.cfg`. */
 export const snapshotJobSection = 'snapshot';

@@ -4,7 +4,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue, withValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { changeJob, nextRun, requireJob } from '../tasks/jobs.ts';
+import { changeJob, nextRun, requireJob } from '../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { randomId } from '../util/random-id.ts';
 import { waitUntil } from '../util/wait-until.ts';

@@ -13,8 +13,8 @@ import {
 import { startOnNodes } from '../backup/take/job-runs/run-now.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { Section } from '../config-store/documents/section-document.ts';
-import type { JobType } from '../tasks/job-scheduler.ts';
-import { jobs } from '../tasks/jobs.ts';
+import type { JobType } from '../tasks/jobs/job-scheduler.ts';
+import { jobs } from '../tasks/jobs/jobs.ts';
 import { guestsOfJob, snapshotJobSection } from './jobs.ts';
 
 function guestsByNode({ store }: BackupServices, job: Section): Record<string, number> {

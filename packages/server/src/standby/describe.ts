@@ -3,7 +3,7 @@ import type { RecoveryPoint, StandbyGuest, StandbyJob } from '@ryokan/api/method
 import { standbyDefaults } from '@ryokan/api/methods/backup/standby.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { isEnabled, nextRun } from '../tasks/jobs.ts';
+import { isEnabled, nextRun } from '../tasks/jobs/jobs.ts';
 import { type StandbyJobConfig, siteOfJob } from './job.ts';
 import { digestOfJob } from './job-changes.ts';
 import { type FollowedGuest, guestsOfJob, runRecords, type StoredPoint } from './records.ts';

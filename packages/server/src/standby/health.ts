@@ -4,7 +4,7 @@ import { msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { snapshotTime } from '../storage/datastore/snapshots.ts';
-import { isEnabled } from '../tasks/jobs.ts';
+import { isEnabled } from '../tasks/jobs/jobs.ts';
 import { type StandbyJobConfig, standbyJobsOf } from './job.ts';
 import { type FollowedGuest, guestsOfJob, nowSeconds, runRecords, suspicionSeconds } from './records.ts';
 import { rehearsalFindings, rehearsalsOf } from './rehearsal-reports.ts';

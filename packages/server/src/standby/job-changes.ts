@@ -15,7 +15,7 @@ import { isLost } from '../backup/restore/replaced-guest.ts';
 import { everyNodeHas } from '../cluster/features.ts';
 import { configDigest } from '../config-store/digest.ts';
 import { type Section, withValues } from '../config-store/documents/section-document.ts';
-import { changeJob, createJob, removeJob } from '../tasks/jobs.ts';
+import { changeJob, createJob, removeJob } from '../tasks/jobs/jobs.ts';
 import {
   jobFromSection,
   jobLockName,

@@ -12,8 +12,8 @@ import { type Section, sectionValue } from '../config-store/documents/section-do
 import type { ConfigStore } from '../config-store/store.ts';
 import type { Attachment } from '../guests/core/config/standby-mark.ts';
 import { siteOfStorage } from '../sites/standby-interface.ts';
-import type { JobType } from '../tasks/job-scheduler.ts';
-import { jobs, requireJob } from '../tasks/jobs.ts';
+import type { JobType } from '../tasks/jobs/job-scheduler.ts';
+import { jobs, requireJob } from '../tasks/jobs/jobs.ts';
 
 export const standbySection = 'standby';
 

@@ -9,7 +9,7 @@ import { every } from '../host/every.ts';
 import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
-import type { ResourceRow } from './resources.ts';
+import type { ResourceRow } from './resource-row.ts';
 import { maySeeTask, taskRow } from './task-access.ts';
 
 export interface LiveEvent {

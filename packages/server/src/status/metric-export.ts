@@ -7,7 +7,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { clusterMetricsExport } from '@ryokan/api/methods/node/metrics.ts';
 import { loadAverage, networkTraffic } from '../host/process/procfs.ts';
 import type { NodeSample } from '../metrics/sampler.ts';
-import type { ResourceRow } from './resources.ts';
+import type { ResourceRow } from './resource-row.ts';
 
 export type ExportedMetric = ResultOf<typeof clusterMetricsExport>['data'][number];
 

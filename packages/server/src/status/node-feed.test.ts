@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { TaskRow } from '../tasks/tasks.ts';
 import { EventHub, taskEvent } from './events.ts';
 import { NodeFeed, type PeerUpdate, peerUpdateIntervalMs } from './node-feed.ts';
-import type { ResourceRow } from './resources.ts';
+import type { ResourceRow } from './resource-row.ts';
 
 const rows = new Map<string, ResourceRow>();
 const events = new EventHub();

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type NodeRequest, requestNode } from '../cluster/rpc/node-request.ts';
 import type { NodeAddress } from '../host/net/peer-https-agent.ts';
 import type { PeerUpdate } from './node-feed.ts';
-import type { ResourceRow } from './resources.ts';
+import type { ResourceRow } from './resource-row.ts';
 
 const pollIntervalMs = 2000;
 

@@ -8,7 +8,7 @@ import type { BackupTimes } from '../backup/core/guest-state.ts';
 import type { Members } from '../cluster/members-document.ts';
 import type { ReportedFinding } from '../host/health-reader.ts';
 import { apiVersion, runningVersion } from '../host/version.ts';
-import type { ResourceRow } from './resources.ts';
+import type { ResourceRow } from './resource-row.ts';
 
 export interface ClusterState {
   /** Seconds since the epoch. */

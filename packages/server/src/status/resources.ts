@@ -4,6 +4,7 @@
  * changes.
  */
 
+import { type ResourceRow } from './resource-row.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import type { Resource } from '@ryokan/api/schema/resource.ts';
 import type { Static } from '@ryokan/api/schema/types.ts';
@@ -20,7 +21,6 @@ import type { StorageSummary } from '../storage/core/manager.ts';
 import type { EventHub } from './events.ts';
 import type { OfflineReason } from './offline-reason.ts';
 
-export type ResourceRow = Static<typeof Resource>;
 export type ResourceFilter = 'vm' | 'storage' | 'node' | 'sdn';
 
 const filters: Readonly<Record<ResourceFilter, readonly string[]>> = {

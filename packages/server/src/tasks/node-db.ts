@@ -4,6 +4,7 @@
  * latest writes in a power failure is harmless, because tasks and locks do not survive a reboot.
  */
 
+import { type UndoRecord, type NumberedUndo } from './undo.ts';
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
 import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
@@ -13,15 +14,7 @@ import { IdempotencyStore } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
 import { deferredPrefix } from './undo.ts';
 
-export interface UndoRecord {
-  readonly name: string;
-  readonly args: Readonly<Record<string, string | number>>;
-}
 
-/** An undo record with its sequence number in the database. */
-export interface NumberedUndo extends UndoRecord {
-  readonly seq: number;
-}
 
 export interface LockOwner {
   /** UPID, or `daemon`. */

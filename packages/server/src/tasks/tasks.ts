@@ -3,7 +3,7 @@
  */
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import type { TextsByProperty, WireText } from '@ryokan/api/text.ts';
-import type { UndoRecord } from './node-db.ts';
+import type { UndoRecord } from './undo.ts';
 
 export interface TaskRow {
   readonly upid: string;

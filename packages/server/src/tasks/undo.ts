@@ -7,8 +7,17 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { NoQuorumError } from '../config-store/no-quorum-error.ts';
-import type { NodeDb, UndoRecord } from './node-db.ts';
 import { afterPostponement, TemporaryError, temporaryCause } from './temporary-error.ts';
+
+export interface UndoRecord {
+  readonly name: string;
+  readonly args: Readonly<Record<string, string | number>>;
+}
+
+/** An undo record with its sequence number in the database. */
+export interface NumberedUndo extends UndoRecord {
+  readonly seq: number;
+}
 
 /**
  * Prefix for the UPID in the record of a deferred undo. With the prefix, the record survives when the task
@@ -39,7 +48,11 @@ export interface UndoCluster {
   catchUp(): Promise<void>;
 }
 
-export type UndoRecords = Pick<NodeDb, 'newestUndo' | 'removeUndo' | 'updateUndo'>;
+export interface UndoRecords {
+  newestUndo(upid: string): NumberedUndo | undefined;
+  removeUndo(seq: number): void;
+  updateUndo(seq: number, upid: string, args: UndoRecord['args']): void;
+}
 
 /** Thrown by an undo that deliberately leaves something in place. */
 export class UndoSkipped extends RyokanError {

@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { deadline } from '../../util/deadline.ts';
-import type { Verdict } from './realm.ts';
+import type { Verdict } from './verdict.ts';
 
 const service = 'ryokan';
 /**

@@ -2,7 +2,7 @@
 import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readShadow } from '../access-documents.ts';
 import { hashPassword, verifyPassword } from '../auth/password.ts';
-import type { Verdict } from './realm.ts';
+import type { Verdict } from './verdict.ts';
 
 export async function checkPvePassword(store: ConfigStore, name: string, password: string): Promise<Verdict> {
   const hash = readShadow(store).get(name);

@@ -1,6 +1,6 @@
 /** The scheduled job that syncs the users and groups of a realm. */
 import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
-import type { JobType } from '../../tasks/job-scheduler.ts';
+import type { JobType } from '../../tasks/jobs/job-scheduler.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
 
 export const realmSyncType = 'realm-sync';

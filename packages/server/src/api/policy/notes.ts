@@ -30,7 +30,7 @@ import { hasReplicableVolumes, noVolumesText } from '../../replication/source/vo
 import { guestsOfJob, snapshotJobSection } from '../../snapshot-jobs/jobs.ts';
 import { snapshotLimitsOf } from '../../snapshot-jobs/limits.ts';
 import { isOn } from '../../storage/core/config/storage-config.ts';
-import { jobs, requireJob } from '../../tasks/jobs.ts';
+import { jobs, requireJob } from '../../tasks/jobs/jobs.ts';
 import { PictureReply, Reply, SerializedReply } from '../handler-table.ts';
 
 type Params = Readonly<Record<string, unknown>>;

@@ -20,7 +20,7 @@ import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../gues
 import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import type { Services } from '../../node/services.ts';
-import type { UndoRecord } from '../../tasks/node-db.ts';
+import type { UndoRecord } from '../../tasks/undo.ts';
 import type { Call } from '../handler-table.ts';
 import { authorizeBackupRead } from './backup-access.ts';
 import { authorizePoolUse } from './pool-access.ts';

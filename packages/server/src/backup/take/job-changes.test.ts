@@ -1,7 +1,7 @@
 /** Tests how the selection and the last run of a backup job follow changes. */
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../config-store/memory-store.ts';
-import { claimRun, jobs, lastRun, nextRun, requireJob } from '../../tasks/jobs.ts';
+import { claimRun, jobs, lastRun, nextRun, requireJob } from '../../tasks/jobs/jobs.ts';
 import { purgeFromJobs, updateGuestJob } from './job-changes.ts';
 
 const firstJob = { type: 'vzdump', id: 'job0', author: 'test' };

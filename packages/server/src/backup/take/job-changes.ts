@@ -15,7 +15,7 @@ import {
   nodesWithLastRun,
   removeJob,
   requireJob,
-} from '../../tasks/jobs.ts';
+} from '../../tasks/jobs/jobs.ts';
 import { conflictIn, hasSelection, vmidsIn } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 

@@ -8,7 +8,7 @@ import { sectionValue } from '../../config-store/documents/section-document.ts';
 import { isImportClaim } from '../../guests/core/config/import-claim.ts';
 import { hasStandbyMark } from '../../guests/core/config/standby-mark.ts';
 import { guestOwner, guestPath, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
-import { jobs } from '../../tasks/jobs.ts';
+import { jobs } from '../../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import {
   type BackupGuest,

@@ -20,7 +20,7 @@ import {
 } from '../members-document.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
 import { etcdResponds } from './member-probe.ts';
-import type { EtcdReconcilerOptions } from './reconciler.ts';
+import type { EtcdReconcilerOptions } from './reconciler-options.ts';
 
 /** The detection and the following election must end well before the guard's deadline. */
 const intervalMs = 400;

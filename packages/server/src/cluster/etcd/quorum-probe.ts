@@ -4,7 +4,7 @@ import { prefix } from '../../config-store/etcd-connection.ts';
 import { generationKey } from '../../config-store/generation.ts';
 import { deadline } from '../../util/deadline.ts';
 import { clusterTls } from '../pki/cluster-certificates.ts';
-import type { EtcdReconcilerOptions } from './reconciler.ts';
+import type { EtcdReconcilerOptions } from './reconciler-options.ts';
 
 /** A timeout closes the connection, so this must also cover the TLS handshake of the next request. */
 const responseTimeout = deadline(1500, 'cpu');

@@ -4,6 +4,7 @@
  * is idempotent, so the next run completes an interrupted one.
  */
 
+import { type EtcdReconcilerOptions } from './reconciler-options.ts';
 import { existsSync, renameSync } from 'node:fs';
 import type { NodeStore } from '../../config-store/config-store.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
@@ -62,12 +63,6 @@ import { type ReconcileContext, VoterChanges } from './voter-changes.ts';
 /** How long the node's address must be missing from the host before the node announces a new address. */
 const addressChangeDelayMs = 60_000;
 
-export interface EtcdReconcilerOptions {
-  readonly store: NodeStore;
-  readonly paths: DataPaths;
-  readonly settings: Pick<NodeSettings, 'node' | 'listen' | 'port'>;
-  readonly log: Logger;
-}
 
 export class EtcdReconciler {
   readonly restored: RestoredCluster;

@@ -12,7 +12,7 @@ import {
   checkRemovals,
   mayBelongToOriginal,
 } from '../../storage/deletion/guest-volumes.ts';
-import type { AutomaticGround } from '../../storage/deletion/rule.ts';
+import type { AutomaticGround } from '../../storage/deletion/grounds.ts';
 import {
   findVolumeUsers,
   isAttached,

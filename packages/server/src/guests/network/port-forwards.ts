@@ -14,7 +14,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { resolveBridge } from '../../network/bridge-access.ts';
 import { cephPorts } from '../../network/firewall/ceph-peers.ts';
 import { managementPorts } from '../../network/firewall/compile-host.ts';
-import type { FirewallHost } from '../../network/firewall/guard.ts';
+import type { FirewallHost } from '../../network/firewall/node-facts.ts';
 import { natBridge } from '../../network/nat-state.ts';
 import { listeningPorts, type NodePort, portKey } from '../../network/port-rules.ts';
 import { readRunningOrPending } from '../../network/sdn/config/documents.ts';

@@ -1,7 +1,7 @@
 /** The steps of the service state machine for a node that restarts or fails: freeze, fence and recovery. */
-import type { ServiceConfig } from '../configuration.ts';
+import type { ServiceConfig } from '../status.ts';
 import type { ServiceState, ServiceStatus } from '../status.ts';
-import type { RoundView } from './manager-round.ts';
+import type { RoundView } from './round-view.ts';
 import { recoveryRank } from './recovery-rank.ts';
 import {
   epochDetails,

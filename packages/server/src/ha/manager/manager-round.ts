@@ -1,4 +1,5 @@
 /** Runs one round of the manager, which reads the cluster state and computes the next status. */
+import { type RoundView } from './round-view.ts';
 import type { Configuration } from '../configuration.ts';
 import type { ManagerEnv, Revised } from '../env.ts';
 import { type EffectiveRules, effectiveRules } from '../placement/effective-rules.ts';
@@ -6,11 +7,11 @@ import { isRunning } from '../placement/load.ts';
 import { Placement } from '../placement/placement.ts';
 import { Rebalancer } from '../placement/rebalance.ts';
 import { Usage } from '../placement/usage.ts';
-import type { NodeFailure } from '../runtime/failure-report.ts';
+import type { NodeFailure } from '../env.ts';
 import type { Disarm, ManagerStatus, ServiceStatus } from '../status.ts';
 import { type CrmCommand, parseCrmCommand } from './crm-commands.ts';
 import { FailoverSteps } from './failover-steps.ts';
-import type { ManagerMemory, ManagerOptions } from './manager.ts';
+import type { ManagerMemory, ManagerOptions } from './manager-state.ts';
 import { NodeTable } from './node-table.ts';
 import type { OutageGrace } from './outage-grace.ts';
 import { ServiceSteps } from './service-steps.ts';
@@ -23,19 +24,6 @@ export interface RoundResult {
   readonly failures: readonly NodeFailure[];
 }
 
-/** State shared by all steps of a round. */
-export interface RoundView {
-  readonly env: ManagerEnv;
-  readonly configuration: Configuration;
-  readonly rules: EffectiveRules;
-  readonly services: ServiceTable;
-  readonly nodes: NodeTable;
-  readonly placement: Placement;
-  readonly usage: Usage;
-  readonly memory: ManagerMemory;
-  readonly options: ManagerOptions;
-  readonly grace: OutageGrace;
-}
 
 /** Upper bound on the state transitions of a service in one round. It is never reached in practice. */
 const maxSteps = 6;

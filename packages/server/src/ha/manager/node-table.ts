@@ -2,7 +2,7 @@
 import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { AgentMode, ManagerStatus, NodeState } from '../status.ts';
-import type { ManagerMemory, ManagerOptions } from './manager.ts';
+import type { ManagerMemory, ManagerOptions } from './manager-state.ts';
 import type { ServiceTable } from './service-table.ts';
 
 export class NodeTable {

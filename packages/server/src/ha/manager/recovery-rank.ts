@@ -1,5 +1,5 @@
 /** Ranks the nodes that could recover a guest. */
-import type { RoundView } from './manager-round.ts';
+import type { RoundView } from './round-view.ts';
 
 /** Exceeds the age of any replica in seconds, so that free memory counts first. */
 const memoryShortageRank = 2 ** 32;

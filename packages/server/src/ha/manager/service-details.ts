@@ -1,5 +1,5 @@
 /** Decides which state and status fields a service carries from one order to the next. */
-import type { ServiceConfig } from '../configuration.ts';
+import type { ServiceConfig } from '../status.ts';
 import type { ServiceState, ServiceStatus } from '../status.ts';
 import type { ServiceDetails } from './service-table.ts';
 

@@ -1,6 +1,6 @@
 /** Issues the manager's orders to the agents and reads their results. */
 import type { AgentResult, ServiceState, ServiceStatus } from '../status.ts';
-import type { RoundView } from './manager-round.ts';
+import type { RoundView } from './round-view.ts';
 import type { ServiceDetails } from './service-table.ts';
 
 export class ServiceOrders {

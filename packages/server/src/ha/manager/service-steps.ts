@@ -1,10 +1,10 @@
 /** The state machine that the manager runs for each HA service. */
-import type { ServiceConfig } from '../configuration.ts';
+import type { ServiceConfig } from '../status.ts';
 import { isRunning } from '../placement/load.ts';
 import { fencePendingCode, type ServiceStatus } from '../status.ts';
 import type { CrmCommand } from './crm-commands.ts';
 import type { FailoverSteps } from './failover-steps.ts';
-import type { RoundView } from './manager-round.ts';
+import type { RoundView } from './round-view.ts';
 import { moving, pendingMove, persistentDetails, resumedState, targetState } from './service-details.ts';
 import { ServiceOrders } from './service-orders.ts';
 

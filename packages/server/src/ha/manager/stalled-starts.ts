@@ -1,7 +1,7 @@
 /** Moves services away from nodes that are online but do not start them. */
 import { isRunning } from '../placement/load.ts';
 import type { ServiceStatus } from '../status.ts';
-import type { RoundView } from './manager-round.ts';
+import type { RoundView } from './round-view.ts';
 import { recoveryRank } from './recovery-rank.ts';
 
 export async function moveStalledStarts(view: RoundView): Promise<void> {

@@ -3,7 +3,7 @@
  * preview them.
  */
 
-import type { HaClusterState } from '../forecast.ts';
+import type { HaClusterState } from '../failover-outlook.ts';
 import { effectiveRules } from './effective-rules.ts';
 import { Placement } from './placement.ts';
 import { bestMove, imbalanceOf } from './rebalance.ts';

@@ -1,6 +1,6 @@
 /** Checks a move that the user requested against the HA rules, before the move is ordered. */
 
-import type { HaClusterState } from '../forecast.ts';
+import type { HaClusterState } from '../failover-outlook.ts';
 import { effectiveRules } from './effective-rules.ts';
 
 export interface PlannedMove {

@@ -4,7 +4,7 @@
  * the same moves.
  */
 import type { Scheduling } from '../configuration.ts';
-import type { RoundView } from '../manager/manager-round.ts';
+import type { RoundView } from '../manager/round-view.ts';
 import type { Usage } from './usage.ts';
 
 export interface Move {

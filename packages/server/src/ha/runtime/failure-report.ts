@@ -2,6 +2,7 @@
  * Builds the notification that is sent when a node has failed and its services are recovered on other nodes.
  */
 
+import { type NodeFailure } from '../env.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
@@ -9,13 +10,6 @@ import { wording } from '../../notifications/templates/wording.ts';
 import type { Sid } from '../env.ts';
 import { resignationAdvice, resignationText } from '../resignation/texts.ts';
 
-export interface NodeFailure {
-  readonly node: string;
-  /** The failed node's services, each with its new node, or undefined if it has not been taken over yet. */
-  readonly services: ReadonlyMap<Sid, string | undefined>;
-  /** Set if the node still sends heartbeats, and may run some of its guests. */
-  readonly resignation?: ResignationCause | undefined;
-}
 
 export function failureEvent({ node, services, resignation }: NodeFailure, time: number): NotificationEvent {
   const lines = [...services].map(([sid, target]) =>

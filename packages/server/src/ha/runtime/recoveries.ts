@@ -6,7 +6,7 @@ import { type ConfigStore, update } from '../../config-store/store.ts';
 import { finding, type HealthCheck } from '../../host/health-check.ts';
 import { readableTime } from '../../util/readable-time.ts';
 import { vmidOf } from '../configuration.ts';
-import type { NodeFailure } from './failure-report.ts';
+import type { NodeFailure } from '../env.ts';
 
 /** Long enough for a failover on a Friday night to be seen on Monday. */
 const shownSeconds = 3 * 86_400;

@@ -1,5 +1,6 @@
 /** Implements the scenario commands, which simulate cluster events and user actions. */
-import { requestedState, type ServiceConfig } from '../configuration.ts';
+import { requestedState } from '../configuration.ts';
+import { type ServiceConfig } from '../status.ts';
 import { parseCrmCommand } from '../manager/crm-commands.ts';
 import { bytes, serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';

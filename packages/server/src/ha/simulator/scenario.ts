@@ -6,15 +6,8 @@ import {
   parseSections,
   type Section,
 } from '../../config-store/documents/section-document.ts';
-import {
-  type Configuration,
-  readScheduling,
-  readShutdownPolicy,
-  requestedState,
-  type ServiceConfig,
-  schedulingOf,
-  vmidOf,
-} from '../configuration.ts';
+import { type Configuration, readScheduling, readShutdownPolicy, requestedState, schedulingOf, vmidOf } from '../configuration.ts';
+import { type ServiceConfig } from '../status.ts';
 import { isOn, isSet } from '../flags.ts';
 import type { GuestLoad, NodeLoad } from '../placement/load.ts';
 import { groupsAsRules, parseRules } from '../rules.ts';

@@ -13,8 +13,8 @@ import {
   sectionValues,
 } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { jobs, jobsCfg } from '../../tasks/jobs.ts';
-import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
+import { jobs, jobsCfg } from '../../tasks/jobs/jobs.ts';
+import { parseVzdumpCron, vzdumpCron } from '../../tasks/jobs/vzdump-cron.ts';
 import { absent, type SettingsContext, setting } from './context.ts';
 import { withRetiredGuests } from './retired-guests.ts';
 

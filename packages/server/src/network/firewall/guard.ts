@@ -6,6 +6,7 @@
  * after the tap is gone. All rules are loaded in one nftables transaction under a node-wide lock, so both the
  * daemon and workers can apply rules. Loaded rules stay in effect while the daemon is down.
  */
+import { type FirewallHost } from './node-facts.ts';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -38,12 +39,6 @@ import { firewallFeatures, prepareMarks, prepareVnetFilter } from './kernel-feat
 import { nodeFacts } from './node-facts.ts';
 import { logGroup, syncPacketLogger } from './packet-log.ts';
 
-export interface FirewallHost {
-  readonly paths: Pick<DataPaths, 'root' | 'run'>;
-  readonly settings: { readonly node: string; readonly port: number };
-  readonly store: ConfigStore;
-  readonly locks: Locks;
-}
 
 type Paths = FirewallHost['paths'];
 

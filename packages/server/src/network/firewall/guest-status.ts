@@ -8,7 +8,8 @@ import type { guestFirewall as methods } from '@ryokan/api/methods/firewall/fire
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { isEnabled } from './compile-chain.ts';
 import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
-import { type FirewallHost, type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
+import { type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
+import { type FirewallHost } from './node-facts.ts';
 import { datacenterNames } from './references/follow.ts';
 import { lineProblems, resolveRules } from './references/resolve.ts';
 

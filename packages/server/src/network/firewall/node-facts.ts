@@ -1,5 +1,9 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import type { run } from '../../host/process/exec.ts';
+import type { Locks } from '../../tasks/locks.ts';
 import { readdirSync } from 'node:fs';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
@@ -13,7 +17,13 @@ import { appliedFile } from '../sdn/runtime/applied.ts';
 import { isVnet } from '../sdn/runtime/vnet-group.ts';
 import { cephPeers } from './ceph-peers.ts';
 import type { FirewallNode, Peer } from './compile-host.ts';
-import type { FirewallHost } from './guard.ts';
+
+export interface FirewallHost {
+  readonly paths: Pick<DataPaths, 'root' | 'run'>;
+  readonly settings: { readonly node: string; readonly port: number };
+  readonly store: ConfigStore;
+  readonly locks: Locks;
+}
 
 export type NodeFacts = Pick<
   FirewallNode,

@@ -11,7 +11,7 @@ import { isCdrom, salvageDrive } from '../../guests/qemu/drive-value.ts';
 import { assertNodeFitsVm } from '../../guests/qemu/lifecycle/node-fitness.ts';
 import { assertCommandLineValid } from '../../guests/qemu/lifecycle/planned-start.ts';
 import { nodeFacts } from '../../guests/qemu/lifecycle/start-host.ts';
-import type { StartCheck } from '../start-checks.ts';
+import type { StartCheck } from '../start-check.ts';
 import { mappedDevices, nodeDevices } from './node-devices.ts';
 
 export function vmStartChecks(guest: Guest, isFirstStart: boolean): StartCheck[] {

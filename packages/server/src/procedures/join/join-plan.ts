@@ -3,6 +3,7 @@
  * The plan is shown to the user first, and `documents/rules.ts` then applies it.
  */
 
+import { type Documents, type PlanParts } from './plan-parts.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
@@ -19,14 +20,13 @@ import { notificationsCfg } from '../../notifications/config.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
 import { defaultStorageConfig, parseStorageConfig } from '../../storage/core/config/storage-config.ts';
 import type { StorageConfig } from '../../storage/core/driver.ts';
-import { parseVzdumpCron, vzdumpCron } from '../../tasks/vzdump-cron.ts';
+import { parseVzdumpCron, vzdumpCron } from '../../tasks/jobs/vzdump-cron.ts';
 import { unusedName } from '../../util/text/unused-name.ts';
 import { planNetworks } from './documents/networks.ts';
 import { realmNotes } from './documents/realms.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 import { renameStorageInOption, retentionConflict } from './joined-backups.ts';
 
-export type Documents = Pick<ConfigStore, 'get' | 'list'>;
 
 /** Maps from old names to new names. */
 export interface Renames {
@@ -58,12 +58,6 @@ export interface JoinPlan {
   readonly notes: readonly Text[];
 }
 
-export interface PlanParts {
-  readonly node: string;
-  readonly own: Documents;
-  readonly cluster: Documents;
-  readonly isRunning: (vmid: number) => boolean;
-}
 
 export function planJoin(parts: PlanParts): JoinPlan {
   const { node, own, cluster } = parts;

@@ -26,16 +26,8 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import { formatStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { broughtRealms, conflictingRealms } from './documents/realms.ts';
-import {
-  type Documents,
-  isRejoin,
-  isWithinNode,
-  jobsOf,
-  ownStoragesOf,
-  type PlanParts,
-  type Renames,
-  storagesOf,
-} from './join-plan.ts';
+import { isRejoin, isWithinNode, jobsOf, ownStoragesOf, type Renames, storagesOf } from './join-plan.ts';
+import { type Documents, type PlanParts } from './plan-parts.ts';
 import { renameStorageInOption } from './joined-backups.ts';
 
 export type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;

@@ -12,7 +12,8 @@ import {
   withValues,
 } from '../../config-store/documents/section-document.ts';
 import { haPaths, vmidOf } from '../../ha/configuration.ts';
-import { type Documents, isRejoin, type PlanParts, type Renames } from './join-plan.ts';
+import { isRejoin, type Renames } from './join-plan.ts';
+import { type Documents, type PlanParts } from './plan-parts.ts';
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
 

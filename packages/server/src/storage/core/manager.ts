@@ -4,7 +4,7 @@
  */
 
 import type { TaskContext } from '../../tasks/task.ts';
-import type { VolumeDeletionGround } from '../deletion/rule.ts';
+import type { VolumeDeletionGround } from '../deletion/grounds.ts';
 import type { SetAsideRecord } from '../deletion/set-aside-records.ts';
 import type {
   AllocateRequest,

@@ -3,30 +3,14 @@
  * `assertDeletable`. Code that has no ground sets the volume aside instead (guests/core/set-aside.ts).
  * docs/deletion.md lists the places that delete below the level of volumes, and `./ryokan check` keeps it complete.
  */
+import { type AutomaticGround } from './grounds.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isRenamedBackup } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Volume } from '../core/manager.ts';
 
-/**
- * - `requested`: the user asked to remove or replace this object, or the guest, disk or snapshot that refers to it.
- * - `retention`: a retention rule for the backup's own guest has expired it.
- * - `created-by-task`: the deleting task created the object, and nothing uses it.
- * - `own-copy`: the object is an unchanged replica, or the source of a completed migration.
- * - `complete-scan`: an error-free scan of all references found none. This applies only to chunks.
- */
-export const deletionGrounds = [
-  'requested',
-  'retention',
-  'created-by-task',
-  'own-copy',
-  'complete-scan',
-] as const;
 
-export type VolumeDeletionGround = Exclude<(typeof deletionGrounds)[number], 'complete-scan'>;
 
-/** A request covers any volume. Only protection and immutability, which the drivers enforce, take precedence. */
-export type AutomaticGround = Exclude<VolumeDeletionGround, 'requested'>;
 
 /** Throws 'state' if the ground does not cover the volume. */
 export function assertDeletable(volume: Volume, ground: AutomaticGround): void {

@@ -1,3 +1,4 @@
+import { type GuestTabProps } from './tab-props.ts';
 import { Label } from '@patternfly/react-core';
 import LockIcon from '@patternfly/react-icons/dist/esm/icons/lock-icon';
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
@@ -23,13 +24,6 @@ import { hasSpice } from './console/viewer-file.ts';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
 import { guestTabs } from './tabs.ts';
 
-export interface GuestTabProps {
-  readonly guest: Guest;
-  /**
-   * Guest state that determines the available actions. It is more recent than the state in the resource list.
-   */
-  readonly state: GuestState;
-}
 
 type Tabs = Readonly<Record<string, ComponentType<GuestTabProps>>>;
 

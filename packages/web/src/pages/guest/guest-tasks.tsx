@@ -8,7 +8,7 @@ import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
-import type { GuestTabProps } from './guest-page.tsx';
+import type { GuestTabProps } from './tab-props.ts';
 import { missingNodes } from './missing-nodes.ts';
 import { MissingNodesAlert } from './missing-nodes-alert.tsx';
 

@@ -9,7 +9,7 @@ import { lazyPage } from '../../i18n/lazy-page.ts';
 import { localized } from '../../i18n/messages.ts';
 import { runAction } from './actions/guest-run.ts';
 import { FreezeAlert } from './freeze-notice.tsx';
-import type { GuestTabProps } from './guest-page.tsx';
+import type { GuestTabProps } from './tab-props.ts';
 
 const RepairDialog = lazy(() => import('./actions/repair-dialog.tsx'));
 const StandbyAlert = lazyPage('standby', () => import('../standby/standby-alert.tsx'));

@@ -8,7 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { EqualityFilter, InvalidCredentialsError, type SearchOptions, SizeLimitExceededError } from 'ldapts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
-import type { Verdict } from '../realm.ts';
+import type { Verdict } from '../verdict.ts';
 import { type RealmConfig, realmSecret } from '../realm-config.ts';
 import { bindService, type DirectoryConnection, directoryError, withDirectory } from './connection.ts';
 import { refusalReason } from './explain.ts';

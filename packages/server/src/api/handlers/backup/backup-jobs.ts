@@ -53,7 +53,7 @@ import {
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestName } from '../../../guests/guest-name.ts';
 import type { Services } from '../../../node/services.ts';
-import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs.ts';
+import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup } from '../../policy/backup-access.ts';

@@ -28,7 +28,7 @@ import {
   nextRun,
   removeJob,
   requireJob,
-} from '../../../tasks/jobs.ts';
+} from '../../../tasks/jobs/jobs.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 

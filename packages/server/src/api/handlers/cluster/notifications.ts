@@ -27,7 +27,7 @@ import { secretNames } from '../../../notifications/http-request.ts';
 import { eventFields, eventTypes } from '../../../notifications/match-fields.ts';
 import { sendTest } from '../../../notifications/outbox.ts';
 import { targetProblem } from '../../../notifications/send.ts';
-import { jobs } from '../../../tasks/jobs.ts';
+import { jobs } from '../../../tasks/jobs/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';

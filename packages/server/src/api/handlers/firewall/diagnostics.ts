@@ -4,7 +4,7 @@ import { firewallLocalNetwork, firewallSimulate } from '@ryokan/api/methods/fire
 import { msg } from '@ryokan/api/text.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';
 import { netDevicesOf } from '../../../guests/network/net-devices.ts';
-import type { FirewallHost } from '../../../network/firewall/guard.ts';
+import type { FirewallHost } from '../../../network/firewall/node-facts.ts';
 import {
   describeLocalNetwork,
   simulateConnection,

@@ -36,7 +36,7 @@ import {
 import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
 import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
 import { startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
-import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs.ts';
+import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { randomId } from '../../../util/random-id.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

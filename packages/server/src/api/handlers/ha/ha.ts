@@ -36,7 +36,8 @@ import {
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { adviceFor } from '../../../ha/advice.ts';
 import { currentHaState } from '../../../ha/cluster-state.ts';
-import { haPaths, type ServiceConfig, sidOf } from '../../../ha/configuration.ts';
+import { haPaths, sidOf } from '../../../ha/configuration.ts';
+import { type ServiceConfig } from '../../../ha/status.ts';
 import {
   addResource,
   addRule,

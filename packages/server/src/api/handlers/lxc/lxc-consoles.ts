@@ -2,7 +2,7 @@
 
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { lxcTermproxy, lxcVncproxy, lxcVncwebsocket } from '@ryokan/api/methods/lxc/lxc-consoles.ts';
-import type { ConsoleTarget } from '../../../console/sessions.ts';
+import type { ConsoleTarget } from '../../../console/session.ts';
 import { programTarget } from '../../../console/shell.ts';
 import { assertConsoleFontInstalled, vncTarget } from '../../../console/vnc-target.ts';
 import { readGuest } from '../../../guests/core/guest-store.ts';

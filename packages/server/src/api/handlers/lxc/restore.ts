@@ -18,7 +18,7 @@ import {
   volumeKind,
 } from '../../../guests/lxc/volumes/volume-value.ts';
 import type { Services } from '../../../node/services.ts';
-import type { UndoRecord } from '../../../tasks/node-db.ts';
+import type { UndoRecord } from '../../../tasks/undo.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { Call } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';

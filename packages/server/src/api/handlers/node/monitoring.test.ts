@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { memoryInfo } from '../../../host/process/procfs.ts';
 import { testServices } from '../../../node/testing/services.ts';
 import { type ExportedMetric, MetricExport } from '../../../status/metric-export.ts';
-import type { ResourceRow } from '../../../status/resources.ts';
+import type { ResourceRow } from '../../../status/resource-row.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
 import { monitoringHandlers } from './monitoring.ts';
 

@@ -11,7 +11,7 @@ import {
 } from '@ryokan/api/methods/node/nodes.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
-import type { ConsoleTarget } from '../../../console/sessions.ts';
+import type { ConsoleTarget } from '../../../console/session.ts';
 import { programTarget, shellTarget } from '../../../console/shell.ts';
 import { SpiceTerminal } from '../../../console/spice-terminal.ts';
 import { assertConsoleFontInstalled, vncTarget } from '../../../console/vnc-target.ts';

@@ -21,7 +21,7 @@ import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion, runningVersion } from '../../../host/version.ts';
 import { isBridge } from '../../../network/bridge.ts';
 import { natBridge, natLeases } from '../../../network/nat-bridge.ts';
-import type { ResourceRow } from '../../../status/resources.ts';
+import type { ResourceRow } from '../../../status/resource-row.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';

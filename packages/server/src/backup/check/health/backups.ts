@@ -8,7 +8,7 @@ import { backupStatePath } from '../../../guests/core/guest-store.ts';
 import { guestName } from '../../../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../../../host/health-check.ts';
 import { storageConfigPath } from '../../../storage/core/config/storage-config.ts';
-import { jobs } from '../../../tasks/jobs.ts';
+import { jobs } from '../../../tasks/jobs/jobs.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import { readableTime } from '../../../util/readable-time.ts';
 import { backupState } from '../../core/guest-state.ts';

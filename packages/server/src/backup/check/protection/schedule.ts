@@ -3,7 +3,7 @@ import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import { isEnabled, jobs, nextRun } from '../../../tasks/jobs.ts';
+import { isEnabled, jobs, nextRun } from '../../../tasks/jobs/jobs.ts';
 import { type Candidate, jobSectionType, selectionIn, selectionOf } from '../../core/job-selection.ts';
 
 /** Time that a job may take to reach a guest and back it up. */

@@ -7,7 +7,7 @@ import {
 } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { type Finding, finding, type HealthCheck, listOf } from '../../../host/health-check.ts';
-import { isEnabled, jobs, jobsCfg, lastRun, nextRun, nodesWithLastRun } from '../../../tasks/jobs.ts';
+import { isEnabled, jobs, jobsCfg, lastRun, nextRun, nodesWithLastRun } from '../../../tasks/jobs/jobs.ts';
 import { readableTime } from '../../../util/readable-time.ts';
 import { jobRuns } from './records.ts';
 

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createLogger } from '../../../host/log.ts';
 import { testServices } from '../../../node/testing/services.ts';
-import { removeJob, runsFolder } from '../../../tasks/jobs.ts';
+import { removeJob, runsFolder } from '../../../tasks/jobs/jobs.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { backupJobType } from '../jobs.ts';
 import { completeRecords, jobRuns, recordRun } from './records.ts';

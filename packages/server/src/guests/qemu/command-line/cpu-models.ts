@@ -12,7 +12,7 @@ import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { parseSections, type Section } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { optionOf } from '../config.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from '../resources/start-context.ts';
 import type { QemuHost } from './host-input.ts';
 
 export const cpuModelsPath = catalog.cpuModels.path();

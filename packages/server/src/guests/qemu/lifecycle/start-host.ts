@@ -3,6 +3,7 @@
  * `QemuHost` that the command line is built from.
  */
 
+import { type VmStartContext } from '../resources/start-context.ts';
 import { readFile } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
@@ -37,21 +38,6 @@ import { virtiofs } from '../resources/virtiofs.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { isMisalignedForDirectIo } from './direct-io.ts';
 
-/** Context passed to each step of a VM start. */
-export interface VmStartContext {
-  readonly services: GuestServices;
-  readonly vmid: number;
-  /** The VM config with pending changes applied. */
-  readonly config: QemuConfig;
-  /** The user that QEMU runs as. */
-  readonly user: { readonly uid: number; readonly gid: number };
-  readonly context: ChangeContext;
-  /**
-   * True for an incoming migration. Disk contents, such as the cloud-init image and TPM state, must then be
-   * left unchanged.
-   */
-  readonly isIncoming?: boolean;
-}
 
 /**
  * Creates or looks up one resource that QEMU needs and returns its location. A step registers an undo for

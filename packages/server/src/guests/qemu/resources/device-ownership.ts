@@ -15,7 +15,7 @@ import { errorCode, readDirOrEmpty } from '../../../host/files.ts';
 import { usbDevices } from '../../../host/hardware/usb.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from './start-context.ts';
 
 /** Makes the account that VMs run as the owner of `path`. Throws 'failed' if the path does not exist. */
 export type GrantAccess = (path: string) => void;

@@ -33,7 +33,7 @@ import { pciEntries, pciProblems, requireMapping, usbEntries, usbProblems } from
 import type { QemuHost, ResolvedPci } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from './start-context.ts';
 import { type GrantAccess, grantAccessTo, grantUsbAccess } from './device-ownership.ts';
 import { hostUses } from './pci-host-use.ts';
 import { releasePci, reservedPci, reservePci, vmidsWithPciReservation } from './pci-reservation.ts';

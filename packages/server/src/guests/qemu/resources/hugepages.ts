@@ -24,7 +24,7 @@ import { run } from '../../../host/process/exec.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from './start-context.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 
 /** Page size in MiB. */

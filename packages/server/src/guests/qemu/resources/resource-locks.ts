@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { msg } from '@ryokan/api/text.ts';
 import { removeMediatedDevices } from '../../../host/hardware/pci-binding.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import type { VmStartContext } from '../lifecycle/start-host.ts';
+import type { VmStartContext } from './start-context.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { releaseHugepages } from './hugepages.ts';
 import { releasePci } from './pci-reservation.ts';

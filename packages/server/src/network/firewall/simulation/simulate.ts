@@ -18,7 +18,8 @@ import {
   readDocument,
   withLocalNetwork,
 } from '../documents.ts';
-import { type FirewallHost, firewallState } from '../guard.ts';
+import { firewallState } from '../guard.ts';
+import { type FirewallHost } from '../node-facts.ts';
 import { type NodeFacts, nodeFacts } from '../node-facts.ts';
 import { evaluateChain } from './evaluate.ts';
 

@@ -5,7 +5,7 @@
  */
 
 import { isLoopback, parsePeerIp } from '@ryokan/api/ip-address.ts';
-import type { FirewallHost } from '../../firewall/guard.ts';
+import type { FirewallHost } from '../../firewall/node-facts.ts';
 import { isNewConnection } from '../../new-connection.ts';
 import { trialFolder, writeTrialDecision } from './state.ts';
 import { activeTrial } from './trial.ts';

@@ -7,7 +7,7 @@ import type { Logger } from '../../../host/log.ts';
 import { launch } from '../../../host/process/launch.ts';
 import { writeSystemFile } from '../../../host/system-files.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
-import type { FirewallHost } from '../../firewall/guard.ts';
+import type { FirewallHost } from '../../firewall/node-facts.ts';
 import { InterfacesFile } from '../../interfaces-file.ts';
 import { assertNewConnection } from '../../new-connection.ts';
 import {

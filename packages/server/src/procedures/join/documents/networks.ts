@@ -2,7 +2,7 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { lostVnets } from '../../../network/sdn/config/cluster-rules.ts';
 import { readRunningConfig } from '../../../network/sdn/config/documents.ts';
-import type { PlanParts } from '../join-plan.ts';
+import type { PlanParts } from '../plan-parts.ts';
 
 export function planNetworks({ own, cluster, isRunning }: PlanParts): { blockers: Text[]; notes: Text[] } {
   const names = readRunningConfig(own).vnets.map(({ id }) => id);

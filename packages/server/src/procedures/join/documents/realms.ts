@@ -8,7 +8,7 @@ import {
   sectionValue,
   withValues,
 } from '../../../config-store/documents/section-document.ts';
-import type { Documents, PlanParts } from '../join-plan.ts';
+import type { Documents, PlanParts } from '../plan-parts.ts';
 
 type Sides = Pick<PlanParts, 'own' | 'cluster'>;
 

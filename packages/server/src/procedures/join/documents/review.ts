@@ -4,7 +4,8 @@ import { msg, type Text } from '@ryokan/api/text.ts';
 import { identifyDocument } from '../../../config-store/catalog/catalog.ts';
 import { bytesOfText } from '../../../config-store/documents/file-content.ts';
 import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
-import type { Documents, Renames } from '../join-plan.ts';
+import type { Renames } from '../join-plan.ts';
+import type { Documents } from '../plan-parts.ts';
 import type { Parts } from '../merged-documents.ts';
 import { joinActionOf } from './rules.ts';
 

@@ -3,7 +3,7 @@
  * up or down, or whether the normalized or the raw value has the percentage. The rules here follow from comparing the
  * attributes with the standard indicator in the reports of https://github.com/bsdhw/SMART.
  */
-import type { AtaAttribute, SmartReport } from './smart.ts';
+import type { AtaAttribute, SmartReport } from './smart-report.ts';
 
 type Reader = (normalized: number, raw: number) => number | undefined;
 

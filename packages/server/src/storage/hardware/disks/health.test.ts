@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from './pool-health.ts';
-import type { SmartReport } from './smart.ts';
+import type { SmartReport } from './smart-report.ts';
 import { smartCheck } from './smart-health.ts';
 
 function sysfs(files: Readonly<Record<string, string>>): string {

@@ -5,7 +5,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck, type SeenDevice } from '../../../host/health-check.ts';
 import type { BlockDevice } from './disk.ts';
 import { readBlockDevices } from './read.ts';
-import { type AtaAttribute, readSmartReport, type SmartReport, smartState } from './smart.ts';
+import { readSmartReport, smartState } from './smart.ts';
+import { type AtaAttribute, type SmartReport } from './smart-report.ts';
 
 const minWearoutPercent = 10;
 /** Reallocated, pending and uncorrectable sectors, and reported uncorrectable errors. */

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { UndoRecord } from '../../../tasks/node-db.ts';
+import type { UndoRecord } from '../../../tasks/undo.ts';
 import { UndoTable, undoRecords } from '../../../tasks/undo.ts';
 import { stagingPath } from './staging.ts';
 import { registerStorageUndos, stagedFileUndo } from './undos.ts';

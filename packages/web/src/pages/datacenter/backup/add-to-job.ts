@@ -3,7 +3,7 @@ import { backupJobs, backupJobUpdate } from '@ryokan/api/methods/backup/backup-j
 import { requestOf, sendRequests } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
-import type { BackupJob } from './backup-jobs.tsx';
+import type { BackupJob } from './guest-selection.ts';
 import { changeToInclude } from './guest-selection.ts';
 
 export function requestToAdd(job: BackupJob | undefined, guests: readonly Guest[]) {

@@ -1,3 +1,4 @@
+import { type BackupJob } from './guest-selection.ts';
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
@@ -31,8 +32,6 @@ import { isScheduled, selectionOf } from './guest-selection.ts';
 import { JobGuests } from './job-guests.tsx';
 import { RunBadge, RunsDialog } from './job-runs.tsx';
 
-/** The list also returns the options that its schema does not declare, such as `all`. */
-export type BackupJob = ResultOf<typeof backupJobs>[number] & { readonly all?: 0 | 1 };
 
 type OpenDialog =
   | { readonly dialog: 'add' }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { BackupJob } from './backup-jobs.tsx';
+import type { BackupJob } from './guest-selection.ts';
 import {
   changeToInclude,
   isSelectionComplete,

@@ -1,6 +1,10 @@
 /** How a backup job selects its guests: all, listed VMIDs, all except listed VMIDs, by pool, or by tag. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { backupJobs } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import type { Guest } from '../../../api/rows.ts';
-import type { BackupJob } from './backup-jobs.tsx';
+
+/** The list also returns the options that its schema does not declare, such as `all`. */
+export type BackupJob = ResultOf<typeof backupJobs>[number] & { readonly all?: 0 | 1 };
 
 export type GuestSelectionMode = 'all' | 'some' | 'others' | 'pool' | 'tags';
 

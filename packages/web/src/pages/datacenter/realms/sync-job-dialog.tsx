@@ -1,3 +1,4 @@
+import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import {
   realmSyncJobCreate,
@@ -16,8 +17,9 @@ import { isSchedule, ScheduleField } from '../../../forms/schedule-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { isSame } from '../changed-values.ts';
 import { isDirectory } from './realm-draft.ts';
-import type { SyncJob } from './sync-jobs.tsx';
 import { defaultSyncChoice, type SyncChoice, SyncOptions, syncParams } from './sync-options.tsx';
+
+export type SyncJob = ResultOf<typeof realmSyncJobs>[number];
 
 const schedules = ['hourly', 'daily', '2:30', 'mon..fri 22:00', '8..18:0/30', 'sat *-1..7 3:00'];
 /** Options that a job can override. The realm's settings apply when they are unset. */

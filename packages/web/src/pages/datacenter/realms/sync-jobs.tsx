@@ -1,3 +1,4 @@
+import { type SyncJob } from './sync-job-dialog.tsx';
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import type { ResultOf } from '@ryokan/api/method.ts';
@@ -18,7 +19,6 @@ import { Time } from '../../../components/time.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { SyncJobDialog } from './sync-job-dialog.tsx';
 
-export type SyncJob = ResultOf<typeof realmSyncJobs>[number];
 
 /** The open dialog and, except for `add`, the job it applies to. */
 type Open = { readonly what: 'add' } | { readonly what: 'edit' | 'remove'; readonly job: SyncJob };

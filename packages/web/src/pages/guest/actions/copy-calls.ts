@@ -23,7 +23,7 @@ import type { GuestRef } from '../../../api/guest-kinds.ts';
 import { useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { localized } from '../../../i18n/messages.ts';
-import type { DialogTarget } from '../config/apply-change.ts';
+import type { DialogTarget } from '../config/dialog-target.ts';
 
 const calls = {
   qemu: {

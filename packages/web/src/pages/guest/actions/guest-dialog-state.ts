@@ -2,7 +2,7 @@
 import { useSyncExternalStore } from 'react';
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import type { Guest } from '../../../api/rows.ts';
-import type { BulkRun } from '../bulk/bulk-run.ts';
+import type { BulkProgress } from '../bulk/bulk-progress.ts';
 import { confirmText, runAction } from './guest-run.ts';
 
 /** Actions that have their own form. */
@@ -23,7 +23,7 @@ export type GuestDialogRequest =
   /** Bulk action on several guests. */
   | { readonly action: BulkAction; readonly guests: readonly Guest[] }
   /** Progress and results of a bulk action. */
-  | { readonly run: BulkRun };
+  | { readonly run: BulkProgress };
 
 let current: GuestDialogRequest | undefined;
 /** Path of the page on which the dialog was opened. */

@@ -15,7 +15,8 @@ import { StorageSelect } from '../../../forms/storage-select.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import { applyChange, type ConfigChange, changeRequest, type DialogTarget } from '../config/apply-change.ts';
+import { applyChange, type ConfigChange, changeRequest } from '../config/apply-change.ts';
+import { type DialogTarget } from '../config/dialog-target.ts';
 
 /** An empty storage ID keeps each disk on the storage with the same name. */
 export const sameStorage = '';

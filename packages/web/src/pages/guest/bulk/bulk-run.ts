@@ -1,4 +1,5 @@
 /** Runs an operation for several guests and keeps a result for each. It continues after its dialog is closed. */
+import { type BulkProgress, type ResultRow, type Result } from './bulk-progress.ts';
 import { cachedGuest } from '../../../api/guest-names.ts';
 import { type Guest, guestDisplayName } from '../../../api/rows.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
@@ -6,11 +7,6 @@ import { toast, toastError } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
 import { setGuestDialog } from '../actions/guest-dialog-state.ts';
 
-export interface Result {
-  readonly state: 'waiting' | 'running' | 'done' | 'warned' | 'failed' | 'unknown';
-  readonly reason?: string;
-  readonly upid?: string;
-}
 
 export interface BulkOperation {
   /** Translated name of the operation. */
@@ -25,11 +21,10 @@ export interface BulkOperation {
   follow(guest: Guest, upid: string): Promise<Result>;
 }
 
-export type ResultRow = Result & { readonly guest: Guest };
 
 export const isPending = ({ state }: Result): boolean => state === 'waiting' || state === 'running';
 
-export class BulkRun {
+export class BulkRun implements BulkProgress {
   readonly operation: BulkOperation;
   readonly finished: Promise<void>;
   rows: readonly ResultRow[];
@@ -46,8 +41,7 @@ export class BulkRun {
     return () => this.listeners.delete(listener);
   };
 
-  /** Returns the overall result, or the progress while guests are pending. */
-  summary(): { variant: 'info' | 'danger' | 'warning' | 'success'; title: string } {
+  summary(): ReturnType<BulkProgress['summary']> {
     const values = { action: this.operation.name, count: this.rows.length };
     const count = (state: Result['state']) => this.rows.filter((row) => row.state === state).length;
     if (this.rows.some(isPending)) return { variant: 'info', title: translate('bulk.running', values) };

@@ -6,7 +6,8 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useTaskLink } from '../../../frame/task-link.ts';
 import { useT } from '../../../i18n/index.ts';
-import { type BulkRun, isPending, type ResultRow } from './bulk-run.ts';
+import { isPending } from './bulk-run.ts';
+import { type BulkProgress, type ResultRow } from './bulk-progress.ts';
 
 /** `order` lists the guests that need attention first. */
 const states = {
@@ -19,7 +20,7 @@ const states = {
 } as const;
 
 /** Shows the progress of a bulk action and its result for each guest. */
-export function ResultsDialog({ run, onClose }: { run: BulkRun; onClose: () => void }) {
+export function ResultsDialog({ run, onClose }: { run: BulkProgress; onClose: () => void }) {
   const t = useT();
   const rows = useSyncExternalStore(run.subscribe, () => run.rows);
   const task = useTaskLink();

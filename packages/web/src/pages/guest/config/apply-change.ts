@@ -1,4 +1,5 @@
 /** Submits a guest config change and tells the user when it takes effect. */
+import { type DialogTarget } from './dialog-target.ts';
 import { ApiError } from '@ryokan/api/client.ts';
 import { qemuConfigSetAsync } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { TObject } from '@ryokan/api/schema/types.ts';
@@ -15,18 +16,6 @@ import { configReads } from './use-entries.ts';
 /** Config keys to set, in API format. `delete` lists the keys to remove. */
 export type ConfigChange = Readonly<Record<string, string>>;
 
-export interface DialogTarget extends GuestRef {
-  /**
-   * Digest of the config that the dialog displays. The update is rejected if someone else changed the config
-   * in the meantime.
-   */
-  readonly digest: string | undefined;
-  /**
-   * If true, the user is notified whether the change took effect immediately or is pending until the next
-   * start.
-   */
-  readonly running?: boolean;
-}
 
 /**
  * Returns true if only the hotplug failed. The change is still stored as pending, so there is nothing to

@@ -6,13 +6,8 @@ import { rulesOf } from '../../../forms/core/rules.ts';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import {
-  applyChange,
-  type ConfigChange,
-  changeRequest,
-  type DialogTarget,
-  isHotplugError,
-} from './apply-change.ts';
+import { applyChange, type ConfigChange, changeRequest, isHotplugError } from './apply-change.ts';
+import { type DialogTarget } from './dialog-target.ts';
 
 export interface ConfigDialogProps {
   readonly title: string;

@@ -8,7 +8,7 @@ import { type MenuEntry, RowMenu } from '../../../components/tables/row-menu.tsx
 import { Change, RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import { reasonText } from '../actions/guest-run.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import type { DeviceDialogsProps, OpenDialog } from '../vm/device-dialogs.tsx';
 import {
   canGrow,
@@ -20,7 +20,8 @@ import {
   isRemovable,
 } from '../vm/hardware-model.ts';
 import { type Addable, AddMenu } from './add-menu.tsx';
-import { applyChange, type DialogTarget } from './apply-change.ts';
+import { applyChange } from './apply-change.ts';
+import { type DialogTarget } from './dialog-target.ts';
 import type { DeviceGroup } from './config-model.ts';
 import { type MayEdit, useMayEdit } from './config-privileges.ts';
 import { changeDrive } from './device-change.ts';

@@ -1,6 +1,7 @@
 /** The props and the dialog frame that the forms of all guest options share. */
 import { useT } from '../../../i18n/index.ts';
-import type { ConfigChange, DialogTarget } from './apply-change.ts';
+import type { ConfigChange } from './apply-change.ts';
+import type { DialogTarget } from './dialog-target.ts';
 import { ConfigDialog } from './config-dialog.tsx';
 import type { ConfigEntry } from './config-model.ts';
 import type { OptionRow } from './option-list.ts';

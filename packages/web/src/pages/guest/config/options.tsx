@@ -15,7 +15,7 @@ import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
 import { reasonText } from '../actions/guest-run.ts';
 import { featureNames } from '../container/container-model.ts';
 import { SwitchValue } from '../container/switch-value.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { bootOrder, type ConfigEntry, hasPending, valueAfterRestart } from './config-model.ts';
 import { useMayEdit } from './config-privileges.ts';
 import {

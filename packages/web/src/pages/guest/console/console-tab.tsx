@@ -4,7 +4,7 @@ import { useGuestConfig } from '../../../api/hooks.ts';
 import { VncScreen } from '../../../components/console/vnc-screen.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { openConsoleWindow } from '../actions/guest-run.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { openSpice } from './spice.ts';
 import { StoppedGuest } from './stopped-guest.tsx';
 import { hasSpice } from './viewer-file.ts';

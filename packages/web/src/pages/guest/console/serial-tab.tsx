@@ -4,7 +4,7 @@ import { useSearchParams } from 'react-router';
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useT } from '../../../i18n/index.ts';
 import { openConsoleWindow } from '../actions/guest-run.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { GuestTerminal } from './guest-terminal.tsx';
 import { StoppedGuest } from './stopped-guest.tsx';
 

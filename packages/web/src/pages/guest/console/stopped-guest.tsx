@@ -3,7 +3,7 @@ import { guestAction } from '@ryokan/api/guest-actions.ts';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { runAction } from '../actions/guest-run.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 
 /**
  * Placeholder for content that requires a running guest. Explains why it is empty and offers a Start button.

@@ -1,7 +1,7 @@
 import { useGuestConfig } from '../../../api/hooks.ts';
 import { useT } from '../../../i18n/index.ts';
 import { OptionTable } from '../config/options.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { withApplicationRows } from './application/option-rows.ts';
 import { containerOptions } from './option-rows.ts';
 

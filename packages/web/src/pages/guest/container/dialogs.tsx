@@ -2,7 +2,8 @@
  * Selects the dialog for a container resource or network device. The module is lazy-loaded when the first
  * dialog opens.
  */
-import type { DeviceDialogProps, DeviceDialogsProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogsProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogProps } from '../vm/dialogs/dialog-props.ts';
 import { MoveDiskDialog } from '../vm/dialogs/move-disk-dialog.tsx';
 import { ReassignDialog } from '../vm/dialogs/reassign-dialog.tsx';
 import { RemoveDeviceDialog } from '../vm/dialogs/remove-device-dialog.tsx';

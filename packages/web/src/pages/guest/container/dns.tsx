@@ -1,6 +1,6 @@
 import { useT } from '../../../i18n/index.ts';
 import { OptionTable } from '../config/options.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { containerDnsOptions } from './option-rows.ts';
 
 /** Tab for the host name and DNS settings of a container. */

@@ -9,7 +9,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { changeOf } from '../config/device-change.ts';
-import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogProps } from '../vm/dialogs/dialog-props.ts';
 
 const defaultMemoryMib = '512';
 

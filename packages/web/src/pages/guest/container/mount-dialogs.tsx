@@ -14,7 +14,7 @@ import { StorageField } from '../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { freeKey } from '../config/config-model.ts';
-import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogProps } from '../vm/dialogs/dialog-props.ts';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type HardwareRow, volumeOf } from '../vm/hardware-model.ts';
 import { isAbsolute, toggleOption } from './container-model.ts';

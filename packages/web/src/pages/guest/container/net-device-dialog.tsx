@@ -11,7 +11,7 @@ import { useT } from '../../../i18n/index.ts';
 import { ConfigDialog } from '../config/config-dialog.tsx';
 import { freeKey, valueAfterRestart } from '../config/config-model.ts';
 import type { Entries } from '../config/use-entries.ts';
-import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogProps } from '../vm/dialogs/dialog-props.ts';
 import { TextDialog } from '../vm/dialogs/text-dialog.tsx';
 import { type AddressMode, addressMode, freeInterfaceName } from './container-model.ts';
 import { containerNetFieldTexts } from './field-texts.ts';

@@ -2,7 +2,7 @@ import { lazy } from 'react';
 import { useT } from '../../../i18n/index.ts';
 import type { Addable } from '../config/add-menu.tsx';
 import { DeviceTab } from '../config/device-table.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { netDeviceLayout } from './layouts.ts';
 
 const Dialogs = lazy(() => import('./dialogs.tsx'));

@@ -1,6 +1,6 @@
 import { deviceFields, lxcConfigFields } from '@ryokan/api/schema/lxc-config.ts';
 import { freeKey } from '../config/config-model.ts';
-import type { DeviceDialogProps } from '../vm/device-dialogs.tsx';
+import type { DeviceDialogProps } from '../vm/dialogs/dialog-props.ts';
 import { PropertyDialog } from '../vm/dialogs/property-dialog.tsx';
 import { containerDeviceFieldTexts } from './field-texts.ts';
 

@@ -5,7 +5,7 @@ import { useT } from '../../../i18n/index.ts';
 import { openConsoleWindow } from '../actions/guest-run.ts';
 import { GuestTerminal } from '../console/guest-terminal.tsx';
 import { StoppedGuest } from '../console/stopped-guest.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 
 /**
  * Console tab of a container. Depending on the `cmode` option, it opens a login terminal, the console device

@@ -12,7 +12,7 @@ import { Loading } from '../../../components/feedback/loading.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useVisible } from '../../../util/use-visible.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { Aliases } from './aliases.tsx';
 import { DatacenterOff } from './datacenter-off.tsx';
 import { Enforcement } from './enforcement.tsx';

@@ -10,7 +10,7 @@ import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { type BackupState, FailedDestinations, FindingBadge } from '../backups/findings.tsx';
 import { newestOf, useGuestBackups } from '../backups/guest-backups.ts';
-import type { RowProps } from './protection-card.tsx';
+import type { RowProps } from './protection-row.tsx';
 import { Note, PendingRow, ProtectionRow } from './protection-row.tsx';
 
 type BootTest = NonNullable<BackupState['last-test']>;

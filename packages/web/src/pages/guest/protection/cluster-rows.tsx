@@ -15,7 +15,7 @@ import { FailoverStatus } from '../../datacenter/ha/failover-status.tsx';
 import { sidOf } from '../../datacenter/ha/sid.ts';
 import { JobState } from '../../datacenter/replication/job-state.tsx';
 import { localStoragesOf, unreplicatedKeysOf } from '../../datacenter/replication/local-storages.ts';
-import type { RowProps } from './protection-card.tsx';
+import type { RowProps } from './protection-row.tsx';
 import { Note, PendingRow, ProtectionRow } from './protection-row.tsx';
 
 const everyMs = 5000;

@@ -1,3 +1,4 @@
+import { type Open } from './protection-row.tsx';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { replicationList } from '@ryokan/api/methods/migration/replication.ts';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
@@ -14,7 +15,7 @@ import { lazyPage } from '../../../i18n/lazy-page.ts';
 import type { HaRow } from '../../datacenter/ha/failover.ts';
 import type { ReplicationJob } from '../../datacenter/replication/job-state.tsx';
 import type { BackupState } from '../backups/findings.tsx';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { BackupRows, OwnBackupRows } from './backup-rows.tsx';
 import { HaStatusRow, ReplicaRow } from './cluster-rows.tsx';
 import './protection.css';
@@ -25,20 +26,7 @@ const TestDialog = lazy(() => import('./test-dialog.tsx'));
 const ReplicationDialog = lazy(() => import('../../datacenter/replication/replication-dialog.tsx'));
 const ResourceDialog = lazyPage('cluster', () => import('../../datacenter/ha/resource-dialog.tsx'));
 
-type Open =
-  | 'backup'
-  | 'job'
-  | 'test'
-  | 'replica'
-  | 'ha'
-  | { readonly test: NonNullable<BackupState['last-test']> }
-  | { readonly replication: ReplicationJob }
-  | { readonly ha: HaRow };
 
-export interface RowProps {
-  readonly guest: Guest;
-  readonly open: (dialog: Open) => void;
-}
 
 const backupTasks = new Set(['vzdump', 'vzboottest', 'vzverify', 'imgdel']);
 

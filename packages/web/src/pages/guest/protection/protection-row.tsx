@@ -1,8 +1,27 @@
+import type { Guest } from '../../../api/rows.ts';
+import type { HaRow } from '../../datacenter/ha/failover.ts';
+import type { ReplicationJob } from '../../datacenter/replication/job-state.tsx';
+import type { BackupState } from '../backups/findings.tsx';
 import { Button } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
 import { Badge } from '../../../components/badge.tsx';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { useT } from '../../../i18n/index.ts';
+
+export type Open =
+  | 'backup'
+  | 'job'
+  | 'test'
+  | 'replica'
+  | 'ha'
+  | { readonly test: NonNullable<BackupState['last-test']> }
+  | { readonly replication: ReplicationJob }
+  | { readonly ha: HaRow };
+
+export interface RowProps {
+  readonly guest: Guest;
+  readonly open: (dialog: Open) => void;
+}
 
 /** An action of a row, or a falsy value if the action is not offered. */
 export type RowAction = readonly [text: string, run: () => void] | false | undefined;

@@ -15,7 +15,7 @@ import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { copyCalls, useFeatureBlockingReason } from '../actions/copy-calls.ts';
 import { reasonText } from '../actions/guest-run.ts';
-import type { GuestTabProps } from '../guest-page.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { type Snapshot, type SnapshotRow, snapshotRows } from './snapshot-tree.ts';
 
 const SnapshotDialogs = lazy(() => import('./snapshot-dialogs.tsx'));

@@ -1,6 +1,7 @@
 /** Selects the dialog for a VM device. The module is lazy-loaded when the first dialog opens. */
 
-import type { DialogTarget } from '../config/apply-change.ts';
+import { type DeviceDialogProps } from './dialogs/dialog-props.ts';
+import type { DialogTarget } from '../config/dialog-target.ts';
 import type { DeviceGroup } from '../config/config-model.ts';
 import type { Entries } from '../config/use-entries.ts';
 import { CdromDialog } from './dialogs/cdrom-dialog.tsx';
@@ -24,21 +25,7 @@ import { TpmDialog } from './dialogs/tpm-dialog.tsx';
 import { UsbDialog } from './dialogs/usb-dialog.tsx';
 import type { HardwareRow } from './hardware-model.ts';
 
-export interface DeviceDialogProps {
-  readonly group: DeviceGroup;
-  /** The device being edited, or undefined when adding a device. */
-  readonly row: HardwareRow | undefined;
-  readonly target: DialogTarget;
-  readonly entries: Entries;
-  readonly onClose: () => void;
-}
 
-/** Props of the dialogs that resize, move or reassign a disk, or remove a device. */
-export interface DiskDialogProps {
-  readonly row: HardwareRow;
-  readonly target: DialogTarget;
-  readonly onClose: () => void;
-}
 
 export type OpenDialog =
   | { readonly mode: 'add'; readonly group: DeviceGroup }

@@ -28,7 +28,7 @@ import {
   toleratedDiskFailures,
   usableSpace,
 } from './disk-layout.ts';
-import type { Disk } from './disks.tsx';
+import type { Disk } from './disk-layout.ts';
 
 const nameOf = ({ devpath, model, serial }: Disk): string =>
   [devpath, model, serial].filter(Boolean).join(', ');

@@ -1,4 +1,8 @@
 /** Computes the possible storage layouts for empty disks and their usable capacity. */
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { disksList } from '@ryokan/api/methods/storage/disks.ts';
+
+export type Disk = ResultOf<typeof disksList>[number];
 export type RaidLevel = 'single' | 'mirror' | 'raid10' | 'raidz' | 'raidz2' | 'raidz3';
 
 /** Returns the RAID levels that are possible with this many disks, with the most common choice first. */

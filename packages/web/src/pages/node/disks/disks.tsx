@@ -1,3 +1,4 @@
+import { type Disk } from './disk-layout.ts';
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { disksList } from '@ryokan/api/methods/storage/disks.ts';
@@ -18,7 +19,6 @@ import { ClearDisk, CreateOnDisk } from './disk-dialogs.tsx';
 import { ReplaceDialog } from './replace-dialog.tsx';
 import { SmartDialog } from './smart-dialog.tsx';
 
-export type Disk = ResultOf<typeof disksList>[number];
 
 /** Types of tasks that modify disks. The list is refetched when such a task ends. */
 const diskTaskPattern = /^(disk|wipe|dir(create|remove)|lvm|zfs|ceph)/;

@@ -6,7 +6,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
-import type { Disk } from './disks.tsx';
+import type { Disk } from './disk-layout.ts';
 
 /** Shows the SMART data of a disk, as an attribute table for ATA and as plain text for NVMe. */
 export function SmartDialog({ node, disk, onClose }: { node: string; disk: Disk; onClose: () => void }) {

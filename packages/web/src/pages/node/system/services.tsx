@@ -18,7 +18,7 @@ import { DataTable } from '../../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
-import type { SystemPanelProps } from './system-page.tsx';
+import type { SystemPanelProps } from './panel-props.ts';
 
 type Row = ResultOf<typeof nodeServices>[number];
 

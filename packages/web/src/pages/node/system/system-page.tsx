@@ -1,3 +1,4 @@
+import { type SystemPanelProps } from './panel-props.ts';
 import { Button } from '@patternfly/react-core';
 import { nodeDns, nodeHosts } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
@@ -65,10 +66,6 @@ export default function SystemPage({ node }: NodeTabProps) {
   );
 }
 
-export interface SystemPanelProps {
-  readonly node: string;
-  readonly mayEdit: boolean;
-}
 
 function EditablePanel(props: {
   title: string;

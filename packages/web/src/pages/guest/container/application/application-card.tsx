@@ -7,7 +7,7 @@ import { canOnGuest, useCan } from '../../../../api/privileges.ts';
 import { pathOf } from '../../../../api/rows.ts';
 import { Facts, Panel } from '../../../../components/facts.tsx';
 import { useT } from '../../../../i18n/index.ts';
-import type { GuestTabProps } from '../../guest-page.tsx';
+import type { GuestTabProps } from '../../tab-props.ts';
 import { NewerImage } from './newer-image.tsx';
 import { restartChoices } from './option-rows.ts';
 import { UpdateDialog } from './update-dialog.tsx';

@@ -6,7 +6,7 @@ import { Panel } from '../../../../components/facts.tsx';
 import { Loaded } from '../../../../components/feedback/loaded.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { useVisible } from '../../../../util/use-visible.ts';
-import type { GuestTabProps } from '../../guest-page.tsx';
+import type { GuestTabProps } from '../../tab-props.ts';
 import './log-tab.css';
 
 const lines = 1000;

@@ -18,7 +18,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { useFormat } from '../../../../util/use-format.ts';
 import { useVisible } from '../../../../util/use-visible.ts';
 import { StoppedGuest } from '../../console/stopped-guest.tsx';
-import type { GuestTabProps } from '../../guest-page.tsx';
+import type { GuestTabProps } from '../../tab-props.ts';
 import { FileSystemActions } from './agent-actions.tsx';
 import {
   agentEnabled,

@@ -1,12 +1,13 @@
 /** Edit dialogs for the cloud-init options. The module is lazy-loaded when the first dialog opens. */
 
+import { type CloudInitFormProps } from './cloudinit-model.ts';
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { SshKeysField } from '../../../../forms/ssh-keys-field.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
-import type { DialogTarget } from '../../config/apply-change.ts';
+import type { DialogTarget } from '../../config/dialog-target.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import {
@@ -22,13 +23,6 @@ import {
 } from './cloudinit-model.ts';
 import { FilesForm } from './files-form.tsx';
 
-export interface CloudInitFormProps {
-  readonly row: CloudInitRow;
-  readonly title: string;
-  readonly value: string | undefined;
-  readonly target: DialogTarget;
-  readonly onClose: () => void;
-}
 
 const forms = {
   text: TextForm,

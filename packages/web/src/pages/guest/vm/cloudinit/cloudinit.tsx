@@ -14,7 +14,7 @@ import { type Translate, useT } from '../../../../i18n/index.ts';
 import { reasonText } from '../../actions/guest-run.ts';
 import { entriesOf, hasPending, valueAfterRestart } from '../../config/config-model.ts';
 import { configReads, dialogTarget, type Entries, revert, useEntries } from '../../config/use-entries.ts';
-import type { GuestTabProps } from '../../guest-page.tsx';
+import type { GuestTabProps } from '../../tab-props.ts';
 import {
   type CloudInitRow,
   cloudInitDrive,

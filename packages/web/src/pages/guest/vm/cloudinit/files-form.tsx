@@ -7,7 +7,7 @@ import { SelectField } from '../../../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
-import type { CloudInitFormProps } from './cloudinit-dialogs.tsx';
+import type { CloudInitFormProps } from './cloudinit-model.ts';
 import { type FileKind, fileKinds, readFiles, writeFiles } from './cloudinit-model.ts';
 
 const SnippetDialog = lazy(() => import('./snippet-dialog.tsx'));

@@ -16,7 +16,7 @@ import { useFields } from '../../../../forms/core/use-fields.ts';
 import { AreaField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
-import type { DialogTarget } from '../../config/apply-change.ts';
+import type { DialogTarget } from '../../config/dialog-target.ts';
 import { configReads } from '../../config/use-entries.ts';
 import type { FileKind } from './cloudinit-model.ts';
 

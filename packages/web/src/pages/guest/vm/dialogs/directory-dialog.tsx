@@ -12,7 +12,7 @@ import { localized } from '../../../../i18n/messages.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import { directoryFieldTexts } from './field-texts.ts';
 import { HostChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';

@@ -14,7 +14,7 @@ import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readDrive, valueAfterRestart } from '../../config/config-model.ts';
 import { changeDrive, driveString } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import type { HardwareRow } from '../hardware-model.ts';
 import { BusField, type DiskBus } from './bus-field.tsx';
 import { DiskOptions } from './disk-options.tsx';

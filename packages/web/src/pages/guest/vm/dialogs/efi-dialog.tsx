@@ -3,7 +3,7 @@ import { CheckField } from '../../../../forms/fields.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 export function EfiDialog({ target, onClose }: DeviceDialogProps) {
   const t = useT();

@@ -5,7 +5,7 @@ import { Alert } from '../../../../components/feedback/alert.tsx';
 import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { localized } from '../../../../i18n/messages.ts';
-import type { DiskDialogProps } from '../device-dialogs.tsx';
+import type { DiskDialogProps } from './dialog-props.ts';
 
 /** Also opens for a running VM, because BitLocker has to be suspended before the shutdown. */
 export function EnrollKeysDialog({ target: { node, vmid, running }, onClose }: DiskDialogProps) {

@@ -9,7 +9,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import { memoryFieldTexts } from './field-texts.ts';
 
 const { shares, hugepages, keephugepages } = qemuConfigFields;

@@ -13,7 +13,7 @@ import { parseSize } from '../../../../util/format.ts';
 import { copyCalls, moveRequest } from '../../actions/copy-calls.ts';
 import { type Config, volumesOf } from '../../config/config-model.ts';
 import { currentName, type Snapshot } from '../../snapshots/snapshot-tree.ts';
-import type { DiskDialogProps } from '../device-dialogs.tsx';
+import type { DiskDialogProps } from './dialog-props.ts';
 import { volumeOf } from '../hardware-model.ts';
 
 /** Returns true once the config of a snapshot is known to refer to the volume. */

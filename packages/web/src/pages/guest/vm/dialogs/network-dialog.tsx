@@ -10,7 +10,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readNet } from '../../config/config-model.ts';
 import { netString } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import { netFieldTexts } from './field-texts.ts';
 
 export function NetworkDialog({ target, entries, row, onClose }: DeviceDialogProps) {

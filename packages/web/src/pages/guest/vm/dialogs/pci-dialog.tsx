@@ -13,7 +13,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, valueAfterRestart } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import { pciFieldTexts } from './field-texts.ts';
 import { HostChoice, MappingChoice } from './host-choice.tsx';
 import { readFields } from './property-dialog.tsx';

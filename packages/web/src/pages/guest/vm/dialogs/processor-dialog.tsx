@@ -8,7 +8,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import { cpuModel } from '../../config/device-text.tsx';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 /** Returns the `cpu` property string with the model replaced, keeping the flags and other options. */
 function withModel(text: string | undefined, model: string): string {

@@ -12,7 +12,7 @@ import { type PlainKey, useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { type DeviceGroup, freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import {
   audioFieldTexts,
   numaFieldTexts,

@@ -11,7 +11,7 @@ import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { moveRequest } from '../../actions/copy-calls.ts';
 import { freeKey } from '../../config/config-model.ts';
-import type { DiskDialogProps } from '../device-dialogs.tsx';
+import type { DiskDialogProps } from './dialog-props.ts';
 import { volumeOf } from '../hardware-model.ts';
 import { BusField, type DiskBus, diskBuses } from './bus-field.tsx';
 

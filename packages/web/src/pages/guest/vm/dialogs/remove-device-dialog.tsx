@@ -4,7 +4,7 @@ import { CheckField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { applyChange, type ConfigChange, changeRequest } from '../../config/apply-change.ts';
 import { deviceName } from '../../config/device-text.tsx';
-import type { DiskDialogProps } from '../device-dialogs.tsx';
+import type { DiskDialogProps } from './dialog-props.ts';
 import { hasVolume, volumeOf } from '../hardware-model.ts';
 
 /**

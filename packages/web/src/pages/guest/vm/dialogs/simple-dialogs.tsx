@@ -10,7 +10,7 @@ import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 export function BiosDialog({ row, target, entries, onClose }: DeviceDialogProps) {
   const t = useT();

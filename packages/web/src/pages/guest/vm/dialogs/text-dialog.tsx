@@ -3,7 +3,7 @@ import { TextField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import type { HardwareRow } from '../hardware-model.ts';
 
 /**

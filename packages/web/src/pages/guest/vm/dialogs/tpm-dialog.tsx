@@ -5,7 +5,7 @@ import { SelectField } from '../../../../forms/fields.tsx';
 import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
-import type { DeviceDialogProps } from '../device-dialogs.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 type Version = 'v2.0' | 'v1.2';
 

@@ -1,7 +1,7 @@
 import { parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { expect, test } from 'vitest';
-import { sectionValue, withValues } from '../config-store/documents/section-document.ts';
-import { MemoryStore } from '../config-store/memory-store.ts';
+import { sectionValue, withValues } from '../../config-store/documents/section-document.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
 import { changeJob, isEnabled, jobs, removeJob } from './jobs.ts';
 import { parseVzdumpCron } from './vzdump-cron.ts';
 

@@ -7,10 +7,10 @@ import { backupOptions, isBackupFlag } from '@ryokan/api/schema/backup-options.t
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { validate } from '@ryokan/api/validate.ts';
-import { catalog } from '../config-store/catalog/catalog.ts';
-import { type LineProblem, normalizeBoolean } from '../config-store/documents/file-text.ts';
-import type { Section } from '../config-store/documents/section-document.ts';
-import { splitWords } from '../util/text/split-words.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import { type LineProblem, normalizeBoolean } from '../../config-store/documents/file-text.ts';
+import type { Section } from '../../config-store/documents/section-document.ts';
+import { splitWords } from '../../util/text/split-words.ts';
 
 export const vzdumpCron = catalog.cronJobs.path();
 

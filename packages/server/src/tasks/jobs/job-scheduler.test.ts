@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { Section } from '../config-store/documents/section-document.ts';
-import { MemoryStore } from '../config-store/memory-store.ts';
-import { createLogger } from '../host/log.ts';
-import { setHostTimeZone } from '../host/time-zone.ts';
+import type { Section } from '../../config-store/documents/section-document.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import { createLogger } from '../../host/log.ts';
+import { setHostTimeZone } from '../../host/time-zone.ts';
 import { JobScheduler } from './job-scheduler.ts';
 import { claimRun, createJob, jobsCfg, lastRun, removeJob, requireJob } from './jobs.ts';
 

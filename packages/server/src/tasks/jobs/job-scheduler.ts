@@ -2,11 +2,11 @@
  * Starts scheduled jobs, using a single timer for the next job that is due. A job with `repeat-missed` runs
  * once at startup if it became due while the daemon was down.
  */
-import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import type { ConfigStore } from '../config-store/store.ts';
-import type { Logger } from '../host/log.ts';
-import { onTimeZoneChange } from '../host/time-zone.ts';
-import { guarded } from '../host/unexpected-errors.ts';
+import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { Logger } from '../../host/log.ts';
+import { onTimeZoneChange } from '../../host/time-zone.ts';
+import { guarded } from '../../host/unexpected-errors.ts';
 import { claimRun, isEnabled, jobs, jobsCfg, lastRun, nextRun } from './jobs.ts';
 import { vzdumpCron } from './vzdump-cron.ts';
 

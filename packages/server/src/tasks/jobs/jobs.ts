@@ -6,16 +6,16 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { nextEvent, parseCalendarEvent } from '@ryokan/api/schema/calendar-event.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { catalog } from '../config-store/catalog/catalog.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import {
   changeSections,
   formatSections,
   parseSections,
   type Section,
   sectionValue,
-} from '../config-store/documents/section-document.ts';
-import { type ConfigStore, ConflictError } from '../config-store/store.ts';
-import { isInFuture } from '../util/future-time.ts';
+} from '../../config-store/documents/section-document.ts';
+import { type ConfigStore, ConflictError } from '../../config-store/store.ts';
+import { isInFuture } from '../../util/future-time.ts';
 import { parseVzdumpCron, vzdumpCron, withoutCronJob } from './vzdump-cron.ts';
 
 export const jobsCfg = catalog.jobs.path();
