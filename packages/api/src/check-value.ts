@@ -4,12 +4,11 @@
  * `-list` formats, property strings) and the messages are part of the API contract. Tests do use Ajv to
  * validate results.
  */
-import { type Checked } from './property-parser.ts';
+
 import type { TSchema } from '@sinclair/typebox';
-import { describeErrors, parseProperties } from './property-parser.ts';
+import { type Checked, describeErrors, parseProperties } from './property-parser.ts';
 import { checkFormat } from './schema/formats.ts';
 import { type AnyText, msg } from './text.ts';
-
 
 export interface CheckOptions {
   /** In a property string, on/yes/true and off/no/false are also accepted as booleans. */

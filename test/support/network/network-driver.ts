@@ -7,7 +7,7 @@ import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
 import { bridges, interfaces } from '@ryokan/server/network/bridge.ts';
 import type { FirewallNetDevice } from '@ryokan/server/network/firewall/compile-guest.ts';
 import { applyFirewall, checkFirewall, guardGuest } from '@ryokan/server/network/firewall/guard.ts';
-import { type FirewallHost } from '@ryokan/server/network/firewall/node-facts.ts';
+import type { FirewallHost } from '@ryokan/server/network/firewall/node-facts.ts';
 import { syncFilters } from '@ryokan/server/network/foreign-filters/watch.ts';
 import {
   createNatBridge,

@@ -2,13 +2,12 @@
  * Interactive prompts of `pvecm add`: the root password of the existing node, and confirmation of its
  * certificate fingerprint.
  */
-import { type HostCertificate } from '../system.ts';
+
 import { nodeServerName, splitHostPort } from '@ryokan/api/host-port.ts';
 import type { ParamValues } from '../arguments.ts';
 import { LocalError } from '../errors.ts';
 import { printable } from '../output/width.ts';
-import type { System } from '../system.ts';
-
+import type { HostCertificate, System } from '../system.ts';
 
 /** Timeout for connecting and completing the TLS handshake. */
 const handshakeTimeoutMs = 5000;

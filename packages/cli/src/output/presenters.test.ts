@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { PresenterContext } from './presenter.ts';
 import { presenterOf } from './presenters.ts';
-import { type PresenterContext } from './presenter.ts';
 
 it('prints the raw LXC lines of a container after its options, as in the file', () => {
   const lxc = [

@@ -3,16 +3,13 @@
  * units and wording. All other results are rendered from their schema (render.ts).
  */
 
-import { type Presenter } from './presenter.ts';
-import type { ParamValues } from '../arguments.ts';
-import type { CliMethod } from '../manifest.ts';
-import type { Session } from '../session.ts';
 import { explanation, permissionTable } from './access-presenters.ts';
 import { adoptionPlanText } from './adoption-presenter.ts';
 import { cleanableList } from './cleanup-presenter.ts';
 import { freezeLine } from './freeze-text.ts';
 import { missingDisksTable } from './missing-disks-presenter.ts';
 import { firewallStatus, networkStatus } from './network-presenters.ts';
+import type { Presenter } from './presenter.ts';
 import { quotaTable } from './quota-presenter.ts';
 import { adoptionList, reclaimableList } from './reclaim-presenters.ts';
 import { cell, isRecord, keyValueLines, resultText, tableStyle } from './render.ts';
@@ -21,8 +18,6 @@ import { scriptPresenters } from './script-presenters.ts';
 import { sdnChanged, sdnCreated, sdnDiff, sdnStatus } from './sdn-presenters.ts';
 import { type Column, table } from './table.ts';
 import { printable } from './width.ts';
-
-
 
 type Row = Readonly<Record<string, unknown>>;
 

@@ -2,8 +2,9 @@
  * The authentication and permission interface that the API kernel uses. It is implemented in
  * access-service.ts.
  */
-import { type LoginResult } from './login-result.ts';
+
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import type { LoginResult } from './login-result.ts';
 import type { FactorChanges } from './second-factor/factor-changes.ts';
 import type { Origin, Sessions } from './sessions/sessions.ts';
 
@@ -49,7 +50,6 @@ export interface Credentials {
   readonly apiToken?: string | undefined;
   readonly csrfToken?: string | undefined;
 }
-
 
 /** Looks up users and their groups. `authorize` needs this for permission rules that refer to users. */
 export interface UserDirectory {

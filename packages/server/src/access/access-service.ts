@@ -9,7 +9,6 @@ import type { ConfigStore } from '../config-store/store.ts';
 import type { Logger } from '../host/log.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { AccessControl, Client, Credentials, Identity, LoginRequest } from './access-control.ts';
-import type { LoginResult } from './login-result.ts';
 import { readTfaConfig, readTokenSecrets, readUserConfig, userCfg } from './access-documents.ts';
 import { loginBlockingReason } from './auth/account-status.ts';
 import { currentKeys, signingKeyPath } from './auth/cluster-keys.ts';
@@ -18,10 +17,11 @@ import { LoginLimit } from './auth/login-limit.ts';
 import { type Clock, type TicketContent, Tickets } from './auth/ticket.ts';
 import { readApiToken, secretMatches } from './auth/token-secrets.ts';
 import { capabilities } from './capabilities.ts';
+import type { LoginResult } from './login-result.ts';
 import { groupsOf, privilegesOnAllPaths, privilegesOnPath } from './permissions.ts';
 import { canonicalUserId, realmDriver, splitUserId } from './realms/realm.ts';
-import { type Verdict } from './realms/verdict.ts';
 import { findRealm } from './realms/realm-config.ts';
+import type { Verdict } from './realms/verdict.ts';
 import { FactorChanges, tfaConfigMarker } from './second-factor/factor-changes.ts';
 import {
   type FactorVerdict,

@@ -23,8 +23,8 @@ import type { MetricExport } from '../status/metric-export.ts';
 import type { Peers } from '../status/peers.ts';
 import type { ResourceTable } from '../status/resources.ts';
 import type { EventLog } from '../tasks/event-log.ts';
-import type { UndoRecord } from '../tasks/undo.ts';
 import type { TaskManager } from '../tasks/task-manager.ts';
+import type { UndoRecord } from '../tasks/undo.ts';
 
 export interface DaemonServices extends Services {
   readonly tasks: TaskManager;

@@ -6,8 +6,8 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
-import type { UndoRecord } from '../tasks/undo.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import type { UndoRecord } from '../tasks/undo.ts';
 
 /** The caller, with the details of its request and connection. */
 export interface Call extends Caller {

@@ -22,7 +22,7 @@ import type { EtcdMember } from './etcd/members.ts';
 import { EtcdProcess, type Links } from './etcd/process.ts';
 import { QuorumProbe } from './etcd/quorum-probe.ts';
 import { EtcdReconciler } from './etcd/reconciler.ts';
-import { type EtcdReconcilerOptions } from './etcd/reconciler-options.ts';
+import type { EtcdReconcilerOptions } from './etcd/reconciler-options.ts';
 import { isFormerMember, nodeResponds } from './former-member.ts';
 import { withCluster } from './join-documents.ts';
 import { askToRemove, detachFromCluster, type LeaveOptions } from './leave.ts';

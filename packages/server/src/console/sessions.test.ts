@@ -7,8 +7,8 @@ import { PassThrough } from 'node:stream';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { AccessControl } from '../access/access-control.ts';
+import type { ConsoleTarget } from './session.ts';
 import { ConsoleSessions } from './sessions.ts';
-import { type ConsoleTarget } from './session.ts';
 
 const user = 'root@pam';
 const ticket = 'ticket';

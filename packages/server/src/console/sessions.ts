@@ -4,20 +4,16 @@
  * connects the client to the console's target through the relay socket.
  */
 
-import { type ConsoleCaller, type ConsoleTarget, type ConsoleSession } from './session.ts';
 import { randomBytes } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { AccessControl } from '../access/access-control.ts';
-import type { Caller } from '../access/caller.ts';
 import { listenOn, openToGateway } from '../host/ipc/unix-socket.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
+import type { ConsoleCaller, ConsoleSession, ConsoleTarget } from './session.ts';
 import { SpiceTickets } from './spice-tickets.ts';
-
-
-
 
 const authorizationCheck = (caller: ConsoleCaller, path: string) => () =>
   caller.isStillValid() && caller.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);

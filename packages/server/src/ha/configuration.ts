@@ -2,13 +2,14 @@
  * Reads the HA config from its documents, which use the Proxmox VE formats, and resolves the node of each
  * guest.
  */
-import { type RequestedState, type ServiceConfig } from './status.ts';
+
 import { clusterOptionFields } from '@ryokan/api/schema/cluster-options.ts';
 import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import { isOn, isSet } from './flags.ts';
 import { groupsAsRules, parseRules, type Rule } from './rules.ts';
+import type { RequestedState, ServiceConfig } from './status.ts';
 
 export const haPaths = {
   resources: catalog.haResources.path(),
@@ -24,8 +25,6 @@ export const haPaths = {
    */
   singleLink: catalog.haSingleLink.path(),
 } as const;
-
-
 
 export interface Scheduling {
   /**

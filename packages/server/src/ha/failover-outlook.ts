@@ -1,17 +1,14 @@
 /** Determines whether each service would fail over if its node failed now, and if not, why. */
+
+import { type AnyText, capitalized, joinTexts, msg } from '@ryokan/api/text.ts';
 import type { Beat } from '../cluster/fencing/keys.ts';
 import type { Configuration } from './configuration.ts';
-import type { NodeLiveness } from './env.ts';
-import type { Revised } from './env.ts';
-import type { Load } from './placement/load.ts';
-import type { AgentStatus } from './status.ts';
-import type { ManagerStatus } from './status.ts';
-import { type AnyText, capitalized, joinTexts, msg } from '@ryokan/api/text.ts';
-import type { ServiceConfig } from './status.ts';
+import type { NodeLiveness, Revised } from './env.ts';
 import { effectiveRules } from './placement/effective-rules.ts';
+import type { Load } from './placement/load.ts';
 import { Placement } from './placement/placement.ts';
 import { Usage } from './placement/usage.ts';
-import type { ServiceState } from './status.ts';
+import type { AgentStatus, ManagerStatus, ServiceConfig, ServiceState } from './status.ts';
 
 export interface HaClusterState {
   readonly configuration: Configuration;

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
 import { type Documents, readConfiguration } from './configuration.ts';
-import { FailoverOutlook } from './failover-outlook.ts';
+import { FailoverOutlook, type HaClusterState } from './failover-outlook.ts';
 import { forecast, outageLimitSeconds } from './forecast.ts';
-import { type HaClusterState } from './failover-outlook.ts';
 import { balancePlan } from './placement/balance-plan.ts';
 
 const GiB = 2 ** 30;

@@ -2,18 +2,15 @@
  * Predicts what would happen if a node failed now, by running the real manager and agent code on a simulated
  * copy of the current state. The real cluster is not affected.
  */
-import { type HaClusterState } from './failover-outlook.ts';
+
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Beat, deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
+import { deadlineOf, limits, silenceLimit } from '../cluster/fencing/keys.ts';
 import { offlineAfterMs } from '../cluster/fencing/peer-liveness.ts';
-import { type Configuration, defaultReplicaWaitSeconds, vmidOf } from './configuration.ts';
-import type { NodeLiveness, Revised } from './env.ts';
-import { FailoverOutlook } from './failover-outlook.ts';
+import { defaultReplicaWaitSeconds, vmidOf } from './configuration.ts';
+import { FailoverOutlook, type HaClusterState } from './failover-outlook.ts';
 import type { Load } from './placement/load.ts';
 import { Simulation } from './simulator/simulation.ts';
 import { timings } from './simulator/timing.ts';
-import type { AgentStatus, ManagerStatus } from './status.ts';
-
 
 export interface GuestForecast {
   readonly sid: string;

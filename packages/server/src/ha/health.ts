@@ -6,8 +6,8 @@ import type { GuestNameOf } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
 import { readableSize } from '../util/readable-size.ts';
 import { vmidOf } from './configuration.ts';
-import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
 import type { HaClusterState } from './failover-outlook.ts';
+import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';
 import { resignationAdvice, resignationText } from './resignation/texts.ts';
 import type { HighAvailability } from './service.ts';
 

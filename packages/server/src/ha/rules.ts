@@ -1,8 +1,8 @@
 /** HA rules define which nodes a service may run on and which services must be kept together or apart. */
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { parseSections, type Section, sectionValue } from '../config-store/documents/section-document.ts';
-import type { ServiceConfig } from './status.ts';
 import { isSet } from './flags.ts';
+import type { ServiceConfig } from './status.ts';
 
 interface RuleBase {
   readonly id: string;

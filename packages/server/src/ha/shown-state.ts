@@ -1,7 +1,7 @@
 /** Computes the state of a service as displayed in lists and status output. */
-import type { ServiceConfig } from './status.ts';
+
 import type { NodeLiveness } from './env.ts';
-import type { ManagerStatus } from './status.ts';
+import type { ManagerStatus, ServiceConfig } from './status.ts';
 
 /** An order from the manager is shown as completed only after the agent has confirmed it. */
 export function shownState(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { SmartReport } from '../storage/hardware/disks/smart-report.ts';
 import { smartCheck } from '../storage/hardware/disks/smart-health.ts';
+import type { SmartReport } from '../storage/hardware/disks/smart-report.ts';
 import { withDeviceFaults } from './device-faults.ts';
 
 const [passed, failed] = [{ smart_status: { passed: true } }, { smart_status: { passed: false } }];

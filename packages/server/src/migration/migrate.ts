@@ -35,13 +35,12 @@ import { restoreBaseImages } from './base-images.ts';
 import { parseNameMapping } from './name-mapping.ts';
 import { assertTargetCompatible, assertTargetConfigured, assertTargetReadsConfig } from './preflight.ts';
 import { planReplica } from './replica.ts';
-import { type TargetReplica } from './strategy.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
 import { waitForLockedConfig } from './source-lock.ts';
 import { involvedStorages, isOnlyInSnapshots, isSnapshotMemory, withoutLeftBehind } from './storages.ts';
 import { migrationStrategies } from './strategies.ts';
-import type { MigrationOffer } from './strategy.ts';
+import type { MigrationOffer, TargetReplica } from './strategy.ts';
 import { cleanUpMigrationTargetUndo } from './undo-names.ts';
 
 /** Throws 'parameter' unless `target` is another node of the cluster. */

@@ -7,7 +7,6 @@
  * longer needed.
  */
 
-import { type TargetReplica } from './strategy.ts';
 import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { replicationCfg } from '../config-store/documents/replication-config.ts';
 import { changeSections } from '../config-store/documents/section-document.ts';
@@ -20,8 +19,7 @@ import { syncReplica } from '../replication/run.ts';
 import { hasReplicableVolumes, replicaContents } from '../replication/source/volumes.ts';
 import { catchUp } from '../transfer/catch-up.ts';
 import { mapName } from './name-mapping.ts';
-import type { MigrationStrategy, OutgoingMigration, ProposedMigration } from './strategy.ts';
-
+import type { MigrationStrategy, OutgoingMigration, ProposedMigration, TargetReplica } from './strategy.ts';
 
 /** Returns the replica that the target node has or needs, or undefined if there is none. Changes nothing. */
 export async function planReplica(

@@ -1,11 +1,12 @@
 /** The part of a migration that depends on the guest type. It is implemented in qemu/ and lxc/. */
-import type { ReplicationJob } from '../replication/jobs.ts';
+
 import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
 import type { Guest, LockedGuest } from '../guests/guest.ts';
+import type { ReplicationJob } from '../replication/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { TargetTask } from '../transfer/target-task.ts';
 import type { RemoteMigrationStrategy } from './remote/strategy.ts';

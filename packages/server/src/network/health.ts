@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck, textNumber } from '../host/health-check.ts';
 import { isBridge } from './bridge.ts';
 import { type FirewallState, firewallState } from './firewall/guard.ts';
-import { type FirewallHost } from './firewall/node-facts.ts';
+import type { FirewallHost } from './firewall/node-facts.ts';
 import { isFailsClosedText } from './firewall/references/resolve.ts';
 import type { FirewallWatch } from './firewall/watch.ts';
 

@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { uptime } from '../host/process/procfs.ts';
 import { checkFirewall, firewallState } from './firewall/guard.ts';
-import { type FirewallHost } from './firewall/node-facts.ts';
+import type { FirewallHost } from './firewall/node-facts.ts';
 
 /**
  * Time that a connection may wait in the accept queue of a busy node. A connection can therefore be older

@@ -9,8 +9,8 @@ import { hostPathsOf, usedVolumes } from './lxc/volumes.ts';
 import { volumesIn } from './qemu/local-volumes.ts';
 import { type NodeDevice, nodeDevices } from './qemu/node-devices.ts';
 import { disksToMove } from './shared-host-paths.ts';
+import type { StartCheck } from './start-check.ts';
 import { bridgeOf, startChecks } from './start-checks.ts';
-import { type StartCheck } from './start-check.ts';
 import { onLocalStorage, onLocalStorageOf } from './storages.ts';
 
 type ConfigServices = Pick<GuestServices, 'store' | 'storage'>;

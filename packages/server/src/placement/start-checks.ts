@@ -4,8 +4,6 @@
  * result for an earlier config is never applied.
  */
 
-import { type StartCheck } from './start-check.ts';
-import type { AnyText } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { isScriptRefused } from '../guests/core/hookscript.ts';
@@ -14,7 +12,7 @@ import { readRunningOrPending } from '../network/sdn/config/documents.ts';
 import { findById } from '../network/sdn/model.ts';
 import { containerStartChecks } from './lxc/start-checks.ts';
 import { vmStartChecks } from './qemu/start-checks.ts';
-
+import type { StartCheck } from './start-check.ts';
 
 /** `isFirstStart` adds the checks that a guest passes on every node once it has run on one, as for an imported config. */
 export function startChecks(

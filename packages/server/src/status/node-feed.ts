@@ -11,8 +11,8 @@ import type { StreamSource } from '../host/ipc/stream-source.ts';
 import { guarded } from '../host/unexpected-errors.ts';
 import type { TaskRow } from '../tasks/tasks.ts';
 import type { EventHub, LiveEvent } from './events.ts';
-import type { ResourceTable } from './resources.ts';
 import type { ResourceRow } from './resource-row.ts';
+import type { ResourceTable } from './resources.ts';
 
 export interface PeerUpdate {
   /** True if this message is a full snapshot. */

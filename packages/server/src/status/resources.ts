@@ -4,10 +4,7 @@
  * changes.
  */
 
-import { type ResourceRow } from './resource-row.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
-import type { Resource } from '@ryokan/api/schema/resource.ts';
-import type { Static } from '@ryokan/api/schema/types.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestMonitor, RunningGuest } from '../guests/core/running-guests.ts';
@@ -20,6 +17,7 @@ import type { Sampler } from '../metrics/sampler.ts';
 import type { StorageSummary } from '../storage/core/manager.ts';
 import type { EventHub } from './events.ts';
 import type { OfflineReason } from './offline-reason.ts';
+import type { ResourceRow } from './resource-row.ts';
 
 export type ResourceFilter = 'vm' | 'storage' | 'node' | 'sdn';
 

@@ -4,7 +4,6 @@
  * latest writes in a power failure is harmless, because tasks and locks do not survive a reboot.
  */
 
-import { type UndoRecord, type NumberedUndo } from './undo.ts';
 import { type AnyText, Text, type WireText } from '@ryokan/api/text.ts';
 import { isAlive } from '../host/process/procfs.ts';
 import { openSqlite, type SqliteDatabase, type SqliteStatement, type SqlValue } from '../host/sqlite.ts';
@@ -12,9 +11,7 @@ import { guarded } from '../host/unexpected-errors.ts';
 import { EventLog } from './event-log.ts';
 import { IdempotencyStore } from './idempotency-store.ts';
 import type { TaskFilter, TaskRow } from './tasks.ts';
-import { deferredPrefix } from './undo.ts';
-
-
+import { deferredPrefix, type NumberedUndo, type UndoRecord } from './undo.ts';
 
 export interface LockOwner {
   /** UPID, or `daemon`. */

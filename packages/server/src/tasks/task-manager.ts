@@ -16,13 +16,12 @@ import { isAlive, processStat } from '../host/process/procfs.ts';
 import { DeferredUndos } from './deferred-undos.ts';
 import type { LogLine, ToDaemon } from './messages.ts';
 import { inlinePrefix, type NodeDb } from './node-db.ts';
-import { type UndoRecord } from './undo.ts';
 import { killProcessGroup } from './process-group.ts';
 import { interrupted, taskError, workerEnded } from './run-task.ts';
 import { TaskLogWriter, taskLogPath, taskLogTexts } from './task-log.ts';
 import { trimTasks } from './task-retention.ts';
 import type { TaskFilter, TaskRow, Tasks } from './tasks.ts';
-import { deferredPrefix, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
+import { deferredPrefix, type UndoRecord, type UndoRecords, type UndoTable, undoRecords } from './undo.ts';
 import { type Worker, WorkerPool } from './worker-pool.ts';
 
 export interface TaskManagerOptions {

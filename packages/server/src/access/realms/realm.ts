@@ -1,5 +1,5 @@
 /** Dispatches password checks and changes to the driver for the user's realm. */
-import { type Verdict } from './verdict.ts';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -7,7 +7,7 @@ import type { UserConfigView } from '../user-config.ts';
 import { checkPamPassword, setPamPassword } from './pam.ts';
 import { checkPvePassword, setPvePassword } from './pve.ts';
 import { findRealm, type RealmConfig } from './realm-config.ts';
-
+import type { Verdict } from './verdict.ts';
 
 /** Operations of a realm type. User names exclude the realm (`root` for root@pam). */
 export interface RealmDriver {

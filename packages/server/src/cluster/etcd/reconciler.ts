@@ -4,15 +4,11 @@
  * is idempotent, so the next run completes an interrupted one.
  */
 
-import { type EtcdReconcilerOptions } from './reconciler-options.ts';
 import { existsSync, renameSync } from 'node:fs';
-import type { NodeStore } from '../../config-store/config-store.ts';
 import { EtcdClient } from '../../config-store/etcd/client.ts';
 import { ownConnection } from '../../config-store/etcd-connection.ts';
-import type { Logger } from '../../host/log.ts';
-import type { NodeSettings } from '../../host/node-settings.ts';
 import { nodeAddress } from '../../host/node-settings.ts';
-import { clusterFiles, type DataPaths } from '../../host/paths.ts';
+import { clusterFiles } from '../../host/paths.ts';
 import { type Deadline, deadline } from '../../util/deadline.ts';
 import { retryWhile } from '../../util/wait-until.ts';
 import { ownFeatures } from '../features.ts';
@@ -58,11 +54,11 @@ import { respondingUrls } from './member-probe.ts';
 import { type EtcdMember, EtcdMembers } from './members.ts';
 import type { EtcdProcess } from './process.ts';
 import { ReconcileLoop } from './reconcile-loop.ts';
+import type { EtcdReconcilerOptions } from './reconciler-options.ts';
 import { type ReconcileContext, VoterChanges } from './voter-changes.ts';
 
 /** How long the node's address must be missing from the host before the node announces a new address. */
 const addressChangeDelayMs = 60_000;
-
 
 export class EtcdReconciler {
   readonly restored: RestoredCluster;

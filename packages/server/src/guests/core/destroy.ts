@@ -6,7 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
 import { mayBelongToOriginal, mayBelongToOtherHost } from '../../storage/deletion/guest-volumes.ts';
-import { rescannedVolumes } from '../../storage/deletion/volume-marks.ts';
+import { originOf } from '../../storage/deletion/origin.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
@@ -59,14 +59,13 @@ const keptAsUnknown = (volid: string) =>
 
 /** Returns the disks that only a rescan has given to the guest. Attaching one confirms that it is the guest's. */
 function unconfirmedVolumes(
-  { store }: GuestServices,
+  services: GuestServices,
   driver: GuestDriver,
   file: StoredGuest['file'],
 ): string[] {
-  const marks = rescannedVolumes(store);
   return driver.config.unusedKeys
     .flatMap((key) => file.properties[key] ?? [])
-    .filter((volid) => marks.has(volid));
+    .filter((volid) => originOf(services, volid).isRescanned);
 }
 
 async function volumesToRemove(

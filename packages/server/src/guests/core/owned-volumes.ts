@@ -7,12 +7,12 @@ import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { contentOf } from '../../storage/core/config/storage-config.ts';
 import type { Volume } from '../../storage/core/manager.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
+import type { AutomaticGround } from '../../storage/deletion/grounds.ts';
 import {
   type CheckedRemoval,
   checkRemovals,
   mayBelongToOriginal,
 } from '../../storage/deletion/guest-volumes.ts';
-import type { AutomaticGround } from '../../storage/deletion/grounds.ts';
 import {
   findVolumeUsers,
   isAttached,

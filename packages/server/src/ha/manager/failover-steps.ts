@@ -1,8 +1,7 @@
 /** The steps of the service state machine for a node that restarts or fails: freeze, fence and recovery. */
-import type { ServiceConfig } from '../status.ts';
-import type { ServiceState, ServiceStatus } from '../status.ts';
-import type { RoundView } from './round-view.ts';
+import type { ServiceConfig, ServiceState, ServiceStatus } from '../status.ts';
 import { recoveryRank } from './recovery-rank.ts';
+import type { RoundView } from './round-view.ts';
 import {
   epochDetails,
   inPlaceDetails,

@@ -1,19 +1,19 @@
 /** Runs one round of the manager, which reads the cluster state and computes the next status. */
-import { type RoundView } from './round-view.ts';
+
 import type { Configuration } from '../configuration.ts';
-import type { ManagerEnv, Revised } from '../env.ts';
+import type { ManagerEnv, NodeFailure, Revised } from '../env.ts';
 import { type EffectiveRules, effectiveRules } from '../placement/effective-rules.ts';
 import { isRunning } from '../placement/load.ts';
 import { Placement } from '../placement/placement.ts';
 import { Rebalancer } from '../placement/rebalance.ts';
 import { Usage } from '../placement/usage.ts';
-import type { NodeFailure } from '../env.ts';
 import type { Disarm, ManagerStatus, ServiceStatus } from '../status.ts';
 import { type CrmCommand, parseCrmCommand } from './crm-commands.ts';
 import { FailoverSteps } from './failover-steps.ts';
 import type { ManagerMemory, ManagerOptions } from './manager-state.ts';
 import { NodeTable } from './node-table.ts';
 import type { OutageGrace } from './outage-grace.ts';
+import type { RoundView } from './round-view.ts';
 import { ServiceSteps } from './service-steps.ts';
 import { ServiceTable } from './service-table.ts';
 import { moveStalledStarts } from './stalled-starts.ts';
@@ -23,7 +23,6 @@ export interface RoundResult {
   readonly handledCommands: number;
   readonly failures: readonly NodeFailure[];
 }
-
 
 /** Upper bound on the state transitions of a service in one round. It is never reached in practice. */
 const maxSteps = 6;

@@ -6,15 +6,15 @@
  * The manager may die at any time, so all essential state is stored in the status. Losing its in-memory state
  * only causes delays.
  */
-import { type ManagerMemory, type ManagerOptions } from './manager-state.ts';
+
 import { graceSeconds } from '../../cluster/fencing/fence-grace.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { ManagerStatus } from '../status.ts';
 import { ManagerRound } from './manager-round.ts';
+import type { ManagerMemory, ManagerOptions } from './manager-state.ts';
 import { OutageGrace } from './outage-grace.ts';
 
 export type ManagerRole = 'wait_for_quorum' | 'slave' | 'master' | 'lost_manager_lock';
-
 
 export const defaultManagerOptions: ManagerOptions = {
   fenceDelay: 0,
@@ -25,7 +25,6 @@ export const defaultManagerOptions: ManagerOptions = {
   disarmWaitTime: 30,
   balanceRound: 10,
 };
-
 
 /** Interval at which an unchanged status is rewritten to show that the manager is alive. */
 const statusIntervalSeconds = 10;

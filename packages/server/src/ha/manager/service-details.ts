@@ -1,6 +1,5 @@
 /** Decides which state and status fields a service carries from one order to the next. */
-import type { ServiceConfig } from '../status.ts';
-import type { ServiceState, ServiceStatus } from '../status.ts';
+import type { ServiceConfig, ServiceState, ServiceStatus } from '../status.ts';
 import type { ServiceDetails } from './service-table.ts';
 
 export const moving: ReadonlySet<ServiceState> = new Set(['migrate', 'relocate', 'request_start_balance']);

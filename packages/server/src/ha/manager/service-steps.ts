@@ -1,6 +1,7 @@
 /** The state machine that the manager runs for each HA service. */
-import type { ServiceConfig } from '../status.ts';
+
 import { isRunning } from '../placement/load.ts';
+import type { ServiceConfig } from '../status.ts';
 import { fencePendingCode, type ServiceStatus } from '../status.ts';
 import type { CrmCommand } from './crm-commands.ts';
 import type { FailoverSteps } from './failover-steps.ts';

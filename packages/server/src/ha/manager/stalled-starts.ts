@@ -1,8 +1,8 @@
 /** Moves services away from nodes that are online but do not start them. */
 import { isRunning } from '../placement/load.ts';
 import type { ServiceStatus } from '../status.ts';
-import type { RoundView } from './round-view.ts';
 import { recoveryRank } from './recovery-rank.ts';
+import type { RoundView } from './round-view.ts';
 
 export async function moveStalledStarts(view: RoundView): Promise<void> {
   const { services, configuration, nodes, memory } = view;

@@ -2,14 +2,11 @@
  * Builds the notification that is sent when a node has failed and its services are recovered on other nodes.
  */
 
-import { type NodeFailure } from '../env.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ResignationCause } from '../../cluster/fencing/keys.ts';
 import type { NotificationEvent } from '../../notifications/match.ts';
 import { wording } from '../../notifications/templates/wording.ts';
-import type { Sid } from '../env.ts';
+import type { NodeFailure } from '../env.ts';
 import { resignationAdvice, resignationText } from '../resignation/texts.ts';
-
 
 export function failureEvent({ node, services, resignation }: NodeFailure, time: number): NotificationEvent {
   const lines = [...services].map(([sid, target]) =>

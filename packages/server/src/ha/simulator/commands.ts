@@ -1,7 +1,7 @@
 /** Implements the scenario commands, which simulate cluster events and user actions. */
 import { requestedState } from '../configuration.ts';
-import { type ServiceConfig } from '../status.ts';
 import { parseCrmCommand } from '../manager/crm-commands.ts';
+import type { ServiceConfig } from '../status.ts';
 import { bytes, serviceOf } from './scenario.ts';
 import type { Simulation } from './simulation.ts';
 import { type Documents, moveGuest, withService } from './world.ts';

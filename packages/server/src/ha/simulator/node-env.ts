@@ -1,8 +1,7 @@
 /** The environment of the manager and agent on a simulated node. */
-import type { Ending, Env, Move, NodeLiveness, Outcome, Revised, Work } from '../env.ts';
+import type { Ending, Env, Move, NodeFailure, NodeLiveness, Outcome, Revised, Work } from '../env.ts';
 import type { Load } from '../placement/load.ts';
 import { failureEvent } from '../runtime/failure-report.ts';
-import { type NodeFailure } from '../env.ts';
 import type { AgentStatus, ManagerStatus } from '../status.ts';
 import { type Documents, moveGuest, type SimulatedNode, type World } from './world.ts';
 

@@ -4,9 +4,10 @@
  * only after a fence or a change of its owner. Once all faults are cleared, every service must run again and must survive the failure of its
  * node. Runs are deterministic for a given seed.
  */
-import type { ServiceConfig } from '../status.ts';
+
 import { effectiveRules } from '../placement/effective-rules.ts';
 import { parseRules } from '../rules.ts';
+import type { ServiceConfig } from '../status.ts';
 import { execute } from './commands.ts';
 import { FencingTrial } from './fencing-trial.ts';
 import { formatLogLine } from './play.ts';

@@ -6,12 +6,18 @@ import {
   parseSections,
   type Section,
 } from '../../config-store/documents/section-document.ts';
-import { type Configuration, readScheduling, readShutdownPolicy, requestedState, schedulingOf, vmidOf } from '../configuration.ts';
-import { type ServiceConfig } from '../status.ts';
+import {
+  type Configuration,
+  readScheduling,
+  readShutdownPolicy,
+  requestedState,
+  schedulingOf,
+  vmidOf,
+} from '../configuration.ts';
 import { isOn, isSet } from '../flags.ts';
 import type { GuestLoad, NodeLoad } from '../placement/load.ts';
 import { groupsAsRules, parseRules } from '../rules.ts';
-import type { ManagerStatus } from '../status.ts';
+import type { ManagerStatus, ServiceConfig } from '../status.ts';
 import type { Documents } from './world.ts';
 
 export interface Scenario {

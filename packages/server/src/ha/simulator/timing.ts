@@ -1,7 +1,7 @@
 /** Timing parameters of a simulated cluster. All values are in seconds. */
 import { type AgentOptions, defaultAgentOptions } from '../agent.ts';
 import { defaultManagerOptions } from '../manager/manager.ts';
-import { type ManagerOptions } from '../manager/manager-state.ts';
+import type { ManagerOptions } from '../manager/manager-state.ts';
 
 export interface Timing {
   /** Interval between two rounds of a node. */

@@ -6,20 +6,17 @@
  * after the tap is gone. All rules are loaded in one nftables transaction under a node-wide lock, so both the
  * daemon and workers can apply rules. Loaded rules stay in effect while the daemon is down.
  */
-import { type FirewallHost } from './node-facts.ts';
+
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg, reviveTexts } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
 import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
-import type { DataPaths } from '../../host/paths.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { uptime } from '../../host/process/procfs.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
-import type { Locks } from '../../tasks/locks.ts';
 import { filteredVnets } from '../sdn/firewall/documents.ts';
 import { withAllocatedAddresses, withSdnSets } from '../sdn/ipam/ip-sets.ts';
 import {
@@ -36,9 +33,8 @@ import { fillOpenConnections, replacesNodeRules } from './conntrack/open-connect
 import type { FirewallDocument } from './document.ts';
 import { clusterFirewall, guestFirewall, nodeFirewall, readDocument, withLocalNetwork } from './documents.ts';
 import { firewallFeatures, prepareMarks, prepareVnetFilter } from './kernel-features.ts';
-import { nodeFacts } from './node-facts.ts';
+import { type FirewallHost, nodeFacts } from './node-facts.ts';
 import { logGroup, syncPacketLogger } from './packet-log.ts';
-
 
 type Paths = FirewallHost['paths'];
 

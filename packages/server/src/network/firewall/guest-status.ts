@@ -9,7 +9,7 @@ import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { isEnabled } from './compile-chain.ts';
 import { clusterFirewall, guestFirewall, readDocument } from './documents.ts';
 import { type FirewallState, firewallState, guardedNetDevices } from './guard.ts';
-import { type FirewallHost } from './node-facts.ts';
+import type { FirewallHost } from './node-facts.ts';
 import { datacenterNames } from './references/follow.ts';
 import { lineProblems, resolveRules } from './references/resolve.ts';
 

@@ -1,14 +1,13 @@
 /** Collects the networks, bridges and ports that the node's rules depend on. */
 
-import type { ConfigStore } from '../../config-store/store.ts';
-import type { DataPaths } from '../../host/paths.ts';
-import type { run } from '../../host/process/exec.ts';
-import type { Locks } from '../../tasks/locks.ts';
 import { readdirSync } from 'node:fs';
 import { formatRange, isIpv6LinkLocal, parseIp, parseRange } from '@ryokan/api/ip-address.ts';
 import { renumbered, renumberingFile } from '../../cluster/links/renumbering.ts';
 import { addressesOf, allMembers, readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import type { DataPaths } from '../../host/paths.ts';
+import type { Locks } from '../../tasks/locks.ts';
 import { interfaceAddresses, isBridge, routes } from '../bridge.ts';
 import { isTrialFinished, readTrial, trialFolder } from '../host/trial/state.ts';
 import { natBridge } from '../nat-state.ts';

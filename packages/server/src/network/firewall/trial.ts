@@ -23,7 +23,7 @@ import { bootId } from '../host/trial/state.ts';
 import { assertNewConnection } from '../new-connection.ts';
 import { clusterFirewall, nodeFirewall } from './documents.ts';
 import { loadedRules } from './guard.ts';
-import { type FirewallHost } from './node-facts.ts';
+import type { FirewallHost } from './node-facts.ts';
 import { type Rename, revertedReferences } from './references/follow.ts';
 import { type DocumentChange, revertDocumentChange } from './revert.ts';
 

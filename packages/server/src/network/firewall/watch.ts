@@ -12,7 +12,7 @@ import type { Logger } from '../../host/log.ts';
 import { cephConfPath } from './ceph-peers.ts';
 import { nodeFirewall } from './documents.ts';
 import { applyFirewall, checkFirewall, firewallState } from './guard.ts';
-import { type FirewallHost } from './node-facts.ts';
+import type { FirewallHost } from './node-facts.ts';
 import { firewallTrialRemainingMs, revertFirewallTrial } from './trial.ts';
 
 /** Time in ms for which changes are batched, so that setting ten rules causes only one transaction. */

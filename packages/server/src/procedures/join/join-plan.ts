@@ -3,7 +3,6 @@
  * The plan is shown to the user first, and `documents/rules.ts` then applies it.
  */
 
-import { type Documents, type PlanParts } from './plan-parts.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
@@ -26,7 +25,7 @@ import { planNetworks } from './documents/networks.ts';
 import { realmNotes } from './documents/realms.ts';
 import { commonSharedVolumes, isOtherGuest } from './guest-comparison.ts';
 import { renameStorageInOption, retentionConflict } from './joined-backups.ts';
-
+import type { Documents, PlanParts } from './plan-parts.ts';
 
 /** Maps from old names to new names. */
 export interface Renames {
@@ -57,7 +56,6 @@ export interface JoinPlan {
   /** Other changes that affect the node's users. */
   readonly notes: readonly Text[];
 }
-
 
 export function planJoin(parts: PlanParts): JoinPlan {
   const { node, own, cluster } = parts;

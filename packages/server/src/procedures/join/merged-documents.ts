@@ -27,8 +27,8 @@ import {
 import { formatStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { broughtRealms, conflictingRealms } from './documents/realms.ts';
 import { isRejoin, isWithinNode, jobsOf, ownStoragesOf, type Renames, storagesOf } from './join-plan.ts';
-import { type Documents, type PlanParts } from './plan-parts.ts';
 import { renameStorageInOption } from './joined-backups.ts';
+import type { Documents, PlanParts } from './plan-parts.ts';
 
 export type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
 

@@ -13,7 +13,7 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import { haPaths, vmidOf } from '../../ha/configuration.ts';
 import { isRejoin, type Renames } from './join-plan.ts';
-import { type Documents, type PlanParts } from './plan-parts.ts';
+import type { Documents, PlanParts } from './plan-parts.ts';
 
 type Parts = Pick<PlanParts, 'node' | 'own' | 'cluster'>;
 

@@ -5,7 +5,7 @@ import type { Write } from '../../config-store/store.ts';
 import { retainedKeyFolder, secretWrites, storedSecrets } from '../../storage/core/driver-host.ts';
 import { importDiskKeys } from '../../storage/images/disk-keys.ts';
 import { type Renames, storagesOf } from './join-plan.ts';
-import { type PlanParts } from './plan-parts.ts';
+import type { PlanParts } from './plan-parts.ts';
 
 /** Returns the writes for the secrets that the cluster lacks. Throws if an encrypted disk would lose its key. */
 export function storageSecretWrites(

@@ -20,8 +20,8 @@ import {
 } from '../../storage/datastore/datastore.ts';
 import { chunkSize, digestsIn, FixedIndex } from '../../storage/datastore/index-file.ts';
 import { registerStorageUndos } from '../../storage/sources/uploads/undos.ts';
-import type { UndoRecord } from '../../tasks/undo.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { UndoRecord } from '../../tasks/undo.ts';
 import { UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { standbyCheck } from '../health.ts';
 import { requireStandbyJob } from '../job.ts';

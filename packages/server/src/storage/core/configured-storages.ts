@@ -22,12 +22,12 @@ import { Coalescer } from '../../util/coalesce.ts';
 import { SpaceWaitReporter } from '../copy/waiting-for-space.ts';
 import { FailedVerifications } from '../datastore/failed-verifications.ts';
 import { mayHaveOtherHosts } from '../deletion/disk-activity.ts';
-import { InheritedVolumes } from '../deletion/inherited-volumes.ts';
+import type { VolumeDeletionGround } from '../deletion/grounds.ts';
+import { assertNotStaged, forgetOrigin, noteRenamedOrigin } from '../deletion/origin.ts';
 import { assertDeletable } from '../deletion/rule.ts';
-import { type VolumeDeletionGround } from '../deletion/grounds.ts';
 import { hasSetAsideName, SetAsideRecords } from '../deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from '../deletion/staged-volumes.ts';
-import { createdVolumes, rescannedVolumes } from '../deletion/volume-marks.ts';
+import { createdVolumes } from '../deletion/volume-marks.ts';
 import { diskKey, keyFile } from '../images/disk-keys.ts';
 import { addOwner, dropOwner } from '../images/disk-owners.ts';
 import { formatLuks } from '../images/luks.ts';
@@ -207,20 +207,13 @@ class Manager implements StorageManager {
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
     );
-    await this.forgetOrigin(volid);
+    await forgetOrigin(this, volid);
     await this.markCreated(storage, volid);
     if (request.format === 'luks') {
       const image = await this.imageSource(volid);
       await formatLuks(image, await keyFile(this, request.vmid), join(this.paths.root, 'run'));
     }
     return volid;
-  }
-
-  /** The marks of a volume must not pass to the next one with its name. */
-  private async forgetOrigin(volid: string): Promise<void> {
-    const { paths, store } = this;
-    for (const marks of [createdVolumes(paths), rescannedVolumes(store), new InheritedVolumes(paths)])
-      await marks.forget(volid);
   }
 
   /** Never rejects, because a volume without the mark is merely treated with more care. */
@@ -235,11 +228,11 @@ class Manager implements StorageManager {
   async remove(volid: string, ground: VolumeDeletionGround): Promise<void> {
     assertNotDryRun(`a change of '${volid}'`);
     if (ground !== 'requested') assertDeletable(await this.info(volid), ground);
-    else new StagedVolumes(this.paths).assertNotStaged(volid);
+    else assertNotStaged(this, volid);
     const { storage, driver, name } = await this.resolve(volid);
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
-      await this.forgetOrigin(volid);
+      await forgetOrigin(this, volid);
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
       await this.failedVerifications(storage).noteRemoval(name);
@@ -309,8 +302,7 @@ class Manager implements StorageManager {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
     const base = formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
-    await new InheritedVolumes(this.paths).noteRename(volid, base);
-    await createdVolumes(this.paths).forget(volid);
+    await noteRenamedOrigin(this, volid, base);
     return base;
   }
 
@@ -354,8 +346,7 @@ class Manager implements StorageManager {
     const renamed = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced, reserved })),
     );
-    await new InheritedVolumes(this.paths).noteRename(volid, renamed);
-    await createdVolumes(this.paths).forget(volid);
+    await noteRenamedOrigin(this, volid, renamed);
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
     return renamed;

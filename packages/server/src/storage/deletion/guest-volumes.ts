@@ -1,15 +1,17 @@
 /** Removes the volumes that a request about their guest covers, such as a destroy, a move or a forced restore. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { StorageManager } from '../core/manager.ts';
 import { assertNoForeignUser, mayHaveOtherHosts } from './disk-activity.ts';
-import { InheritedVolumes } from './inherited-volumes.ts';
-import { createdVolumes } from './volume-marks.ts';
+import { originOf } from './origin.ts';
 
 interface Services {
   readonly storage: StorageManager;
+  readonly store: ConfigStore;
   readonly paths: { readonly root: string; readonly run: string };
 }
 
@@ -27,8 +29,9 @@ function falseIfMissing(error: unknown): false {
 }
 
 /** Returns true if the node from whose config this one was restored may still use the volume. */
-export async function mayBelongToOriginal({ storage, paths }: Services, volid: string): Promise<boolean> {
-  if (!new InheritedVolumes(paths).has(volid)) return false;
+export async function mayBelongToOriginal(services: Services, volid: string): Promise<boolean> {
+  const { storage } = services;
+  if (!originOf(services, volid).isInherited) return false;
   const exists = await storage.info(volid).then(() => true, falseIfMissing);
   return exists && mayHaveOtherHosts(storage.config(parseVolumeId(volid).storage));
 }
@@ -36,7 +39,7 @@ export async function mayBelongToOriginal({ storage, paths }: Services, volid: s
 /** For a volume that no config refers to. Returns true unless its storage is private or this node has allocated it. */
 export async function mayBelongToOtherHost(services: Services, volid: string): Promise<boolean> {
   const config = services.storage.config(parseVolumeId(volid).storage);
-  return (await mayHaveOtherHosts(config)) && !createdVolumes(services.paths).has(volid);
+  return (await mayHaveOtherHosts(config)) && !originOf(services, volid).isCreatedHere;
 }
 
 export const keptForOriginal = (volid: string): Text =>

@@ -28,8 +28,4 @@ export class InheritedVolumes extends VolumeMarks {
     await rename(staged, this.folder);
     await syncFolder(this.paths.root);
   }
-
-  async noteRename(from: string, to: string): Promise<void> {
-    if (this.has(from)) await this.add(to);
-  }
 }

@@ -3,14 +3,12 @@
  * `assertDeletable`. Code that has no ground sets the volume aside instead (guests/core/set-aside.ts).
  * docs/deletion.md lists the places that delete below the level of volumes, and `./ryokan check` keeps it complete.
  */
-import { type AutomaticGround } from './grounds.ts';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isRenamedBackup } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Volume } from '../core/manager.ts';
-
-
-
+import type { AutomaticGround } from './grounds.ts';
 
 /** Throws 'state' if the ground does not cover the volume. */
 export function assertDeletable(volume: Volume, ground: AutomaticGround): void {

@@ -6,9 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { syncFolder } from '../../host/files.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
 
@@ -57,13 +55,10 @@ export class StagedVolumes {
     return rm(this.pathOf(volid), { force: true });
   }
 
-  assertNotStaged(volid: string): void {
-    const record = this.fileNames().includes(fileNameOf(volid)) && recordFile.read(this.pathOf(volid));
-    if (record)
-      throw new RyokanError(
-        'state',
-        msg`[replication.stagedVolume] volume '${volid}' holds changes for the replica of job '${record.job}'. It is removed when the job has run or is deleted`,
-      );
+  jobOf(volid: string): string | undefined {
+    return this.fileNames().includes(fileNameOf(volid))
+      ? recordFile.read(this.pathOf(volid))?.job
+      : undefined;
   }
 
   private pathOf(volume: string): string {

@@ -1,4 +1,3 @@
-import { type GuestTabProps } from './tab-props.ts';
 import { Label } from '@patternfly/react-core';
 import LockIcon from '@patternfly/react-icons/dist/esm/icons/lock-icon';
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
@@ -22,8 +21,8 @@ import NotFound from '../not-found.tsx';
 import { GuestActions } from './actions/guest-actions.tsx';
 import { hasSpice } from './console/viewer-file.ts';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
+import type { GuestTabProps } from './tab-props.ts';
 import { guestTabs } from './tabs.ts';
-
 
 type Tabs = Readonly<Record<string, ComponentType<GuestTabProps>>>;
 

@@ -8,9 +8,9 @@ import { api } from '../../api/session.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { TaskTable } from '../../components/tables/task-table.tsx';
 import { useT } from '../../i18n/index.ts';
-import type { GuestTabProps } from './tab-props.ts';
 import { missingNodes } from './missing-nodes.ts';
 import { MissingNodesAlert } from './missing-nodes-alert.tsx';
+import type { GuestTabProps } from './tab-props.ts';
 
 /** Task history of a guest. Each node keeps the tasks that it ran, so those of earlier nodes are added. */
 export default function GuestTasks({ guest: { node, vmid } }: GuestTabProps) {

@@ -20,10 +20,10 @@ import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { ConnectCard } from './connect-card.tsx';
-import type { GuestTabProps } from './tab-props.ts';
 import { Notes } from './notes.tsx';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
 import { ProtectionCard } from './protection/protection-card.tsx';
+import type { GuestTabProps } from './tab-props.ts';
 
 const GuestForwards = lazy(() => import('../node/network/port-forwards.tsx'));
 const Plots = lazy(() => import('../../components/charts/plots.tsx'));

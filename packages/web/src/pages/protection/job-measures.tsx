@@ -12,8 +12,8 @@ import { SelectField } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useScheduleWords } from '../../util/use-schedule-words.ts';
 import { addToJob, requestToAdd } from '../datacenter/backup/add-to-job.ts';
-import type { BackupJob } from '../datacenter/backup/guest-selection.ts';
 import { backupStoragesIn, holdsDisks, nodesToAsk } from '../datacenter/backup/backup-storages.ts';
+import type { BackupJob } from '../datacenter/backup/guest-selection.ts';
 import {
   changeToInclude,
   isScheduled,

@@ -37,7 +37,6 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { adviceFor } from '../../../ha/advice.ts';
 import { currentHaState } from '../../../ha/cluster-state.ts';
 import { haPaths, sidOf } from '../../../ha/configuration.ts';
-import { type ServiceConfig } from '../../../ha/status.ts';
 import {
   addResource,
   addRule,
@@ -66,6 +65,7 @@ import {
 import { groupsIn, type Rule } from '../../../ha/rules.ts';
 import { assertRetryPossible, retryService } from '../../../ha/runtime/retry.ts';
 import { acceptSingleLink } from '../../../ha/single-link.ts';
+import type { ServiceConfig } from '../../../ha/status.ts';
 import { assertGroupExists, assertHaNodeExists, assertValidRule } from '../../../ha/validation.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';

@@ -18,8 +18,8 @@ import {
   volumeKind,
 } from '../../../guests/lxc/volumes/volume-value.ts';
 import type { Services } from '../../../node/services.ts';
-import type { UndoRecord } from '../../../tasks/undo.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { UndoRecord } from '../../../tasks/undo.ts';
 import type { Call } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
 import { checkRestore } from '../../policy/restore-access.ts';

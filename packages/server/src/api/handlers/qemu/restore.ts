@@ -19,8 +19,8 @@ import { isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-ch
 import { authorizeVmCreate } from '../../../guests/qemu/permissions.ts';
 import { requestHaStart } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
-import type { UndoRecord } from '../../../tasks/undo.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import type { UndoRecord } from '../../../tasks/undo.ts';
 import type { Call } from '../../handler-table.ts';
 import { authorizeBackupRead } from '../../policy/backup-access.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';

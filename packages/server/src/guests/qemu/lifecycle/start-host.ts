@@ -3,12 +3,11 @@
  * `QemuHost` that the command line is built from.
  */
 
-import { type VmStartContext } from '../resources/start-context.ts';
 import { readFile } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { type QemuConfig, qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
@@ -18,7 +17,7 @@ import { readSettings } from '../../../host/node-settings.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
 import { managedPathState } from '../../../storage/hardware/san/outage.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
-import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
 import { haGuests } from '../../core/ha-start.ts';
 import { refreshCloudInitAtStart } from '../cloud-init/refresh.ts';
 import { customCpuOf } from '../command-line/cpu-models.ts';
@@ -33,11 +32,11 @@ import { hostPci, hostUsb } from '../resources/host-devices.ts';
 import { hugepages } from '../resources/hugepages.ts';
 import { protectNetDevices } from '../resources/net-device-firewall.ts';
 import { createVmTap } from '../resources/net-device-tap.ts';
+import type { VmStartContext } from '../resources/start-context.ts';
 import { tpm } from '../resources/tpm.ts';
 import { virtiofs } from '../resources/virtiofs.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { isMisalignedForDirectIo } from './direct-io.ts';
-
 
 /**
  * Creates or looks up one resource that QEMU needs and returns its location. A step registers an undo for

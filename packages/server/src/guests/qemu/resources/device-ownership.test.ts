@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { requireQemuConfig } from '../config.ts';
-import type { VmStartContext } from './start-context.ts';
 import { type GrantAccess, grantPortAccess, grantRenderAccess, grantUsbAccess } from './device-ownership.ts';
 import { deviceFilesState, grantConnectedDevices } from './device-watch.ts';
+import type { VmStartContext } from './start-context.ts';
 
 let folder: string;
 const granted: string[] = [];

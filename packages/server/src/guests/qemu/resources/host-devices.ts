@@ -33,11 +33,11 @@ import { pciEntries, pciProblems, requireMapping, usbEntries, usbProblems } from
 import type { QemuHost, ResolvedPci } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
 import { isRunning } from '../lifecycle/process.ts';
-import type { VmStartContext } from './start-context.ts';
 import { type GrantAccess, grantAccessTo, grantUsbAccess } from './device-ownership.ts';
 import { hostUses } from './pci-host-use.ts';
 import { releasePci, reservedPci, reservePci, vmidsWithPciReservation } from './pci-reservation.ts';
 import { withPciLock } from './resource-locks.ts';
+import type { VmStartContext } from './start-context.ts';
 
 /**
  * Resolves the `hostpciN` keys to devices on this node and takes them over for the VM. Runs during VM start.

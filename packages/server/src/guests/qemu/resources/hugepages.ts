@@ -24,8 +24,8 @@ import { run } from '../../../host/process/exec.ts';
 import { vmMemoryMib } from '../command-line/context.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { VmStartContext } from './start-context.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import type { VmStartContext } from './start-context.ts';
 
 /** Page size in MiB. */
 export type PageSize = 2 | 1024;

@@ -3,10 +3,10 @@ import { existsSync } from 'node:fs';
 import { msg } from '@ryokan/api/text.ts';
 import { removeMediatedDevices } from '../../../host/hardware/pci-binding.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import type { VmStartContext } from './start-context.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { releaseHugepages } from './hugepages.ts';
 import { releasePci } from './pci-reservation.ts';
+import type { VmStartContext } from './start-context.ts';
 
 /** Several large VMs can be ahead in the queue, and each needs minutes to allocate its memory. */
 const timeout = 3_600_000;

@@ -1,7 +1,6 @@
 /** What the code that prepares a VM's host resources knows about the start. */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
-import type { ChangeContext } from '../../core/guest-services.ts';
-import type { GuestServices } from '../../core/guest-services.ts';
+import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 
 /** Context passed to each step of a VM start. */
 export interface VmStartContext {

@@ -17,9 +17,9 @@ import { deadline } from '../../../util/deadline.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
 import { parseDrive } from '../drive-value.ts';
-import type { VmStartContext } from './start-context.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { startHelper } from './helper-start.ts';
+import type { VmStartContext } from './start-context.ts';
 import { exportTpmState, tpmError } from './tpm-export.ts';
 import { stopTpm, swtpmProgram, tpmFiles } from './tpm-process.ts';
 

@@ -13,8 +13,8 @@ import { requireAllowedGuestFolder } from '../../../storage/core/config/allowed-
 import { dirEntries, dirProblems, requireMapping } from '../../core/mappings.ts';
 import type { QemuHost } from '../command-line/host-input.ts';
 import { optionOf } from '../config.ts';
-import type { VmStartContext } from './start-context.ts';
 import { startHelper } from './helper-start.ts';
+import type { VmStartContext } from './start-context.ts';
 import { olderVirtiofsdProgram, virtiofsdProgram, virtiofsFiles } from './virtiofs-process.ts';
 
 /** Starts a virtiofsd for each shared directory. Runs during VM start. */

@@ -19,8 +19,7 @@ import {
   withLocalNetwork,
 } from '../documents.ts';
 import { firewallState } from '../guard.ts';
-import { type FirewallHost } from '../node-facts.ts';
-import { type NodeFacts, nodeFacts } from '../node-facts.ts';
+import { type FirewallHost, type NodeFacts, nodeFacts } from '../node-facts.ts';
 import { evaluateChain } from './evaluate.ts';
 
 /** One end of a connection. */

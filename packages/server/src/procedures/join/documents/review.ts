@@ -5,8 +5,8 @@ import { identifyDocument } from '../../../config-store/catalog/catalog.ts';
 import { bytesOfText } from '../../../config-store/documents/file-content.ts';
 import { ensureDir, writeFileAtomic } from '../../../host/files.ts';
 import type { Renames } from '../join-plan.ts';
-import type { Documents } from '../plan-parts.ts';
 import type { Parts } from '../merged-documents.ts';
+import type { Documents } from '../plan-parts.ts';
 import { joinActionOf } from './rules.ts';
 
 /** Paths by what happens to them. */

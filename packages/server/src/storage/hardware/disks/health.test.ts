@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { btrfsCheck, lvmRaidCheck, mdArraysCheck, zfsPoolsCheck } from './pool-health.ts';
-import type { SmartReport } from './smart-report.ts';
 import { smartCheck } from './smart-health.ts';
+import type { SmartReport } from './smart-report.ts';
 
 function sysfs(files: Readonly<Record<string, string>>): string {
   const root = mkdtempSync(join(tmpdir(), 'ryokan-sysfs-'));

@@ -6,7 +6,7 @@ import { type Finding, finding, type HealthCheck, type SeenDevice } from '../../
 import type { BlockDevice } from './disk.ts';
 import { readBlockDevices } from './read.ts';
 import { readSmartReport, smartState } from './smart.ts';
-import { type AtaAttribute, type SmartReport } from './smart-report.ts';
+import type { AtaAttribute, SmartReport } from './smart-report.ts';
 
 const minWearoutPercent = 10;
 /** Reallocated, pending and uncorrectable sectors, and reported uncorrectable errors. */

@@ -1,10 +1,8 @@
 /** Reads the SMART data of disks with `smartctl --json`. */
 
-import { type AtaAttribute, type SmartReport } from './smart-report.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { remainingEndurance } from './endurance.ts';
-
-
+import type { AtaAttribute, SmartReport } from './smart-report.ts';
 
 export interface SmartState {
   /** PASSED, FAILED or UNKNOWN. */

@@ -1,7 +1,5 @@
-import { type BackupJob } from './guest-selection.ts';
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   backupJobDelete,
   backupJobRuns,
@@ -28,10 +26,9 @@ import { useT } from '../../../i18n/index.ts';
 import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { useScheduleWords } from '../../../util/use-schedule-words.ts';
 import { BackupJobDialog } from './backup-job-dialog.tsx';
-import { isScheduled, selectionOf } from './guest-selection.ts';
+import { type BackupJob, isScheduled, selectionOf } from './guest-selection.ts';
 import { JobGuests } from './job-guests.tsx';
 import { RunBadge, RunsDialog } from './job-runs.tsx';
-
 
 type OpenDialog =
   | { readonly dialog: 'add' }

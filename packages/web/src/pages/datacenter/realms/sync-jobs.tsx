@@ -1,7 +1,5 @@
-import { type SyncJob } from './sync-job-dialog.tsx';
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
-import type { ResultOf } from '@ryokan/api/method.ts';
 import { accessRealmSync } from '@ryokan/api/methods/access/access-realms.ts';
 import { realmSyncJobDelete, realmSyncJobs } from '@ryokan/api/methods/cluster/cluster-jobs.ts';
 import { useState } from 'react';
@@ -17,8 +15,7 @@ import { type Column, DataTable } from '../../../components/tables/data-table.ts
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
-import { SyncJobDialog } from './sync-job-dialog.tsx';
-
+import { type SyncJob, SyncJobDialog } from './sync-job-dialog.tsx';
 
 /** The open dialog and, except for `add`, the job it applies to. */
 type Open = { readonly what: 'add' } | { readonly what: 'edit' | 'remove'; readonly job: SyncJob };

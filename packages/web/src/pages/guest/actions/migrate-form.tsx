@@ -16,7 +16,7 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { applyChange, type ConfigChange, changeRequest } from '../config/apply-change.ts';
-import { type DialogTarget } from '../config/dialog-target.ts';
+import type { DialogTarget } from '../config/dialog-target.ts';
 
 /** An empty storage ID keeps each disk on the storage with the same name. */
 export const sameStorage = '';

@@ -22,8 +22,8 @@ import { type Column, DataTable } from '../../../components/tables/data-table.ts
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import type { GuestTabProps } from '../tab-props.ts';
 import { MissingNodesAlert } from '../missing-nodes-alert.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { GuestFindings } from './findings.tsx';
 import { type GuestBackup, refetchBackups, useGuestBackups } from './guest-backups.ts';
 import { storageOf } from './restore-target.ts';

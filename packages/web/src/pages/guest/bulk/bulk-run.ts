@@ -1,12 +1,12 @@
 /** Runs an operation for several guests and keeps a result for each. It continues after its dialog is closed. */
-import { type BulkProgress, type ResultRow, type Result } from './bulk-progress.ts';
+
 import { cachedGuest } from '../../../api/guest-names.ts';
 import { type Guest, guestDisplayName } from '../../../api/rows.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { toast, toastError } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
 import { setGuestDialog } from '../actions/guest-dialog-state.ts';
-
+import type { BulkProgress, Result, ResultRow } from './bulk-progress.ts';
 
 export interface BulkOperation {
   /** Translated name of the operation. */
@@ -20,7 +20,6 @@ export interface BulkOperation {
   /** Waits for the result of that task, and never rejects. */
   follow(guest: Guest, upid: string): Promise<Result>;
 }
-
 
 export const isPending = ({ state }: Result): boolean => state === 'waiting' || state === 'running';
 

@@ -20,8 +20,8 @@ import { localized } from '../../../i18n/messages.ts';
 import { copyCalls } from '../actions/copy-calls.ts';
 import { actionLabels, actionRequest } from '../actions/guest-run.ts';
 import { backupOutcome } from './backup-log.ts';
-import type { BulkOperation } from './bulk-run.ts';
 import type { Result } from './bulk-progress.ts';
+import type { BulkOperation } from './bulk-run.ts';
 
 const done: Result = { state: 'done' };
 const failed = (reason: string): Result => ({ state: 'failed', reason });

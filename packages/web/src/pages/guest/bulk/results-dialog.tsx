@@ -6,8 +6,8 @@ import { Alert } from '../../../components/feedback/alert.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useTaskLink } from '../../../frame/task-link.ts';
 import { useT } from '../../../i18n/index.ts';
+import type { BulkProgress, ResultRow } from './bulk-progress.ts';
 import { isPending } from './bulk-run.ts';
-import { type BulkProgress, type ResultRow } from './bulk-progress.ts';
 
 /** `order` lists the guests that need attention first. */
 const states = {

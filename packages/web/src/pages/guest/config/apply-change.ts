@@ -1,21 +1,21 @@
 /** Submits a guest config change and tells the user when it takes effect. */
-import { type DialogTarget } from './dialog-target.ts';
+
 import { ApiError } from '@ryokan/api/client.ts';
 import { qemuConfigSetAsync } from '@ryokan/api/methods/qemu/qemu.ts';
 import type { TObject } from '@ryokan/api/schema/types.ts';
 import { validate } from '@ryokan/api/validate.ts';
-import { type GuestRef, kindOf } from '../../../api/guest-kinds.ts';
+import { kindOf } from '../../../api/guest-kinds.ts';
 import { invalidate } from '../../../api/query.ts';
 import { type ApiRequest, sendRequests } from '../../../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
+import type { DialogTarget } from './dialog-target.ts';
 import { configReads } from './use-entries.ts';
 
 /** Config keys to set, in API format. `delete` lists the keys to remove. */
 export type ConfigChange = Readonly<Record<string, string>>;
-
 
 /**
  * Returns true if only the hotplug failed. The change is still stored as pending, so there is nothing to

@@ -7,7 +7,7 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { applyChange, type ConfigChange, changeRequest, isHotplugError } from './apply-change.ts';
-import { type DialogTarget } from './dialog-target.ts';
+import type { DialogTarget } from './dialog-target.ts';
 
 export interface ConfigDialogProps {
   readonly title: string;

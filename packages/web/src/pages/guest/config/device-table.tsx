@@ -21,11 +21,11 @@ import {
 } from '../vm/hardware-model.ts';
 import { type Addable, AddMenu } from './add-menu.tsx';
 import { applyChange } from './apply-change.ts';
-import { type DialogTarget } from './dialog-target.ts';
 import type { DeviceGroup } from './config-model.ts';
 import { type MayEdit, useMayEdit } from './config-privileges.ts';
 import { changeDrive } from './device-change.ts';
 import { DeviceIcon, DeviceValue, deviceName } from './device-text.tsx';
+import type { DialogTarget } from './dialog-target.ts';
 import { dialogTarget, type Entries, revert, useEntries } from './use-entries.ts';
 
 /** Types of long-running tasks that modify disks. */

@@ -1,9 +1,9 @@
 /** The props and the dialog frame that the forms of all guest options share. */
 import { useT } from '../../../i18n/index.ts';
 import type { ConfigChange } from './apply-change.ts';
-import type { DialogTarget } from './dialog-target.ts';
 import { ConfigDialog } from './config-dialog.tsx';
 import type { ConfigEntry } from './config-model.ts';
+import type { DialogTarget } from './dialog-target.ts';
 import type { OptionRow } from './option-list.ts';
 
 export interface OptionProps {

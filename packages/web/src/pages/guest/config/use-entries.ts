@@ -10,8 +10,8 @@ import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
 import type { QueryState } from '../../../components/feedback/loaded.tsx';
 import { translate, useT } from '../../../i18n/index.ts';
-import type { DialogTarget } from './dialog-target.ts';
 import { type ConfigEntry, entriesOf } from './config-model.ts';
+import type { DialogTarget } from './dialog-target.ts';
 
 export type Entries = ReadonlyMap<string, ConfigEntry>;
 

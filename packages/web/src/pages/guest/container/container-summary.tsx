@@ -9,8 +9,8 @@ import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { StateBadge } from '../../../components/object-icon.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
-import type { GuestTabProps } from '../tab-props.ts';
 import { AddressList, ByteUsageFigure, GuestSummary } from '../summary.tsx';
+import type { GuestTabProps } from '../tab-props.ts';
 import { ApplicationCard } from './application/application-card.tsx';
 import { addressesOf, distributions, featureNames } from './container-model.ts';
 

@@ -1,4 +1,3 @@
-import { type Open } from './protection-row.tsx';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { replicationList } from '@ryokan/api/methods/migration/replication.ts';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
@@ -7,17 +6,14 @@ import { useNodeNames } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { invalidate } from '../../../api/query.ts';
-import type { Guest } from '../../../api/rows.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { lazyPage } from '../../../i18n/lazy-page.ts';
-import type { HaRow } from '../../datacenter/ha/failover.ts';
-import type { ReplicationJob } from '../../datacenter/replication/job-state.tsx';
-import type { BackupState } from '../backups/findings.tsx';
 import type { GuestTabProps } from '../tab-props.ts';
 import { BackupRows, OwnBackupRows } from './backup-rows.tsx';
 import { HaStatusRow, ReplicaRow } from './cluster-rows.tsx';
+import type { Open } from './protection-row.tsx';
 import './protection.css';
 
 const BackupDialog = lazy(() => import('../backups/backup-dialog.tsx'));
@@ -25,8 +21,6 @@ const AddToJobDialog = lazy(() => import('../../datacenter/backup/add-to-job-dia
 const TestDialog = lazy(() => import('./test-dialog.tsx'));
 const ReplicationDialog = lazy(() => import('../../datacenter/replication/replication-dialog.tsx'));
 const ResourceDialog = lazyPage('cluster', () => import('../../datacenter/ha/resource-dialog.tsx'));
-
-
 
 const backupTasks = new Set(['vzdump', 'vzboottest', 'vzverify', 'imgdel']);
 

@@ -1,12 +1,12 @@
-import type { Guest } from '../../../api/rows.ts';
-import type { HaRow } from '../../datacenter/ha/failover.ts';
-import type { ReplicationJob } from '../../datacenter/replication/job-state.tsx';
-import type { BackupState } from '../backups/findings.tsx';
 import { Button } from '@patternfly/react-core';
 import type { ReactNode } from 'react';
+import type { Guest } from '../../../api/rows.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
 import { useT } from '../../../i18n/index.ts';
+import type { HaRow } from '../../datacenter/ha/failover.ts';
+import type { ReplicationJob } from '../../datacenter/replication/job-state.tsx';
+import type { BackupState } from '../backups/findings.tsx';
 
 export type Open =
   | 'backup'

@@ -1,11 +1,11 @@
 /** Selects the dialog for a VM device. The module is lazy-loaded when the first dialog opens. */
 
-import { type DeviceDialogProps } from './dialogs/dialog-props.ts';
-import type { DialogTarget } from '../config/dialog-target.ts';
 import type { DeviceGroup } from '../config/config-model.ts';
+import type { DialogTarget } from '../config/dialog-target.ts';
 import type { Entries } from '../config/use-entries.ts';
 import { CdromDialog } from './dialogs/cdrom-dialog.tsx';
 import CloudInitDriveDialog from './dialogs/cloudinit-drive-dialog.tsx';
+import type { DeviceDialogProps } from './dialogs/dialog-props.ts';
 import { DirectoryDialog } from './dialogs/directory-dialog.tsx';
 import { AddDiskDialog, EditDiskDialog } from './dialogs/disk-dialog.tsx';
 import { EfiDialog } from './dialogs/efi-dialog.tsx';
@@ -24,8 +24,6 @@ import { TextDialog } from './dialogs/text-dialog.tsx';
 import { TpmDialog } from './dialogs/tpm-dialog.tsx';
 import { UsbDialog } from './dialogs/usb-dialog.tsx';
 import type { HardwareRow } from './hardware-model.ts';
-
-
 
 export type OpenDialog =
   | { readonly mode: 'add'; readonly group: DeviceGroup }

@@ -20,6 +20,7 @@ import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { isStorageName, storageNameHelp } from '../../../forms/storage-name.ts';
 import { type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import type { Disk } from './disk-layout.ts';
 import {
   levelsFor,
   type RaidLevel,
@@ -28,7 +29,6 @@ import {
   toleratedDiskFailures,
   usableSpace,
 } from './disk-layout.ts';
-import type { Disk } from './disk-layout.ts';
 
 const nameOf = ({ devpath, model, serial }: Disk): string =>
   [devpath, model, serial].filter(Boolean).join(', ');

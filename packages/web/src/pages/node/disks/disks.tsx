@@ -1,6 +1,4 @@
-import { type Disk } from './disk-layout.ts';
 import { Button } from '@patternfly/react-core';
-import type { ResultOf } from '@ryokan/api/method.ts';
 import { disksList } from '@ryokan/api/methods/storage/disks.ts';
 import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../../api/live.ts';
@@ -16,9 +14,9 @@ import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import type { NodeTabProps } from '../node-page.tsx';
 import { ClearDisk, CreateOnDisk } from './disk-dialogs.tsx';
+import type { Disk } from './disk-layout.ts';
 import { ReplaceDialog } from './replace-dialog.tsx';
 import { SmartDialog } from './smart-dialog.tsx';
-
 
 /** Types of tasks that modify disks. The list is refetched when such a task ends. */
 const diskTaskPattern = /^(disk|wipe|dir(create|remove)|lvm|zfs|ceph)/;

@@ -1,4 +1,3 @@
-import { type SystemPanelProps } from './panel-props.ts';
 import { Button } from '@patternfly/react-core';
 import { nodeDns, nodeHosts } from '@ryokan/api/methods/network/node-network.ts';
 import { nodeConfigGet } from '@ryokan/api/methods/node/node-options.ts';
@@ -26,6 +25,7 @@ import {
   TimeZoneDialog,
   WakeOnLanDialog,
 } from './dialogs.tsx';
+import type { SystemPanelProps } from './panel-props.ts';
 import { ServicesPanel } from './services.tsx';
 import { TemperaturesPanel } from './temperatures.tsx';
 import { UpsDialog, UpsFacts } from './ups.tsx';
@@ -65,7 +65,6 @@ export default function SystemPage({ node }: NodeTabProps) {
     </div>
   );
 }
-
 
 function EditablePanel(props: {
   title: string;

@@ -1,19 +1,17 @@
 /** Edit dialogs for the cloud-init options. The module is lazy-loaded when the first dialog opens. */
 
-import { type CloudInitFormProps } from './cloudinit-model.ts';
 import { readSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { useFields } from '../../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../../forms/fields.tsx';
 import { SshKeysField } from '../../../../forms/ssh-keys-field.tsx';
 import { type PlainKey, useT } from '../../../../i18n/index.ts';
-import type { DialogTarget } from '../../config/dialog-target.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
 import {
   type Addresses,
   addressesReady,
-  type CloudInitRow,
+  type CloudInitFormProps,
   hasPrefixLength,
   type Mode6,
   readAddresses,
@@ -22,7 +20,6 @@ import {
   writeKeys,
 } from './cloudinit-model.ts';
 import { FilesForm } from './files-form.tsx';
-
 
 const forms = {
   text: TextForm,

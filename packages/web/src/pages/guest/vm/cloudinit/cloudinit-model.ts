@@ -1,10 +1,11 @@
 /** Pure functions that list the cloud-init options of a guest and parse and serialize their values. */
-import type { DialogTarget } from '../../config/dialog-target.ts';
+
 import { parsePropertyString, propertyStringFields } from '@ryokan/api/schema/property-string.ts';
 import { qemuConfigFields } from '@ryokan/api/schema/qemu-config.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import type { PlainKey } from '../../../../i18n/index.ts';
 import { type ConfigEntry, deviceGroup } from '../../config/config-model.ts';
+import type { DialogTarget } from '../../config/dialog-target.ts';
 
 export interface CloudInitFormProps {
   readonly row: CloudInitRow;

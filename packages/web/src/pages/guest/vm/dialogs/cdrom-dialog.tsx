@@ -9,8 +9,8 @@ import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readDrive } from '../../config/config-model.ts';
 import { driveString } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from './dialog-props.ts';
 import { BusField, cdromBuses } from './bus-field.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 type Medium = 'image' | 'none' | 'cdrom';
 

@@ -3,8 +3,8 @@ import { StorageField } from '../../../../forms/wizard/storage-field.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey } from '../../config/config-model.ts';
-import type { DeviceDialogProps } from './dialog-props.ts';
 import { BusField, cdromBuses } from './bus-field.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 /** Dialog for adding a cloud-init drive. The node generates and updates its image. */
 export default function CloudInitDriveDialog({ target, entries, onClose }: DeviceDialogProps) {

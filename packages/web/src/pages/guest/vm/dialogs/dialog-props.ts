@@ -1,6 +1,7 @@
 /** The props of the dialogs that edit a VM's hardware. */
-import type { DialogTarget } from '../../config/dialog-target.ts';
+
 import type { DeviceGroup } from '../../config/config-model.ts';
+import type { DialogTarget } from '../../config/dialog-target.ts';
 import type { Entries } from '../../config/use-entries.ts';
 import type { HardwareRow } from '../hardware-model.ts';
 

@@ -14,9 +14,9 @@ import { useFormat } from '../../../../util/use-format.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { freeKey, readDrive, valueAfterRestart } from '../../config/config-model.ts';
 import { changeDrive, driveString } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from './dialog-props.ts';
 import type { HardwareRow } from '../hardware-model.ts';
 import { BusField, type DiskBus } from './bus-field.tsx';
+import type { DeviceDialogProps } from './dialog-props.ts';
 import { DiskOptions } from './disk-options.tsx';
 
 /** Adds a new disk. If `row` is given, reattaches that unused volume to a bus instead. */

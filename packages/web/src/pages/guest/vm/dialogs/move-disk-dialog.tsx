@@ -13,8 +13,8 @@ import { parseSize } from '../../../../util/format.ts';
 import { copyCalls, moveRequest } from '../../actions/copy-calls.ts';
 import { type Config, volumesOf } from '../../config/config-model.ts';
 import { currentName, type Snapshot } from '../../snapshots/snapshot-tree.ts';
-import type { DiskDialogProps } from './dialog-props.ts';
 import { volumeOf } from '../hardware-model.ts';
+import type { DiskDialogProps } from './dialog-props.ts';
 
 /** Returns true once the config of a snapshot is known to refer to the volume. */
 function useIsInSnapshot(guest: GuestRef, volid: string): boolean {

@@ -11,9 +11,9 @@ import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { moveRequest } from '../../actions/copy-calls.ts';
 import { freeKey } from '../../config/config-model.ts';
-import type { DiskDialogProps } from './dialog-props.ts';
 import { volumeOf } from '../hardware-model.ts';
 import { BusField, type DiskBus, diskBuses } from './bus-field.tsx';
+import type { DiskDialogProps } from './dialog-props.ts';
 
 /** Dialog for reassigning a disk and its data to another guest on the same node. */
 export function ReassignDialog({ row, target, onClose }: DiskDialogProps) {

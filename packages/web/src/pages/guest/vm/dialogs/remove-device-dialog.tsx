@@ -4,8 +4,8 @@ import { CheckField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { applyChange, type ConfigChange, changeRequest } from '../../config/apply-change.ts';
 import { deviceName } from '../../config/device-text.tsx';
-import type { DiskDialogProps } from './dialog-props.ts';
 import { hasVolume, volumeOf } from '../hardware-model.ts';
+import type { DiskDialogProps } from './dialog-props.ts';
 
 /**
  * Confirms the removal of a device. A VM disk is kept as an unused disk unless the user chooses to delete its

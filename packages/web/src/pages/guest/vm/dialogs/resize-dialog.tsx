@@ -7,8 +7,8 @@ import { FormDialog } from '../../../../forms/form-dialog.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { parseSize } from '../../../../util/format.ts';
 import { useFormat } from '../../../../util/use-format.ts';
-import type { DiskDialogProps } from './dialog-props.ts';
 import { volumeOf } from '../hardware-model.ts';
+import type { DiskDialogProps } from './dialog-props.ts';
 
 /** Dialog for growing a disk, even while the guest is running. */
 export function ResizeDialog({ row, target, onClose }: DiskDialogProps) {

@@ -3,8 +3,8 @@ import { TextField } from '../../../../forms/fields.tsx';
 import { useT } from '../../../../i18n/index.ts';
 import { ConfigDialog } from '../../config/config-dialog.tsx';
 import { changeOf } from '../../config/device-change.ts';
-import type { DeviceDialogProps } from './dialog-props.ts';
 import type { HardwareRow } from '../hardware-model.ts';
+import type { DeviceDialogProps } from './dialog-props.ts';
 
 /**
  * Fallback dialog for devices without a dedicated form. Edits the raw config value, which is validated
