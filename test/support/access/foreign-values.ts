@@ -242,6 +242,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'addresses clustername fingerprint authority join-token link new_node_ip public-key second-ip',
   'nodes of a cluster call each other as root@pam': 'connections offer from vmids',
   'a backup, which only those restore who may read it: backup.test.ts': 'archive',
+  'narrows a prune to the backups of a job, which the caller may also remove one by one': 'job',
   'what a backup leaves out, and when a job runs': 'exclude exclude-path notes-template starttime dow',
   'who is told of a backup, and what has no effect': 'mailto performance',
   'text on the console of a guest that the caller may restore': 'marker screen-marker rehearsal-marker',

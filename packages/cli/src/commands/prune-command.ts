@@ -49,6 +49,7 @@ export const pruneCommand: LocalCommand = {
       ...keepParams,
       type: { type: 'string', enum: ['qemu', 'lxc'] },
       vmid: { type: 'integer', format: 'pve-vmid' },
+      job: { type: 'string' },
     },
     required: ['storage'],
     implied: [],
@@ -62,6 +63,9 @@ export const pruneCommand: LocalCommand = {
     ...keepHelp,
     type: { description: 'Only backups of this type of guest.' },
     vmid: { description: 'Only backups of this guest.' },
+    job: {
+      description: 'Only backups of this job and of no job. The given retention replaces that of the job.',
+    },
   },
   plain: true,
   run: async (session, parsed) => {
@@ -73,7 +77,7 @@ export const pruneCommand: LocalCommand = {
       });
     const retention = given(['keep-all', ...Object.keys(keepParams)]).map((pair) => pair.join('='));
     const params = {
-      ...Object.fromEntries(given(['type', 'vmid'])),
+      ...Object.fromEntries(given(['type', 'vmid', 'job'])),
       ...(retention.length > 0 ? { 'prune-backups': retention.join(',') } : {}),
     };
     const storage = encodeURIComponent(singleParam(parsed, 'storage') ?? '');

@@ -38,19 +38,20 @@ export async function planAdoption(services: GuestServices, request: AdoptionReq
   const counted = all.filter(
     ({ relation, isAdoptable }) => isAdoptable || relation === 'own' || relation === 'adopted',
   );
-  const expiring = new Set(
+  // An adopted backup belongs to no job, so it stays while any of them would keep it.
+  const kept = new Set(
     prunes.flatMap(({ retention, atMs }) => {
       // A prune follows a new backup, which takes one of the places.
       const next = { volid: '', type, vmid, ctime: Math.max(atMs / 1000, (counted[0]?.ctime ?? 0) + 1) };
       const marks = markBackups([...counted, next], retention);
-      return counted.filter((_, index) => marks[index] === 'remove');
+      return counted.filter((_, index) => marks[index] !== 'remove');
     }),
   );
   const backups = counted
     .filter(({ relation }) => relation !== 'own')
     .map((backup) => ({
       volid: backup.volid,
-      mark: expiring.has(backup) ? ('remove' as const) : ('keep' as const),
+      mark: kept.has(backup) ? ('keep' as const) : ('remove' as const),
     }));
   const digest = createHash('sha256')
     .update(JSON.stringify([guest, backups]))

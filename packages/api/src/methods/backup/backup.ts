@@ -96,6 +96,14 @@ const pruneParams = {
   ),
   type: Optional(Enum(['qemu', 'lxc'], { description: 'Only backups of this type of guest.' })),
   vmid: Optional(Vmid()),
+  job: Optional(
+    Type.String({
+      pattern: '\\S+',
+      maxLength: 50,
+      description:
+        'Only the backups of this job, and those of no job. A retention in the request replaces that of the job. Without this option, a backup stays while the job that made it would keep it (extension).',
+    }),
+  ),
 };
 
 export const prunePreview = defineMethod({
@@ -103,7 +111,16 @@ export const prunePreview = defineMethod({
   verb: 'GET',
   path: '/nodes/{node}/storage/{storage}/prunebackups',
   description: 'Shows which backups the retention settings would keep and remove, without removing them.',
-  params: Type.Object(pruneParams),
+  params: Type.Object({
+    ...pruneParams,
+    'after-backup': Optional(
+      Type.Boolean({
+        default: false,
+        description:
+          'Show what a backup of each guest would remove if it were made now, by `job` or else manually. The new backup takes one of the places (extension).',
+      }),
+    ),
+  }),
   returns: Type.Array(
     Type.Object({
       volid: Type.String(),

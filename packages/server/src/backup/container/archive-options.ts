@@ -2,6 +2,7 @@
 
 import type { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupMode } from '../core/options.ts';
+import type { BackupOrigin } from '../core/origin.ts';
 import type { PauseHooks } from '../core/strategy.ts';
 import type { CopiedTree } from './copied-tree.ts';
 
@@ -14,6 +15,7 @@ export interface ArchiveOutput {
 
 export interface ArchiveContainerOptions {
   readonly mode: BackupMode;
+  readonly origin?: BackupOrigin;
   readonly limit: RateLimit;
   /** Patterns of files to exclude from the backup. */
   readonly exclude: readonly string[];

@@ -12,6 +12,7 @@ import { guestFirewall } from '../../network/firewall/documents.ts';
 import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { type BackupOrigin, withOrigin } from '../core/origin.ts';
 import { includedByDefault } from './backed-up-volumes.ts';
 import { containerConfigText, withAddedFlagsRecord, withBackupFlag } from './portable-config.ts';
 
@@ -25,6 +26,7 @@ export function containerDocuments(
   services: GuestServices,
   vmid: number,
   omitted: readonly string[] = [],
+  origin?: BackupOrigin,
 ): { readonly name: 'pct.conf' | 'pct.fw'; readonly text: string }[] {
   const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
   const kept = Object.entries(properties).filter(
@@ -37,7 +39,7 @@ export function containerDocuments(
   const text = withAddedFlagsRecord(containerConfigText(saved, isPortable), added);
   const firewall = services.store.get(guestFirewall(vmid))?.text;
   return [
-    { name: 'pct.conf', text },
+    { name: 'pct.conf', text: withOrigin(text, 'lxc', origin) },
     ...(firewall === undefined ? [] : [{ name: 'pct.fw' as const, text: firewall }]),
   ];
 }
@@ -47,11 +49,12 @@ export async function writeConfig(
   { services, vmid, ids }: VolumeOwner,
   task: TaskContext,
   omitted?: readonly string[],
+  origin?: BackupOrigin,
 ): Promise<string> {
   const folder = stagingPath(services.paths.run);
   task.undo(stagedFileUndo, { path: folder });
   await mkdir(join(folder, configFolder), { recursive: true, mode: 0o755 });
-  for (const { name, text } of containerDocuments(services, vmid, omitted))
+  for (const { name, text } of containerDocuments(services, vmid, omitted, origin))
     await writeFile(join(folder, configFolder, name), text, { mode: 0o644 });
   await chownToContainerRoot(folder, ids);
   return folder;

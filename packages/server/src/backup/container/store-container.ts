@@ -37,7 +37,7 @@ export async function storeContainer(
   task: TaskContext,
 ): Promise<void> {
   const { vmid } = backup;
-  for (const { name, text } of containerDocuments(services, vmid, options.omitted))
+  for (const { name, text } of containerDocuments(services, vmid, options.omitted, options.origin))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
   await addSelfContainedRules(services.store, backup);
   const onUnreadable = (error: unknown, file: 'journal' | 'archive') =>

@@ -17,12 +17,12 @@ import { longPathDetector } from './long-paths.ts';
 export async function writeTrees(
   owner: VolumeOwner,
   output: ArchiveOutput,
-  { limit, exclude, asTree = false, choose, omitted }: ArchiveContainerOptions,
+  { limit, exclude, asTree = false, choose, omitted, origin }: ArchiveContainerOptions,
   task: TaskContext,
   { root, copy, chosen }: ReadableTree & { readonly chosen: string },
 ): Promise<void> {
   const { vmid, ids } = owner;
-  const config = await writeConfig(owner, task, omitted);
+  const config = await writeConfig(owner, task, omitted, origin);
   // A deduplicated backup fails on such a path before tar runs.
   const longPaths = asTree
     ? undefined

@@ -63,6 +63,7 @@ async function archiveOptions(
   const { mode, rate, tmpdir } = settings;
   return {
     mode,
+    origin: settings.origin,
     limit: new RateLimit(rate),
     exclude: patternsOf(settings),
     targetFolder: await targetFolder(storage, settings.destination),

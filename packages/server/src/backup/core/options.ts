@@ -14,6 +14,7 @@ import type { StorageManager } from '../../storage/core/manager.ts';
 import type { Compression } from './compress.ts';
 import type { RunOptions } from './node-defaults.ts';
 import { assertValidNotesTemplate } from './notes.ts';
+import type { BackupOrigin } from './origin.ts';
 
 export type BackupMode = 'snapshot' | 'suspend' | 'stop';
 
@@ -40,6 +41,7 @@ export interface BackupSettings {
   readonly protected: boolean;
   readonly retention: Retention;
   readonly remove: boolean;
+  readonly origin: BackupOrigin;
   /** Patterns of container files to leave out. */
   readonly exclude: readonly string[];
   /** Whether to also exclude a container's temporary files. */
@@ -136,6 +138,10 @@ export function backupSettings(
   const performance =
     options.performance === undefined ? {} : parsePropertyString(Performance, options.performance);
   if (fleecing.storage !== undefined) storages.assertContentAllowed(fleecing.storage, 'images');
+  const retention = retentionOf(storages, storage, options['prune-backups'], options.fallbackRetention);
+  // A folder cannot protect single backups, so none of them may be pruned.
+  const remove = (options.remove ?? true) && !(storage === undefined && options.protected);
+  const job = options['job-id'];
   return {
     destination: destinationAddress(options),
     mode: options.mode ?? defaultOptions.mode,
@@ -148,9 +154,9 @@ export function backupSettings(
     stopWait: options.stopwait ?? defaultOptions.stopwait,
     notes,
     protected: storage !== undefined && options.protected === true,
-    retention: retentionOf(storages, storage, options['prune-backups'], options.fallbackRetention),
-    // A folder cannot protect single backups, so none of them may be pruned.
-    remove: (options.remove ?? true) && !(storage === undefined && options.protected),
+    retention,
+    remove,
+    origin: { job, storage, retention: job !== undefined && remove ? retention : undefined },
     exclude: options['exclude-path'] ?? [],
     usesStandardExcludes: options.stdexcludes !== false,
     findsChanges: !['legacy', 'data'].includes(options['pbs-change-detection-mode'] ?? ''),
@@ -175,7 +181,12 @@ export function retentionOf(
     requested ??
     (storage === undefined ? undefined : storages.config(storage).properties['prune-backups']) ??
     fallback;
-  const retention = text === undefined ? {} : parsePropertyString(PruneBackups, text);
+  return text === undefined ? {} : parseRetention(text);
+}
+
+/** Throws if the value of `prune-backups` is invalid. */
+export function parseRetention(text: string): Retention {
+  const retention = parsePropertyString(PruneBackups, text);
   const others = Object.entries(retention).filter(([key, value]) => key !== 'keep-all' && value !== 0);
   if (retention['keep-all'] && others.length > 0) {
     throw new RyokanError(

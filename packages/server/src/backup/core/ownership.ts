@@ -27,6 +27,7 @@ import {
   type Lineage,
   updateBackupState,
 } from './guest-state.ts';
+import { jobRules } from './job-rules.ts';
 
 /** `ctime` is the time of the backup, in seconds since the epoch. */
 export interface Ownership {
@@ -52,8 +53,9 @@ const takeoverAuthor = 'restore-node';
 export const instanceOf = ({ rtime }: GuestIdentity): number => rtime ?? withoutUid;
 
 /** Returns the records that every prune has to respect. */
-export const pruneRecords = (site: Site) => ({
+export const pruneRecords = (site: Site & Pick<GuestServices, 'storage'>) => ({
   ...exemptBackups(site.store),
+  jobRulesOf: (storage: string, vmid: number) => jobRules(site, { kind: 'storage', storage }, vmid),
   adoptionOf: (vmid: number) => adoptionOf(site.store, vmid),
   ownershipOf: (vmid: number) => ownershipOf(site, vmid),
 });

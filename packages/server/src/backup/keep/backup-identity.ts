@@ -3,6 +3,7 @@ import { open } from 'node:fs/promises';
 import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { compressionOf } from '../../host/archive-compression.ts';
 import type { StorageManager } from '../../storage/core/manager.ts';
+import { type BackupOrigin, originIn } from '../core/origin.ts';
 import { type BackupSource, noConfig, withBackup } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
 
@@ -23,11 +24,19 @@ export async function identityIn(
   source: BackupSource,
   signal: AbortSignal,
 ): Promise<GuestIdentity | undefined> {
+  return (await provenanceIn(source, signal))?.identity;
+}
+
+/** Like `identityIn`, but also returns what has made the backup. */
+export async function provenanceIn(
+  source: BackupSource,
+  signal: AbortSignal,
+): Promise<{ readonly identity: GuestIdentity; readonly origin: BackupOrigin | undefined } | undefined> {
   if (typeof source === 'string' && !(await hasArchiveSignature(source))) return undefined;
   const { restorer } = strategyFor(source);
   const text = await restorer.readConfig(source, signal);
   if (text === undefined) throw noConfig();
-  return identityOf(restorer.parseConfig(text));
+  return { identity: identityOf(restorer.parseConfig(text)), origin: originIn(text) };
 }
 
 async function hasArchiveSignature(path: string): Promise<boolean> {

@@ -155,6 +155,7 @@ async function copyFrom(
   }
   await collectBeforeBackup(storages, to, task);
   const problems: string[] = [];
+  const volids: string[] = [];
   const newestCopies = new Map<string, { readonly name: string; readonly vmid: number }>();
   for (const [number, backup] of missing.entries()) {
     const volid = formatVolumeId(from, `backup/${backup.name}`);
@@ -168,6 +169,7 @@ async function copyFrom(
       const notes = (await source.info(backup.name))?.notes;
       if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${name}`), { notes });
       task.keep();
+      volids.push(formatVolumeId(to, `backup/${name}`));
       newestCopies.set(guestOf(backup), { name, vmid: backup.vmid });
       task.log(msg`[backup.copied] copied '${volid}' to storage '${to}': ${readableSize(stored)} new`);
     } catch (error) {
@@ -186,6 +188,7 @@ async function copyFrom(
         type: guestTypeOf(name),
         vmid,
         sameGuestAs,
+        cause: { kind: 'copy', volids } as const,
         ...pruneRecords(services),
         knownDamage: knownDamage(services, task),
       };

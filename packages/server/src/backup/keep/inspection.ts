@@ -1,4 +1,4 @@
-/** Reads what retention must know about each backup before it removes any: its guest, and whether it is damaged. */
+/** Reads what retention must know about each backup before it removes any: its guest, its job, and whether it is damaged. */
 import { textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
@@ -7,14 +7,16 @@ import type { StorageManager } from '../../storage/core/manager.ts';
 import { unlessDamaged } from '../../storage/datastore/damage.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
+import type { BackupOrigin } from '../core/origin.ts';
 import { withBackup } from '../core/source.ts';
-import { identityIn } from './backup-identity.ts';
+import { provenanceIn } from './backup-identity.ts';
 
 export type DamageCheck = (backup: StoredBackup) => Promise<boolean>;
 
 /** The keys are volume IDs. */
 export interface Inspection {
   readonly identities: Map<string, GuestIdentity | undefined>;
+  readonly origins: Map<string, BackupOrigin | undefined>;
   /** Why a backup has no entry in `identities`. */
   readonly problems: Map<string, AnyText>;
   /** The backups that need a damaged chunk. */
@@ -35,7 +37,12 @@ export async function inspectBackups(
   isDamaged: DamageCheck | undefined,
   signal: AbortSignal,
 ): Promise<Inspection> {
-  const found: Inspection = { identities: new Map(), problems: new Map(), incomplete: new Set() };
+  const found: Inspection = {
+    identities: new Map(),
+    origins: new Map(),
+    problems: new Map(),
+    incomplete: new Set(),
+  };
   const inspectAll = (part: typeof backups, concurrency: number) =>
     mapConcurrent(part.length, concurrency, async (index) => {
       const { volid, damaged } = part[index] as (typeof part)[number];
@@ -47,7 +54,9 @@ export async function inspectBackups(
             if ((await source.hasLostChunk().catch(unlessDamaged)) !== false) found.incomplete.add(volid);
           if (typeof source !== 'string' && !damaged && (await isDamaged?.(source)))
             found.incomplete.add(volid);
-          found.identities.set(volid, await identityIn(source, signal));
+          const provenance = await provenanceIn(source, signal);
+          found.identities.set(volid, provenance?.identity);
+          found.origins.set(volid, provenance?.origin);
         });
       } catch (error) {
         signal.throwIfAborted();

@@ -1,65 +1,24 @@
 /** Applies retention rules to the backups on a storage and removes the expired ones. */
 
 import { textOf } from '@ryokan/api/errors.ts';
-import {
-  keepsAll,
-  type Mark,
-  markBackups,
-  type Retention,
-  type RetentionCandidate,
-} from '@ryokan/api/retention.ts';
+import { keepsAll, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated, isRenamedBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
-import type { GuestIdentity } from '../../guests/core/identity.ts';
 import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { discardedText } from '../../storage/datastore/free-space.ts';
 import { isPermissionFailure } from '../../storage/datastore/pbs/api.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
-import type { Adoption } from '../core/guest-state.ts';
-import { instanceOf, type Ownership } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
-import { ownerKey } from './backup-identity.ts';
-import { type DamageCheck, type Inspection, inspectBackups, maxConcurrentBackups } from './inspection.ts';
+import { type MarkedBackup, markPerGuest, type PruneFilter } from './guest-marks.ts';
+import { inspectBackups, maxConcurrentBackups } from './inspection.ts';
+
+export type { PruneFilter };
 
 /** The operations that retention needs. The folder of `vzdump --dumpdir` provides them too. */
 export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver'>;
-
-export interface PruneFilter {
-  readonly type?: GuestType | undefined;
-  readonly vmid?: number | undefined;
-  /** Volume ID of a backup. Only the backups of the same guest are pruned, not those of others with its VMID. */
-  readonly sameGuestAs?: string | undefined;
-  /** Like `sameGuestAs`, but files that are not archives are pruned too, because they belong to no other guest. */
-  readonly guest?: GuestIdentity | undefined;
-  /** Volume IDs of backups that must be kept. They match on any storage, because two storages may share a datastore. */
-  readonly inUse?: readonly string[];
-  /** Returns true if it is unknown whether the backup is in use, so that it must be kept. */
-  readonly mayBeInUse?: (backup: RetentionCandidate) => boolean;
-  readonly adoptionOf?: (vmid: number) => Adoption | undefined;
-  readonly ownershipOf?: (vmid: number) => Promise<Ownership>;
-  /** Replaces `StoredBackup.hasLostChunk` on a datastore that has no quarantine. */
-  readonly knownDamage?:
-    | ((storage: string, listed: readonly Volume[], signal: AbortSignal) => Promise<DamageCheck | undefined>)
-    | undefined;
-}
-
-export interface MarkedBackup extends RetentionCandidate {
-  readonly mark: Mark;
-  /** Why the backup cannot be read. */
-  readonly unreadable?: string | undefined;
-  readonly spreadsDamage?: boolean | undefined;
-  /** Why the backup's guest could not be determined. Such a backup is kept. */
-  readonly problem?: AnyText;
-  /** True if the backup is kept because it belongs to another guest than the one that is pruned. */
-  readonly isOfOtherGuest?: true;
-  /** True if the backup is kept because this cluster is not known to have made it. */
-  readonly isOfOtherSite?: true;
-  /** True if the backup has expired, and is kept only because of `PruneFilter.mayBeInUse`. */
-  readonly mayBeInUse?: true;
-}
 
 /**
  * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
@@ -85,12 +44,15 @@ async function listAndMark(
 ): Promise<MarkedBackup[]> {
   const { type, vmid } = filter;
   const listed = await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) });
-  const all = listed.map((volume) => ({
-    ...backupOf(volume),
-    unreadable: volume.unreadable,
-    spreadsDamage: volume.spreadsDamage,
-  }));
-  const wanted = all.filter(
+  const all = listed.map(
+    (volume): ListedBackup => ({
+      ...backupOf(volume),
+      unreadable: volume.unreadable,
+      spreadsDamage: volume.spreadsDamage,
+    }),
+  );
+  const upcoming = upcomingBackups(all, filter);
+  const wanted = [...all, ...upcoming.values()].filter(
     (candidate) =>
       (type === undefined || candidate.type === type) && (vmid === undefined || candidate.vmid === vmid),
   );
@@ -107,17 +69,28 @@ async function listAndMark(
   const expiring = new Set(marked.filter(({ mark }) => mark === 'remove').map((backup) => backup.vmid));
   const isDamaged = expiring.size > 0 ? await filter.knownDamage?.(storage, listed, signal) : undefined;
   const candidates = marked.filter((backup) => expiring.has(backup.vmid) && backup.mark !== 'renamed');
-  const toRead = candidates.filter(({ volid, mark }) => mark !== 'protected' || volid === filter.sameGuestAs);
+  const toRead = candidates.filter(
+    ({ volid, mark }) => volid !== upcomingId && (mark !== 'protected' || volid === filter.sameGuestAs),
+  );
   const inspection = await inspectBackups(storages, storage, toRead, isDamaged, signal);
   const revised = new Map<string, MarkedBackup>();
   for (const id of expiring) {
     const group = candidates.filter((backup) => backup.vmid === id);
     const ownership = id === undefined ? undefined : await filter.ownershipOf?.(id);
-    for (const backup of markPerGuest(group, retention, filter, inspection, ownership))
+    const rules = id === undefined ? undefined : filter.jobRulesOf?.(storage, id);
+    if (filter.upcoming) {
+      inspection.identities.set(upcomingId, upcoming.get(id)?.identity);
+      inspection.origins.set(upcomingId, {
+        job: filter.cause?.kind === 'backup' ? filter.cause.job : undefined,
+      });
+    }
+    const ofGuest = filter.upcoming ? { ...filter, sameGuestAs: upcomingId } : filter;
+    for (const backup of markPerGuest(group, retention, ofGuest, inspection, { ownership, rules }))
       revised.set(backup.volid, backup);
   }
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
   return marked
+    .filter(({ volid }) => volid !== upcomingId)
     .map((backup) => revised.get(backup.volid) ?? backup)
     .map((backup): MarkedBackup => {
       if (backup.mark !== 'remove') return backup;
@@ -126,61 +99,25 @@ async function listAndMark(
     });
 }
 
-/** Applies the retention separately to each guest that has used the VMID of these backups, and to each of its sites. */
-function markPerGuest(
-  backups: readonly MarkedBackup[],
-  retention: Retention,
-  { sameGuestAs, guest, adoptionOf }: PruneFilter,
-  { identities, problems, incomplete }: Inspection,
-  ownership: Ownership | undefined,
-): MarkedBackup[] {
-  // The backup of `sameGuestAs` says nothing about the guests of another VMID.
-  const model = backups.find(({ volid }) => volid === sameGuestAs);
-  const target = sameGuestAs === undefined ? guest : model && identities.get(model.volid);
-  const known = [target, ...backups.map(({ volid }) => identities.get(volid))].flatMap(
-    (identity) => identity ?? [],
+type ListedBackup = Omit<MarkedBackup, 'mark'>;
+
+/** Takes the place of the volume ID of a backup that a preview assumes. */
+const upcomingId = 'upcoming';
+
+/** Returns the backup that a run would add for each VMID. */
+function upcomingBackups(listed: readonly ListedBackup[], { upcoming }: PruneFilter) {
+  const newest = new Map(
+    listed.toSorted((a, b) => a.ctime - b.ctime).map(({ vmid, ctime }) => [vmid, ctime]),
   );
-  const isCovered = (identity: GuestIdentity | undefined) => {
-    if (!identity || !target) return sameGuestAs === undefined;
-    return ownerKey(identity, known) === ownerKey(target, known);
-  };
-  const adoption = adoptionOf?.(backups[0]?.vmid ?? 0);
-  const isAdopted = ({ volid }: RetentionCandidate) => adoption?.volumes.includes(volid) === true;
-  const ownerOf = (backup: MarkedBackup) =>
-    isAdopted(backup) ? adoption?.guest : identities.get(backup.volid);
-  const isOfOtherSite = (backup: MarkedBackup) => {
-    const identity = ownerOf(backup);
-    return identity && ownership?.isOfOtherSite(identity, backup.ctime);
-  };
-  const seriesOf = (identity: GuestIdentity, { ctime }: MarkedBackup) =>
-    `${ownerKey(identity, known)} ${ownership?.isOwn(identity, ctime) === false ? instanceOf(identity) : 'own'}`;
-  const covered = backups.flatMap((backup) => {
-    const identity = ownerOf(backup);
-    if (!identities.has(backup.volid) || !isCovered(identity) || isOfOtherSite(backup)) return [];
-    const damaged = backup.damaged || incomplete.has(backup.volid);
-    return [{ ...backup, damaged, owner: identity && seriesOf(identity, backup) }];
-  });
-  const expiredAmong = (candidates: readonly RetentionCandidate[]) => {
-    const marks = markBackups(candidates, retention);
-    return candidates.filter((_, index) => marks[index] === 'remove');
-  };
-  // An adopted backup holds the data of another guest, so it must not displace one of the guest's own.
-  const own = covered.filter((backup) => !isAdopted(backup));
-  const expired = new Set(
-    [...expiredAmong(own), ...expiredAmong(covered).filter(isAdopted)].map(({ volid }) => volid),
+  return new Map(
+    [...newest].flatMap(([vmid, last]) => {
+      const guest = vmid === undefined ? undefined : upcoming?.(vmid);
+      if (!guest) return [];
+      const ctime = Math.max(Math.floor(Date.now() / 1000), last + 1);
+      const backup: ListedBackup & typeof guest = { ...guest, volid: upcomingId, vmid, ctime };
+      return [[vmid, backup] as const];
+    }),
   );
-  return backups.map((backup) => {
-    if (backup.mark === 'protected') return backup;
-    const problem = problems.get(backup.volid);
-    const owner = ownerOf(backup);
-    return {
-      ...backup,
-      mark: expired.has(backup.volid) ? 'remove' : 'keep',
-      ...(problem === undefined ? {} : { problem }),
-      ...(owner && target && !isCovered(owner) ? { isOfOtherGuest: true } : {}),
-      ...(isOfOtherSite(backup) ? { isOfOtherSite: true } : {}),
-    };
-  });
 }
 
 /**
@@ -206,6 +143,16 @@ export async function pruneBackups(
     task[isGrowing ? 'warn' : 'log'](
       msg`[reclaim.otherSiteSkipped] retention skips the backups of guest ${vmid} that another site has made. If that site no longer needs them, run: pvesm adopt-backups ${storage} ${vmid}`,
     );
+  const unknown = marked.filter(({ isOfUnknownGuest }) => isOfUnknownGuest).length;
+  if (unknown > 0)
+    task.log(
+      msg`[backup.pruneUnknownGuests] retention skips the backups of guests that this cluster has no record of (${unknown}). To remove them, see: pvesm reclaimable`,
+    );
+  if (filter.cause?.kind === 'request' && filter.cause.job === undefined)
+    for (const job of new Set(marked.flatMap(({ keptForJob }) => keptForJob ?? [])))
+      task.log(
+        msg`[backup.pruneKeptForJob] the backups that job '${job}' keeps are not removed. To apply this retention to them, add: --job ${job}`,
+      );
   if (marked.some(({ mayBeInUse }) => mayBeInUse))
     task.warn(
       msg`[backup.pruneMaybeNeeded] Expired backups are kept, because an unfinished restore may depend on them. Correct or remove the damaged file in /etc/pve/backup-state that the health check names`,

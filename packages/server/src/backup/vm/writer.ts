@@ -9,7 +9,6 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
-import type { Guest } from '../../guests/guest.ts';
 import { isCdrom, parseDrive, refersToVolume } from '../../guests/qemu/drive-value.ts';
 import { type ReadVmOptions, readVm, type VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
@@ -17,6 +16,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
 import { addSelfContainedRules } from '../core/firewall-blob.ts';
 import type { BackupSettings } from '../core/options.ts';
+import { withOrigin } from '../core/origin.ts';
 import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../core/strategy.ts';
 import { archiveVm } from './archive-vm.ts';
 import { indexRecorder } from './differential/known-disks.ts';
@@ -36,7 +36,7 @@ export const vmWriter: BackupWriter = {
     const pace = readLimitsOf(request.settings);
     const options = await readOptions(services, request, task);
     await readWithHooks(services, request, options, task, async (content) =>
-      archiveVm(vmid, content, await configFiles(services, request.guest, content.disks), output, pace, task),
+      archiveVm(vmid, content, await configFiles(services, request, content.disks), output, pace, task),
     );
   },
 
@@ -53,7 +53,7 @@ export const vmWriter: BackupWriter = {
       await addSelfContainedRules(services.store, backup);
       await storeVm(
         content,
-        await configFiles(services, request.guest, content.disks),
+        await configFiles(services, request, content.disks),
         backup,
         last,
         pace,
@@ -153,7 +153,7 @@ export async function defaultFleecingStorage(
 /** Returns `qemu-server.conf`, plus the firewall rules if there are any. */
 async function configFiles(
   services: GuestServices,
-  { vmid, config }: Guest,
+  { guest: { vmid, config }, settings }: WriteRequest,
   disks: readonly GuestDisk[],
 ): Promise<VmaFile[]> {
   const map = [];
@@ -167,7 +167,9 @@ async function configFiles(
   return [
     {
       name: 'qemu-server.conf',
-      data: Buffer.from(configForBackup(config.properties, map, { isPortable })),
+      data: Buffer.from(
+        withOrigin(configForBackup(config.properties, map, { isPortable }), 'qemu', settings.origin),
+      ),
     },
     ...(firewall === undefined ? [] : [{ name: 'qemu-server.fw', data: Buffer.from(firewall) }]),
   ];

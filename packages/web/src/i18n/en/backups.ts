@@ -25,7 +25,7 @@ export const backups = {
   'backup.protected': 'Protected',
   'backup.prune': 'Remove older backups',
   'backup.pruneHelp':
-    'Afterward, the retention of the storage is applied to all backups of this guest there, even if a backup job would keep them longer.',
+    'Afterward, the retention of the storage is applied to the manual backups of this guest there. The backups of jobs stay.',
   'backup.restore': 'Restore',
   'backup.restoreAs': 'Restore as',
   'backup.restoreChanges': 'Only what has changed',
@@ -86,7 +86,7 @@ export const backups = {
   'backupJob.nodeDefault': 'Default of the node',
   'backupJob.nodeDefaultMode': 'The mode in /etc/vzdump.conf applies. Without one, guests keep running.',
   'backupJob.preview':
-    'These settings remove {{removed}} of the {{all}} backups that the selected guests have on the storage now.',
+    'These settings remove {{removed}} of the {{all}} backups that the selected guests have on the storage, if the job runs now.',
   'backupJob.removeBody': 'The backups that it has made are kept.',
   'backupJob.removeTitle': 'Remove this backup job?',
   'backupJob.repeat': 'Repeat missed runs',

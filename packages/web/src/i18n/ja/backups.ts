@@ -26,7 +26,7 @@ export const backups = {
   'backup.protected': '保護済み',
   'backup.prune': '古いバックアップを削除',
   'backup.pruneHelp':
-    '完了後、ストレージ上にあるこのゲストのすべてのバックアップに、ストレージの保持ポリシーを適用します。バックアップジョブがより長く保持するものも対象です。',
+    '完了後、ストレージ上にあるこのゲストの手動バックアップに、ストレージの保持ポリシーを適用します。ジョブのバックアップは残ります。',
   'backup.restore': 'リストア',
   'backup.restoreAs': 'リストア先',
   'backup.restoreChanges': '変更された部分のみ',
@@ -92,7 +92,7 @@ export const backups = {
   'backupJob.nodeDefaultMode':
     '/etc/vzdump.conf のモードが適用されます。指定がない場合、ゲストは実行を続けます。',
   'backupJob.preview':
-    'この設定では、現在ストレージにある対象ゲストのバックアップ {{all}} 個のうち {{removed}} 個が削除されます。',
+    'この設定で今ジョブを実行すると、ストレージにある対象ゲストのバックアップ {{all}} 個のうち {{removed}} 個が削除されます。',
   'backupJob.removeBody': '作成済みのバックアップは残ります。',
   'backupJob.removeTitle': 'このバックアップジョブを削除しますか?',
   'backupJob.repeat': '実行できなかったジョブを後で実行',

@@ -101,7 +101,14 @@ export function useBackupMeasure(
           onChange={setChoice}
           choices={choices}
         />
-        <RetentionPreview nodes={nodes} storage={storage} retention={retention} guests={guests} />
+        <RetentionPreview
+          nodes={nodes}
+          storage={storage}
+          retention={retention}
+          definition={definition}
+          job={job}
+          guests={guests}
+        />
         {definition ? <SpaceEstimate storage={definition} retention={retention} guests={guests} /> : null}
       </>,
     ),

@@ -1,13 +1,7 @@
-/** Handlers for running, inspecting, testing, copying and pruning backups, and for restoring the config in a backup. */
+/** Handlers for running, inspecting, testing and copying backups, and for restoring the config in a backup. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import {
-  backupConfig,
-  backupDefaults,
-  backupRun,
-  pruneBackups as pruneMethod,
-  prunePreview,
-} from '@ryokan/api/methods/backup/backup.ts';
+import { backupConfig, backupDefaults, backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { backupRestoreConfig } from '@ryokan/api/methods/backup/backup-restore.ts';
 import {
   backupBootTest,
@@ -19,12 +13,9 @@ import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/sche
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/check/boot-test.ts';
 import { isEmptySelection, type Selection, vmidsIn } from '../../../backup/core/job-selection.ts';
-import { retentionOf } from '../../../backup/core/options.ts';
-import { pruneRecords } from '../../../backup/core/ownership.ts';
+import { withoutOrigin } from '../../../backup/core/origin.ts';
 import { guestTypeOf, notBackupError, parseBackupVolume, withBackup } from '../../../backup/core/source.ts';
 import { assertBackupsCopyable, copyBackups, fetchBackups } from '../../../backup/keep/copy-backups.ts';
-import { knownDamage } from '../../../backup/keep/known-damage.ts';
-import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/keep/prune.ts';
 import { assertBackupIntact } from '../../../backup/keep/verify.ts';
 import { restoreConfig } from '../../../backup/restore/restore-config.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
@@ -33,23 +24,17 @@ import { guestsToBackUp } from '../../../backup/take/selection.ts';
 import { assertTesseractInstalled } from '../../../backup/vm/screen-text.ts';
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { approveScript } from '../../../guests/core/hookscript.ts';
-import { currentIdentity } from '../../../guests/core/identity.ts';
 import { loadLocalGuest, withLockedGuest } from '../../../guests/guest.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayStopTask } from '../../../status/task-access.ts';
-import { authorizeVolumeRead, mayReadVolume } from '../../../storage/core/volume-access.ts';
+import { authorizeVolumeRead } from '../../../storage/core/volume-access.ts';
 import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
-import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
-import {
-  authorizeBackupOwner,
-  authorizePrune,
-  filterOwnBackups,
-  requireReadableBackup,
-} from '../../policy/backup-access.ts';
+import { authorizeBackupOwner, requireReadableBackup } from '../../policy/backup-access.ts';
 import { authorizeBootTest, checkRestore } from '../../policy/restore-access.ts';
 import { checkBackup, effectiveDefaults } from './backup-request.ts';
 import { differentialRestoreHandlers } from './differential-restore.ts';
+import { pruneHandlers } from './prune.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -80,7 +65,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     const config = await withBackup(storage, volid, (source) =>
       strategyFor(source).restorer.readConfig(source, call.signal),
     );
-    return config ?? '';
+    return withoutOrigin(config ?? '');
   });
   table.onTask(backupBootTest, {
     async check({ volume, 'target-storage': targetStorage, script, 'screen-marker': onScreen }, call) {
@@ -159,55 +144,6 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
   });
   differentialRestoreHandlers(table, services);
   pruneHandlers(table, services);
-}
-
-function pruneHandlers(table: HandlerTable, services: Services): void {
-  const { storage, store } = services;
-  // A VMID refers to the guest that has it now. If it is free, it covers each of its earlier guests separately.
-  const filterOf = (type: PruneFilter['type'], vmid: number | undefined): PruneFilter => ({
-    type,
-    vmid,
-    guest: vmid === undefined ? undefined : currentIdentity(store, vmid),
-    ...pruneRecords(services),
-    knownDamage: knownDamage(services),
-  });
-  table.on(prunePreview, async ({ storage: name, type, vmid, ...params }, call) => {
-    const retention = retentionOf(storage, name, params['prune-backups']);
-    const marked = await markedBackups(storage, name, retention, filterOf(type, vmid), call.signal);
-    const visible = marked.filter(({ vmid: owner }) =>
-      mayReadVolume(call, {
-        storage: name,
-        content: 'backup',
-        ...(owner === undefined ? {} : { vmid: owner }),
-      }),
-    );
-    return (await filterOwnBackups({ storage, store }, call, visible)).map(
-      ({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
-        volid,
-        ctime,
-        mark,
-        type: kind,
-        ...(owner === undefined ? {} : { vmid: owner }),
-      }),
-    );
-  });
-  table.onTask(pruneMethod, {
-    check({ storage: name, vmid, ...params }, call) {
-      authorizePrune(call, name, vmid);
-      retentionOf(storage, name, params['prune-backups']);
-    },
-    async plan({ storage: name, type, vmid, ...params }) {
-      const retention = retentionOf(storage, name, params['prune-backups']);
-      for (const { volid, mark } of await markedBackups(storage, name, retention, filterOf(type, vmid)))
-        if (mark === 'remove') skipInDryRun(`removes '${volid}'`);
-    },
-    async run({ storage: name, type, vmid, ...params }, task) {
-      const retention = retentionOf(storage, name, params['prune-backups']);
-      const filter = { ...filterOf(type, vmid), knownDamage: knownDamage(services, task) };
-      await pruneBackups(storage, name, retention, filter, task);
-      await collectStorageGarbage(storage, name, task, { isForced: true });
-    },
-  });
 }
 
 /** Maximum time in ms to wait for stopped backup tasks to exit. */

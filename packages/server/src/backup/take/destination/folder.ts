@@ -8,6 +8,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { syncFolder } from '../../../host/files.ts';
 import { backupLogOf } from '../../../storage/core/backup-log.ts';
+import { jobRules } from '../../core/job-rules.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
 import { pruneBackups } from '../../keep/prune.ts';
@@ -43,7 +44,14 @@ export function folderDestination(
         storages,
         name,
         settings.retention,
-        { type, vmid, sameGuestAs, ...pruneRecords(services) },
+        {
+          type,
+          vmid,
+          sameGuestAs,
+          cause: { kind: 'backup', job: settings.origin.job },
+          ...pruneRecords(services),
+          jobRulesOf: () => jobRules(services, { kind: 'folder', path }, vmid),
+        },
         task,
       ),
   };

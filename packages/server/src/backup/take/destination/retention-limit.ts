@@ -6,6 +6,7 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import type { BackupGuest } from '../../core/job-selection.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { BackupOwners } from '../../keep/backup-owner.ts';
+import { inspectBackups } from '../../keep/inspection.ts';
 import type { BackupStorages } from '../../keep/prune.ts';
 import { markedBackups } from '../../keep/prune.ts';
 
@@ -26,10 +27,14 @@ export async function assertBelowRetentionLimit(
   const maxBackups = Object.values(counts).reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
   const present = await markedBackups(storage, id, {}, { type, vmid });
   const owners = new BackupOwners({ storage, store }, signal);
-  let count = 0;
+  const counted = [];
   for (const { volid, ctime, mark } of present)
-    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime }))) count++;
-  if (count < maxBackups) return;
+    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime }))) counted.push({ volid });
+  if (counted.length < maxBackups) return;
+  // The backups of other jobs have limits of their own.
+  const { origins } = await inspectBackups(storage, id, counted, undefined, signal);
+  const ofOthers = [...origins.values()].filter((origin) => origin && origin.job !== settings.origin.job);
+  if (counted.length - ofOthers.length < maxBackups) return;
   throw new RyokanError(
     'state',
     msg`[backup.tooMany] There is a max backup limit of ${maxBackups} enforced by the retention settings, and remove=0 keeps older backups from being removed. Remove one, or back up without remove=0`,

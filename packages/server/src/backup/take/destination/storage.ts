@@ -98,7 +98,14 @@ export function storageDestination(
         storages,
         id,
         settings.retention,
-        { type, vmid, sameGuestAs, ...pruneRecords(services), knownDamage: knownDamage(services, task) },
+        {
+          type,
+          vmid,
+          sameGuestAs,
+          cause: { kind: 'backup', job: settings.origin.job },
+          ...pruneRecords(services),
+          knownDamage: knownDamage(services, task),
+        },
         task,
       ),
 

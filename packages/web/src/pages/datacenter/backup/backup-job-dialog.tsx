@@ -196,6 +196,8 @@ export function BackupJobDialog(props: {
         nodes={destination ? nodesToAsk(destination, node || undefined) : []}
         storage={storage}
         retention={retention}
+        definition={definition}
+        job={job}
         guests={selected}
       />
       {!job && definition ? (

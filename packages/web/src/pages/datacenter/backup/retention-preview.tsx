@@ -1,3 +1,4 @@
+import type { ParamsOf } from '@ryokan/api/method.ts';
 import { prunePreview } from '@ryokan/api/methods/backup/backup.ts';
 import { useQueries } from '@tanstack/react-query';
 import { useCan } from '../../../api/privileges.ts';
@@ -8,22 +9,30 @@ import { useT } from '../../../i18n/index.ts';
 import type { StorageDefinition } from '../storage/storage-definition.ts';
 import { keepAll } from './retention-fields.tsx';
 
+/** Not a valid ID, so no backup belongs to this job. */
+const unsavedJob = '(new)';
+
 /**
- * Shows how many existing backups the retention rules would remove, once all of `nodes` have answered. A job prunes
+ * Shows how many existing backups a run of the job would remove, once all of `nodes` have answered. A job prunes
  * only the backups of its own `guests`.
  */
 export function RetentionPreview(props: {
   nodes: readonly string[];
   storage: string;
   retention: string;
+  definition: StorageDefinition | undefined;
+  job: { readonly id: string; readonly 'prune-backups'?: unknown } | undefined;
   guests: readonly Guest[];
 }) {
   const t = useT();
-  const { nodes, storage, retention } = props;
+  const { nodes, storage, retention, job } = props;
+  // The server would apply the saved retention of the job, which the user may just have cleared.
+  const applied =
+    retention || (job?.['prune-backups'] ? String(props.definition?.['prune-backups'] ?? keepAll) : '');
   const { backups, isComplete } = useMarkedBackups(
     retention === keepAll ? [] : nodes,
     storage,
-    retention,
+    { ...(applied ? { 'prune-backups': applied } : {}), job: job?.id ?? unsavedJob, 'after-backup': true },
     props.guests,
   );
   if (retention === keepAll) return <p className="ry-subtle">{t('backupJob.keepsAll')}</p>;
@@ -52,7 +61,7 @@ export function useRetentionProposal(
 ): 'apply' | 'offer' | undefined {
   const storage = definition?.storage ?? '';
   const mayPrune = useCan()(`/storage/${storage}`, 'Datastore.Allocate');
-  const { backups, isComplete } = useMarkedBackups(definition ? nodes : [], storage, '', guests);
+  const { backups, isComplete } = useMarkedBackups(definition ? nodes : [], storage, {}, guests);
   if (!definition || !mayPrune) return undefined;
   const hasOwnRules = definition['prune-backups'] !== undefined || definition.type === 'pbs';
   return !hasOwnRules && isComplete && backups.length === 0 ? 'apply' : 'offer';
@@ -61,12 +70,12 @@ export function useRetentionProposal(
 function useMarkedBackups(
   nodes: readonly string[],
   storage: string,
-  retention: string,
+  options: Omit<ParamsOf<typeof prunePreview>, 'node' | 'storage'>,
   guests: readonly Guest[],
 ) {
   const results = useQueries({
     queries: nodes.map((node) => {
-      const params = { node, storage, ...(retention ? { 'prune-backups': retention } : {}) };
+      const params = { node, storage, ...options };
       return {
         queryKey: callKey(prunePreview, params),
         queryFn: ({ signal }: { signal: AbortSignal }) => api.call(prunePreview, params, { signal }),

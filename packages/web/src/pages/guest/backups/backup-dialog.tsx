@@ -53,7 +53,6 @@ export function BackupForm(props: {
   const [{ notes, keep, prunes }, bind] = useFields({
     notes: '{{guestname}}',
     keep: false,
-    // The retention of the storage can be shorter than that of the guest's job, whose backups it would remove.
     prunes: false,
   });
   const [preferred] = [...storages].sort((a, b) => suitabilityOf(b) - suitabilityOf(a));

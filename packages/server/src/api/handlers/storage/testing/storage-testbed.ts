@@ -26,6 +26,7 @@ import { Dispatcher } from '../../../dispatcher.ts';
 import { HandlerTable } from '../../../handler-table.ts';
 import type { UploadHead } from '../../../request.ts';
 import { Router } from '../../../router.ts';
+import { pruneHandlers } from '../../backup/prune.ts';
 import { adoptionHandlers } from '../../migration/adoption.ts';
 import { diskHandlers } from '../disks.ts';
 import { storageHandlers } from '../storage.ts';
@@ -88,6 +89,7 @@ export class Testbed {
     registerStorageUndos(this.undos, paths.spool);
     storageHandlers(this.table, this.services);
     volumeHandlers(this.table, this.services);
+    pruneHandlers(this.table, this.services);
     adoptionHandlers(this.table, this.services);
     diskHandlers(this.table, this.services);
     templateHandlers(this.table, this.services);

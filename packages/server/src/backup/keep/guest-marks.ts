@@ -1,0 +1,126 @@
+/** Attributes the backups of one VMID to their guests and clusters, and marks those that a prune may remove. */
+import type { Mark, Retention, RetentionCandidate } from '@ryokan/api/retention.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
+import type { GuestType } from '../../guests/core/guest-store.ts';
+import type { GuestIdentity } from '../../guests/core/identity.ts';
+import type { Volume } from '../../storage/core/manager.ts';
+import type { Adoption } from '../core/guest-state.ts';
+import type { JobRules } from '../core/job-rules.ts';
+import { instanceOf, type Ownership } from '../core/ownership.ts';
+import { ownerKey } from './backup-identity.ts';
+import { expiredBackups, noJobs, type PruneCause } from './expiry.ts';
+import type { DamageCheck, Inspection } from './inspection.ts';
+
+export interface PruneFilter {
+  readonly type?: GuestType | undefined;
+  readonly vmid?: number | undefined;
+  /** Volume ID of a backup. Only the backups of the same guest are pruned, not those of others with its VMID. */
+  readonly sameGuestAs?: string | undefined;
+  /** Like `sameGuestAs`, but files that are not archives are pruned too, because they belong to no other guest. */
+  readonly guest?: GuestIdentity | undefined;
+  /** Volume IDs of backups that must be kept. They match on any storage, because two storages may share a datastore. */
+  readonly inUse?: readonly string[];
+  /** Returns true if it is unknown whether the backup is in use, so that it must be kept. */
+  readonly mayBeInUse?: (backup: RetentionCandidate) => boolean;
+  /** By default, a request to prune. */
+  readonly cause?: PruneCause;
+  /** For a preview of `cause`: returns the guest that has the VMID, as if it had just been backed up. */
+  readonly upcoming?:
+    | ((vmid: number) => { type: GuestType; identity: GuestIdentity } | undefined)
+    | undefined;
+  readonly jobRulesOf?: (storage: string, vmid: number) => JobRules;
+  readonly adoptionOf?: (vmid: number) => Adoption | undefined;
+  readonly ownershipOf?: (vmid: number) => Promise<Ownership>;
+  /** Replaces `StoredBackup.hasLostChunk` on a datastore that has no quarantine. */
+  readonly knownDamage?:
+    | ((storage: string, listed: readonly Volume[], signal: AbortSignal) => Promise<DamageCheck | undefined>)
+    | undefined;
+}
+
+export interface MarkedBackup extends RetentionCandidate {
+  readonly mark: Mark;
+  /** Why the backup cannot be read. */
+  readonly unreadable?: string | undefined;
+  readonly spreadsDamage?: boolean | undefined;
+  /** Why the backup's guest could not be determined. Such a backup is kept. */
+  readonly problem?: AnyText;
+  /** True if the backup is kept because it belongs to another guest than the one that is pruned. */
+  readonly isOfOtherGuest?: true;
+  /** True if the backup is kept because this cluster is not known to have made it. */
+  readonly isOfOtherSite?: true;
+  /** True if the backup is kept because this cluster has no record of its guest. */
+  readonly isOfUnknownGuest?: true;
+  /** The job that has made the backup, if the retention of this prune alone would have removed it. */
+  readonly keptForJob?: string;
+  /** True if the backup has expired, and is kept only because of `PruneFilter.mayBeInUse`. */
+  readonly mayBeInUse?: true;
+}
+
+/** Applies the retention separately to each guest that has used the VMID of these backups, and to each of its sites. */
+export function markPerGuest(
+  backups: readonly MarkedBackup[],
+  retention: Retention,
+  { sameGuestAs, guest, adoptionOf, cause = { kind: 'request' } }: PruneFilter,
+  { identities, origins, problems, incomplete }: Inspection,
+  { ownership, rules = noJobs }: { ownership: Ownership | undefined; rules: JobRules | undefined },
+): MarkedBackup[] {
+  // The backup of `sameGuestAs` says nothing about the guests of another VMID.
+  const model = backups.find(({ volid }) => volid === sameGuestAs);
+  const target = sameGuestAs === undefined ? guest : model && identities.get(model.volid);
+  const known = [target, ...backups.map(({ volid }) => identities.get(volid))].flatMap(
+    (identity) => identity ?? [],
+  );
+  const isCovered = (identity: GuestIdentity | undefined) => {
+    if (!identity || !target) return sameGuestAs === undefined;
+    return ownerKey(identity, known) === ownerKey(target, known);
+  };
+  const adoption = adoptionOf?.(backups[0]?.vmid ?? 0);
+  const isAdopted = ({ volid }: RetentionCandidate) => adoption?.volumes.includes(volid) === true;
+  const ownerOf = (backup: MarkedBackup) =>
+    isAdopted(backup) ? adoption?.guest : identities.get(backup.volid);
+  const isOfOtherSite = (backup: MarkedBackup) => {
+    const identity = ownerOf(backup);
+    return identity && ownership?.isOfOtherSite(identity, backup.ctime);
+  };
+  const isOfOtherCluster = (backup: MarkedBackup) => {
+    const identity = ownerOf(backup);
+    return identity !== undefined && ownership?.isOwn(identity, backup.ctime) === false;
+  };
+  // Copies of such a guest are the exception: this cluster adds them, so nothing else would ever prune them.
+  const isExempt = (backup: MarkedBackup) =>
+    isOfOtherSite(backup) || (cause.kind !== 'copy' && isOfOtherCluster(backup));
+  const groupOf = (identity: GuestIdentity, backup: MarkedBackup) =>
+    `${ownerKey(identity, known)} ${isOfOtherCluster(backup) ? instanceOf(identity) : 'own'}`;
+  const covered = backups.flatMap((backup) => {
+    const identity = ownerOf(backup);
+    if (!identities.has(backup.volid) || !isCovered(identity) || isExempt(backup)) return [];
+    const damaged = backup.damaged || incomplete.has(backup.volid);
+    const origin = isAdopted(backup) ? undefined : origins.get(backup.volid);
+    const owner = identity && groupOf(identity, backup);
+    return [{ ...backup, damaged, origin, owner, isOfOtherCluster: isOfOtherCluster(backup) }];
+  });
+  // An adopted backup holds the data of another guest, so it must not displace one of the guest's own.
+  const own = covered.filter((backup) => !isAdopted(backup));
+  const expired = new Set([
+    ...expiredBackups(own, retention, cause, rules),
+    ...(adoption ? expiredBackups(covered, retention, cause, rules) : []).filter((volid) =>
+      adoption?.volumes.includes(volid),
+    ),
+  ]);
+  return backups.map((backup) => {
+    if (backup.mark === 'protected') return backup;
+    const problem = problems.get(backup.volid);
+    const owner = ownerOf(backup);
+    const isSpared = backup.mark === 'remove' && !expired.has(backup.volid);
+    const job = covered.find(({ volid }) => volid === backup.volid)?.origin?.job;
+    return {
+      ...backup,
+      mark: expired.has(backup.volid) ? 'remove' : 'keep',
+      ...(problem === undefined ? {} : { problem }),
+      ...(owner && target && !isCovered(owner) ? { isOfOtherGuest: true } : {}),
+      ...(isOfOtherSite(backup) ? { isOfOtherSite: true } : {}),
+      ...(isCovered(owner) && isExempt(backup) && !isOfOtherSite(backup) ? { isOfUnknownGuest: true } : {}),
+      ...(isSpared && job !== undefined ? { keptForJob: job } : {}),
+    };
+  });
+}

@@ -1,0 +1,200 @@
+/**
+ * Tests that a backup stays while the job that has made it would keep it.
+ *
+ * @module-tag safety
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
+import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
+import { testTask } from '../../node/testing/services.ts';
+import { requireJob } from '../../tasks/jobs.ts';
+import { containerConfigText, revealMeta } from '../container/portable-config.ts';
+import type { RunOptions } from '../core/node-defaults.ts';
+import { originIn, withOrigin, withoutOrigin } from '../core/origin.ts';
+import { backupStrategies } from '../strategies.ts';
+import { optionsOf } from '../take/jobs.ts';
+import { runBackup } from '../take/run.ts';
+
+// Each run starts several programs, which is slow on a busy machine.
+vi.setConfig({ testTimeout: 120_000 });
+
+const config = 'memory: 64\nmeta: rtime=1,uid=a\n';
+let bed: Testbed;
+
+beforeEach(async () => {
+  bed = await Testbed.make();
+  vi.stubEnv('RYOKAN_ETC', bed.root);
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, config, 'test');
+  await bed.call('PUT', '/storage/local', { deduplicate: 1 });
+});
+afterEach(async () => {
+  vi.unstubAllEnvs();
+  await bed.cleanup();
+});
+
+/** Sets the jobs. Each is given by its options, with a semicolon between them. */
+function setJobs(jobs: Record<string, string>) {
+  const sections = Object.entries(jobs).map(([id, options]) =>
+    [`vzdump: ${id}`, 'schedule daily', 'storage local', ...options.split(';')].join('\n\t'),
+  );
+  return bed.services.store.commit([], [{ path: 'jobs.cfg', text: `${sections.join('\n\n')}\n` }]);
+}
+const keeping = (count: number) => `vmid 100;prune-backups keep-last=${count}`;
+
+const list = async (storage = 'local') =>
+  (await bed.services.storage.list(storage, { content: 'backup' })).map(({ volid }) => volid).sort();
+
+/** Returns the volume IDs of the new backups, including those that a later one of these runs has removed. */
+async function backUp(options: RunOptions, times = 1): Promise<string[]> {
+  const task = testTask({
+    ...{ log() {}, warn() {}, progress() {}, undo() {}, keep() {}, async rollBack() {} },
+    user: 'root@pam',
+    signal: new AbortController().signal,
+  });
+  const created: string[] = [];
+  for (let run = 0; run < times; run++) {
+    await runBackup(bed.services, { vmid: '100', ...options }, task);
+    created.push((await list()).at(-1) ?? '');
+  }
+  return created;
+}
+
+const runJob = (id: string, times = 1) =>
+  backUp({ ...optionsOf(requireJob(bed.services.store, 'vzdump', id)), node: 'pve1', 'job-id': id }, times);
+
+/** Adds backups as an earlier release or another cluster writes them. */
+async function addUnmarked(count: number, text = config, vmid = 100): Promise<string[]> {
+  const { datastore } = await bed.services.storage.driver('local');
+  const volids: string[] = [];
+  for (let index = 0; index < count; index++) {
+    const backup = await datastore?.begin({ type: 'vm', vmid, time: 1_700_000_000 + index });
+    await backup?.addBlob('qemu-server.conf', Buffer.from(text));
+    await backup?.finish();
+    volids.push(`local:backup/${backup?.name}`);
+  }
+  return volids;
+}
+
+async function previewRemoved(params: Record<string, string | number>): Promise<string[]> {
+  const { data } = await bed.call('GET', '/nodes/pve1/storage/local/prunebackups', params);
+  const rows = data as { volid: string; mark: string }[];
+  return rows.flatMap(({ volid, mark }) => (mark === 'remove' ? volid : [])).sort();
+}
+
+describe('a run', () => {
+  test.each([0, 1])('prunes only its own backups, with deduplicate=%i', async (deduplicate) => {
+    await bed.call('PUT', '/storage/local', { deduplicate, 'prune-backups': 'keep-last=1' });
+    await setJobs({ weekly: keeping(8), nightly: keeping(1) });
+    const weekly = await runJob('weekly', 2);
+    const manual = await backUp({}, 2);
+    const nightly = await runJob('nightly', 2);
+    expect(await list()).toEqual([...weekly, manual[1], nightly[1]]);
+  });
+
+  test.each([
+    ['is disabled', `${keeping(2)};enabled 0`],
+    ['no longer includes the guest', 'vmid 101;prune-backups keep-last=2'],
+    ['is restricted to another node', `${keeping(2)};node pve2`],
+  ])('keeps the backups of a job that %s', async (_title, changed) => {
+    await setJobs({ weekly: keeping(2) });
+    const weekly = await runJob('weekly', 2);
+    await setJobs({ weekly: changed, nightly: keeping(1) });
+    const nightly = await runJob('nightly', 2);
+    expect(await list()).toEqual([...weekly, nightly[1]]);
+  });
+
+  test('lets the backups of a deleted job expire by its last retention', async () => {
+    await setJobs({ old: keeping(3) });
+    const old = await runJob('old', 3);
+    await setJobs({ nightly: keeping(1) });
+    const nightly = await runJob('nightly');
+    expect(await list()).toEqual([old[1], old[2], ...nightly]);
+    await setJobs({ renamed: keeping(3) });
+    const renamed = await runJob('renamed', 3);
+    expect(await list()).toEqual(renamed);
+  });
+
+  test('keeps unmarked backups until every job has replaced them', async () => {
+    const unmarked = await addUnmarked(4);
+    await setJobs({ weekly: keeping(3), nightly: keeping(1) });
+    const nightly = await runJob('nightly', 2);
+    expect(await list()).toEqual([...unmarked.slice(1), nightly[1]]);
+    const weekly = await runJob('weekly', 3);
+    expect(await list()).toEqual([nightly[1], ...weekly]);
+  });
+
+  test('with remove=0 is not refused because of the backups of a job', async () => {
+    await bed.call('PUT', '/storage/local', { 'prune-backups': 'keep-last=1' });
+    await setJobs({ weekly: keeping(8) });
+    await runJob('weekly');
+    await backUp({ remove: false });
+    await expect(backUp({ remove: false })).rejects.toThrow('max backup limit');
+  });
+
+  test('prunes its copies, and none of the backups that a job has written to their storage', async () => {
+    const path = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
+    onTestFinished(() => rm(path, { recursive: true }));
+    const second = { type: 'dir', path, content: 'backup', deduplicate: 1, 'prune-backups': 'keep-last=1' };
+    expect(await bed.call('POST', '/storage', { storage: 'second', ...second })).toMatchObject({
+      status: 200,
+    });
+    await setJobs({ nightly: `${keeping(8)};copy-to second` });
+    await backUp({ storage: 'second', 'job-id': 'direct', 'prune-backups': 'keep-last=8' }, 2);
+    const direct = await list('second');
+    // A copy is made only of a backup that is newer than all on the target.
+    vi.useFakeTimers({ now: Date.now() + 3600_000, toFake: ['Date'], shouldAdvanceTime: true });
+    const nightly = await runJob('nightly', 2).finally(() => vi.useRealTimers());
+    expect(await list('second')).toEqual([...direct, nightly[1]?.replace('local', 'second')]);
+  });
+});
+
+describe('a request to prune', () => {
+  const keepOne = { 'prune-backups': 'keep-last=1' };
+
+  test('keeps what a job keeps, unless it names the job', async () => {
+    await setJobs({ weekly: keeping(8) });
+    const weekly = await runJob('weekly', 2);
+    const manual = await backUp({}, 2);
+    expect(await previewRemoved(keepOne)).toEqual([manual[0]]);
+    expect(await previewRemoved({ ...keepOne, job: 'weekly' })).toEqual([weekly[0]]);
+  });
+
+  test('applies its own retention to a job that has none', async () => {
+    await setJobs({ plain: 'vmid 100' });
+    const plain = await runJob('plain', 2);
+    expect(await previewRemoved(keepOne)).toEqual([plain[0]]);
+  });
+
+  test('prunes a guest that was destroyed here, but not one of another cluster', async () => {
+    const own = await addUnmarked(2);
+    await addUnmarked(2, 'meta: rtime=1,uid=other\n', 200);
+    await removeGuest(bed.services.store, 'qemu', 'pve1', 100, 'test');
+    expect(await previewRemoved(keepOne)).toEqual([own[0]]);
+  });
+});
+
+test('the preview of a run names the backups that the run removes', async () => {
+  await setJobs({ weekly: keeping(8), nightly: keeping(8) });
+  await runJob('weekly');
+  const nightly = await runJob('nightly', 2);
+  const before = await list();
+  const params = { job: 'nightly', 'after-backup': 1, 'prune-backups': 'keep-last=2' };
+  expect(await previewRemoved(params)).toEqual([nightly[0]]);
+  await setJobs({ weekly: keeping(8), nightly: keeping(2) });
+  const created = await runJob('nightly');
+  expect(await list()).toEqual([...before.filter((volid) => volid !== nightly[0]), ...created]);
+});
+
+test.each([
+  ['qemu', 'meta: uid=a\n'],
+  ['lxc', containerConfigText({ meta: 'uid=a', memory: '64' }, true)],
+] as const)('the origin of a backup is not part of the restored config: %s', (type, plain) => {
+  const { parseConfig } = backupStrategies[type].restorer;
+  const text = revealMeta(withOrigin(plain, type, { job: 'weekly' }));
+  expect(originIn(text)).toEqual({ job: 'weekly' });
+  expect(parseConfig(text)).toEqual(parseConfig(revealMeta(plain)));
+  expect(withoutOrigin(text)).toBe(revealMeta(plain));
+});
