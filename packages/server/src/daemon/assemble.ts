@@ -31,7 +31,6 @@ import { EventHub, taskEvent } from '../status/events.ts';
 import { loadOf } from '../status/ha-load.ts';
 import { Peers } from '../status/peers.ts';
 import { maySeeTask } from '../status/task-access.ts';
-import { migrateToRelativePaths } from '../storage/core/config/relative-paths.ts';
 import { TaskManager } from '../tasks/task-manager.ts';
 import { registerAdministration } from './administration.ts';
 import { type Core, createCore, type TaskParts } from './composition.ts';
@@ -161,10 +160,7 @@ async function openCore(dataDir: string, events: EventHub): Promise<{ core: Core
     role: 'daemon',
     lockOwner: () => 'daemon',
     listsSessions: true,
-    async prepare(store, paths) {
-      await migrateToRelativePaths(store, paths);
-      await initializeAccess(store, paths);
-    },
+    prepare: initializeAccess,
     tasks: (parts) => {
       tasks = createTaskManager(parts, dataDir, events);
       return tasks;

@@ -32,22 +32,25 @@ const bootId = (): string => readTextIfPresent('/proc/sys/kernel/random/boot_id'
 /** Returns true until a daemon has started the guests after this boot of the host. */
 export const isNewBoot = (paths: DataPaths): boolean => readTextIfPresent(bootFile(paths)) !== bootId();
 
-/** Tests the accelerator and then starts the guests. Never rejects. */
-export async function bootGuests({ accelerator, services }: Daemon): Promise<void> {
+/** Tests the accelerator and then starts the guests. `onQuorum` runs first if there is a quorum. Never rejects. */
+export async function bootGuests(
+  { accelerator, services }: Daemon,
+  onQuorum?: () => Promise<void>,
+): Promise<void> {
   try {
     await accelerator.test(services.settings.accelerator);
     // Wait for the undos first, because a guest cannot start while an interrupted task still has it locked.
     await services.tasks.undosSettled();
-    await startGuestsAfterBoot(services);
+    await startGuestsAfterBoot(services, onQuorum);
   } catch (error) {
     services.log.error({ err: error }, 'guests could not be started after the boot');
   }
 }
 
 /** Starts the guests marked `onboot`. Runs once per host boot, not on every daemon restart. */
-async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
+async function startGuestsAfterBoot(services: DaemonServices, onQuorum?: () => Promise<void>): Promise<void> {
   if (isNewBoot(services.paths)) {
-    const held = await startMarkedGuests(services);
+    const held = await startMarkedGuests(services, onQuorum);
     if (!held) return;
     await heldFile.write(services.paths, held);
     // The boot is recorded last, so that the next daemon starts the guests if this one exits while it waits.
@@ -57,7 +60,10 @@ async function startGuestsAfterBoot(services: DaemonServices): Promise<void> {
 }
 
 /** Returns the guests that wait for a second site, or undefined if the daemon was stopped while it waited for quorum. */
-async function startMarkedGuests(services: DaemonServices): Promise<number[] | undefined> {
+async function startMarkedGuests(
+  services: DaemonServices,
+  onQuorum?: () => Promise<void>,
+): Promise<number[] | undefined> {
   const { store, settings, guests, quorum, log } = services;
   const delay = Number(nodeOption(store, settings.node, 'startall-onboot-delay') ?? 0);
   await sleep(delay * 1000);
@@ -68,6 +74,7 @@ async function startMarkedGuests(services: DaemonServices): Promise<number[] | u
     await startAll(services);
     if (!(await quorum.waitForQuorum(Number.POSITIVE_INFINITY))) return undefined;
   }
+  await onQuorum?.();
   // Once the request is recorded, a hold can only end, so the task skips no guest that is missing from the list.
   await askForReports(services).catch((err: unknown) => log.warn({ err }, 'no report could be requested'));
   const local = [...guests.all()].filter(({ node }) => node === settings.node);

@@ -29,7 +29,6 @@ import { isMaintenanceRequested } from '../ha/documents.ts';
 import { isShuttingDown } from '../ha/kept-running.ts';
 import { keepHaArmed } from '../ha/pause.ts';
 import { keepReservations } from '../ha/runtime/reservation-keeper.ts';
-import { secureVmLogs } from '../host/data-folder.ts';
 import { every } from '../host/every.ts';
 import { readTextIfPresent } from '../host/files.ts';
 import { installedPath } from '../host/install-layout.ts';
@@ -72,6 +71,9 @@ import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cle
 import { watchMultipath } from '../storage/hardware/san/apply.ts';
 import { watchAutoActivation } from '../storage/hardware/san/auto-activation.ts';
 import { JobScheduler } from '../tasks/jobs/job-scheduler.ts';
+import { openRecord } from '../upgrade/record.ts';
+import { UpgradeRunner } from '../upgrade/runner.ts';
+import { upgradeSteps } from '../upgrade/steps.ts';
 import { assembleDaemon, type Daemon } from './assemble.ts';
 import {
   type BackgroundService,
@@ -102,14 +104,16 @@ export async function startNode(dataDir: string): Promise<() => Promise<void>> {
   process.umask(0o027);
 
   await prepareConfigDb(paths, buildName(), createLogger('daemon'));
-  await secureVmLogs(dataDir);
+  const upgradeRecord = await openRecord(paths, upgradeSteps, createLogger('daemon'));
   await detachRestored(paths);
   await correctRestoredOwners(paths, readSettings(paths).node, createLogger('daemon'));
   await keepReplacedKeys(paths, createLogger('daemon'));
   await reviseRestoredDocuments(paths, createLogger('daemon'));
   await chooseControlGroup(paths, readSettings(paths).node);
   const daemon = await assembleDaemon(dataDir);
-  return startServices(backgroundServices(daemon, pidFile), daemon.services.log);
+  const { services } = daemon;
+  const upgrade = new UpgradeRunner(services, upgradeSteps, upgradeRecord, () => services.quorum.hasQuorum());
+  return startServices(backgroundServices(daemon, upgrade, pidFile), services.log);
 }
 
 /** Returns a string that identifies this build of Ryokan. */
@@ -117,7 +121,7 @@ const buildName = (): string =>
   `${apiVersion.product} ${readTextIfPresent(installedPath('.server-stamp')) ?? ''}`.trim();
 
 /** Returns the services in start order. They stop in reverse order. */
-function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[] {
+function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: string): BackgroundService[] {
   const { core, services } = daemon;
   const { paths, settings, store, log } = services;
   /** Creates a step that logs its failure instead of preventing the node from starting. */
@@ -138,6 +142,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     { name: 'sessions', stop: () => services.access.close() },
     gateway.preload,
     fromStarter('time zone', followHostTimeZone),
+    // Comes before all services that read the data.
+    fromStarter('data upgrade', () => upgrade.start()),
     fromStarter('log rotation', () => startLogRotation(paths, log, detachedCephLogs)),
     // The space reserve and the daily backup come before recovery, which writes to the databases.
     fromComponent('space reserve', daemon.space),
@@ -156,6 +162,8 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromComponent('membership', services.membership),
     fromStarter('ticket keys', () => shareTicketKeys(services)),
 
+    // In a cluster, the steps that change documents need etcd. Without a quorum, they run later.
+    { name: 'data upgrade of the cluster', start: () => upgrade.runDue() },
     // Must start before the live state service, which runs the hook scripts of guests that exited while the
     // daemon was down.
     bestEffort(
@@ -258,7 +266,7 @@ function backgroundServices(daemon: Daemon, pidFile: string): BackgroundService[
     fromStarter('ready file', () => markReady(services)),
     { name: 'login help', start: () => printLoginHelp(services) },
     // Not awaited, because starting the guests can wait indefinitely for quorum.
-    { name: 'guest boot', start: () => void bootGuests(daemon) },
+    { name: 'guest boot', start: () => void bootGuests(daemon, () => upgrade.runDue()) },
   ];
 }
 

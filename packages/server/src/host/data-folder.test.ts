@@ -1,20 +1,8 @@
-import {
-  chownSync,
-  existsSync,
-  lchownSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { makeDataFolders, removeFolders, secureVmLogs, socketPathProblem } from './data-folder.ts';
+import { makeDataFolders, removeFolders, socketPathProblem } from './data-folder.ts';
 
 let folder = '';
 beforeEach(() => {
@@ -63,19 +51,4 @@ test('reports a data directory whose socket paths would exceed 107 bytes', () =>
   expect(socketPathProblem(`/${'a'.repeat(availableBytes - 1)}`)).toBeUndefined();
   expect(socketPathProblem(`/${'a'.repeat(availableBytes)}`)).toContain('1 bytes too long');
   expect(socketPathProblem(`/${'旅'.repeat(30)}`)).toContain('too long');
-});
-
-test('takes over the VM logs of an earlier release, and removes the links of the guest account', async (context) => {
-  if (!isRoot) context.skip('only root can give folders away');
-  const logs = join(folder, 'log', 'qemu');
-  const target = join(folder, 'target');
-  mkdirSync(logs, { recursive: true });
-  chownSync(logs, users.guest.uid, users.guest.gid);
-  for (const path of [target, join(logs, '100.log')]) writeFileSync(path, 'kept');
-  symlinkSync(target, join(logs, '101.log'));
-  lchownSync(join(logs, '101.log'), users.guest.uid, users.guest.gid);
-  await secureVmLogs(folder);
-  expect(statSync(logs)).toMatchObject({ uid: 0, mode: 0o40700 });
-  expect(readdirSync(logs)).toEqual(['100.log']);
-  expect(readFileSync(target, 'utf8')).toBe('kept');
 });

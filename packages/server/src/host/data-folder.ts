@@ -2,10 +2,9 @@
  * Defines the subdirectories of a node's data directory and the owners and modes that control access to them.
  * See paths.ts for the layout.
  */
-import { existsSync } from 'node:fs';
-import { chmod, chown, lstat, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ensureDir, type FolderOptions, type Owner, readDirOrEmpty } from './files.ts';
+import { ensureDir, type FolderOptions, type Owner } from './files.ts';
 import { dataPaths } from './paths.ts';
 
 /**
@@ -65,22 +64,6 @@ export async function makeDataFolders(dataDir: string, users: ServiceUsers): Pro
     throw error;
   }
   return created;
-}
-
-/**
- * In earlier releases, the account of the VMs owned the folder of their logs, which root opens by name. Takes the folder
- * over, and removes the links and pipes that the account has left there. QEMU only needs its inherited descriptor.
- */
-export async function secureVmLogs(dataDir: string): Promise<void> {
-  const folder = join(dataPaths(dataDir).log, 'qemu');
-  if (process.getuid?.() !== 0 || !existsSync(folder)) return;
-  // The owner changes before the mode, which the account could otherwise change back.
-  await chown(folder, root.uid, root.gid);
-  await chmod(folder, 0o700);
-  for (const path of readDirOrEmpty(folder).map((name) => join(folder, name))) {
-    const entry = await lstat(path);
-    if (entry.uid !== root.uid && !entry.isFile() && !entry.isDirectory()) await rm(path);
-  }
 }
 
 /** Removes the directories that `makeDataFolders` created, in reverse order. */

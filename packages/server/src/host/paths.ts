@@ -11,7 +11,7 @@
  *     nat-bridge.json         NAT bridge to restore at the next start
  *     sdn-*.json              SDN state that this node has applied
  *     renumbering.json        new addresses of the cluster members, until the cluster has recorded them
- *     paths-converted         exists once storage.cfg has relative paths; see storage/core/config/relative-paths.ts
+ *     upgrade-steps.json      the data upgrades that have run; see upgrade/README.md
  *     guest-known-hosts       SSH host keys of guests, which `ryokan ssh` has recorded
  *     ha-freeze.json          the last freeze of the HA guests
  *     initial-admin-password  mode 0600

@@ -51,6 +51,14 @@ export const clusterDocuments = {
     onDamage: 'reset',
   }),
   restoreTime: defineDocument({ path: 'restore-time', ...workingState }),
+  /** The data upgrades that have been applied to this config. See upgrade/README.md. */
+  upgradeSteps: defineDocument({
+    path: 'upgrade-steps.json',
+    ...workingState,
+    file: 'hidden',
+    schema: Type.Array(Type.String()),
+    onDamage: 'reset',
+  }),
   clusterUpdate: defineDocument({
     path: 'cluster-update.json',
     ...workingState,
