@@ -7,7 +7,7 @@ import { type Section, sectionValue } from '../../config-store/documents/section
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { isOn, locationId } from '../../storage/core/config/storage-config.ts';
-import { isEnabled, jobs } from '../../tasks/jobs.ts';
+import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
 import { backupState } from './guest-state.ts';
 import { jobSectionType, selectionIn, selectionOf } from './job-selection.ts';
 import { readNodeDefaults } from './node-defaults.ts';

@@ -10,7 +10,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
-import { requireJob } from '../../tasks/jobs.ts';
+import { requireJob } from '../../tasks/jobs/jobs.ts';
 import { containerConfigText, revealMeta } from '../container/portable-config.ts';
 import type { RunOptions } from '../core/node-defaults.ts';
 import { originIn, withOrigin, withoutOrigin } from '../core/origin.ts';

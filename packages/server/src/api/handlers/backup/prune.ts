@@ -14,7 +14,7 @@ import { currentIdentity } from '../../../guests/core/identity.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
-import { jobs } from '../../../tasks/jobs.ts';
+import { jobs } from '../../../tasks/jobs/jobs.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { authorizePrune, filterOwnBackups } from '../../policy/backup-access.ts';
 
