@@ -12,6 +12,7 @@ import { authorizeAllocateSpace } from '../guests/core/permissions.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
 import { configureGuest, createFromTemplate, type NewGuest } from '../launch/create.ts';
 import { allCachedImages, ensureImageTemplate } from '../launch/images/cache.ts';
+import { builtInTinyName, tinyId } from '../launch/images/catalog.ts';
 import { isUrl } from '../launch/images/files.ts';
 import { withReadableSource } from '../launch/images/private-file.ts';
 import { prepareSource } from '../launch/launch.ts';
@@ -64,7 +65,11 @@ async function planImage(
   { pool, plan }: StoredClass,
   image: string,
 ): Promise<LaunchPlan> {
-  const request = requestFor({ ...plan, node: services.settings.node }, image);
+  // A plan stores a template by its VMID, so `tiny` means the built-in image whatever is named so later.
+  const request = requestFor(
+    { ...plan, node: services.settings.node },
+    image === tinyId ? builtInTinyName : image,
+  );
   if (!isTemplateId(image)) {
     const { pools } = readUserConfig(services.store);
     const network = plan['own-networks'] ? { bridge: placeholder, isNew: false } : undefined;

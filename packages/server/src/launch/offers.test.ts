@@ -10,7 +10,7 @@ async function offerAmong(...nodes: string[]) {
   const services = testServices({ storage: { configs: () => [] } });
   for (const [index, node] of nodes.entries())
     await registerGuest(services.store, 'qemu', node, 900 + index, 'name: golden\ntemplate: 1\n', 'root@pam');
-  const caller = partial<Caller>({ can: () => true });
+  const caller = partial<Caller>({ user: 'root@pam', can: () => true });
   return requireOffer(services, caller, { node: 'pve1', image: 'golden', name: 'web' });
 }
 

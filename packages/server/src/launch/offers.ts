@@ -15,7 +15,8 @@ import { allCachedImages, cachedBuilds } from './images/cache.ts';
 import { builtInTinyName, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
 import { isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
 import { markApplication, registryOffer } from './lxc/application.ts';
-import { storagesFor } from './places.ts';
+import { isStorageTrusted, templateTrust } from './name-trust.ts';
+import { mayAllocate, storagesFor } from './places.ts';
 import type { LaunchRequest, Offer } from './types.ts';
 
 function cloudOffers(services: GuestServices, id: string): Offer[] {
@@ -53,6 +54,11 @@ async function containerOffers(
     services.storage.list(storage, { content: 'vztmpl' }).catch(instead<never>([])),
   );
   const volids = (await Promise.all(lists)).flat().map(({ volid }) => volid);
+  // Another user's upload does not stand in for a file of the catalog if the caller has a place for a download.
+  const trusted = readable.filter((storage) => isStorageTrusted(services.store, caller, storage));
+  const sources = trusted.some((storage) => mayAllocate(caller, storage)) ? trusted : readable;
+  const downloaded = (file: string) =>
+    sources.map((storage) => `${storage}:vztmpl/${file}`).find((volid) => volids.includes(volid));
   const listed = await offeredTemplates(services).catch(
     instead(defaultTemplates().map(({ offer }) => offer)),
   );
@@ -74,17 +80,8 @@ async function containerOffers(
   };
   const fileOf = (volid: string) => volid.slice(volid.lastIndexOf('/') + 1);
   for (const { package: name, template } of listed.filter(({ section }) => section === 'system'))
-    add(
-      name.replace(/-(?:standard|default)$/, ''),
-      template,
-      volids.find((volid) => fileOf(volid) === template),
-    );
-  if (!cloudImage(services.store, tinyId)?.disable)
-    add(
-      tinyId,
-      tinyArchiveName,
-      volids.find((volid) => fileOf(volid) === tinyArchiveName),
-    );
+    add(name.replace(/-(?:standard|default)$/, ''), template, downloaded(template));
+  if (!cloudImage(services.store, tinyId)?.disable) add(tinyId, tinyArchiveName, downloaded(tinyArchiveName));
   for (const volid of volids) add(volid, fileOf(volid), volid);
   return [...offers.values()];
 }
@@ -113,13 +110,70 @@ function templateOffers(services: GuestServices, caller: Caller): Offer[] {
 const isOnOtherNode = ({ settings }: GuestServices, { source }: Offer): boolean =>
   source.kind === 'template' && source.node !== settings.node;
 
-/** Templates named `tiny` could be launched by that name before the built-in image existed, so they keep it. */
-function templatesNamedTiny(services: GuestServices, caller: Caller, container: boolean): Offer[] {
+/** Returns the templates of a name that the caller may clone, and how far the caller can trust each. */
+export async function templatesNamed(
+  services: GuestServices,
+  caller: Caller,
+  name: string,
+  container = false,
+) {
+  const named = templateOffers(services, caller).filter(
+    ({ type, description }) => description === name && (!container || type === 'lxc'),
+  );
+  return Promise.all(
+    named.map(async (offer) => ({
+      offer,
+      ...(await templateTrust(services.store, caller, Number(offer.image))),
+    })),
+  );
+}
+
+/** Nodes without shared storage often have a copy of a template each, under the same name. */
+function preferLocal(services: GuestServices, offers: Offer[]): Offer[] {
+  const local = offers.filter((offer) => !isOnOtherNode(services, offer));
+  return local.length > 0 ? local : offers;
+}
+
+/** The caller's own templates named `tiny` keep that name, which they could have before the built-in image existed. */
+async function templatesNamedTiny(
+  services: GuestServices,
+  caller: Caller,
+  container: boolean,
+): Promise<Offer[]> {
   const image = container ? undefined : cloudImage(services.store, tinyId);
   if (image && !isTiny(image)) return [];
-  return templateOffers(services, caller).filter(
-    ({ type, description }) => description === tinyId && (!container || type === 'lxc'),
+  const named = await templatesNamed(services, caller, tinyId, container);
+  return preferLocal(
+    services,
+    named.flatMap(({ offer, level }) => (level === 'own' ? offer : [])),
   );
+}
+
+/** Looks up a name that the catalog does not have. Another user's template is found only if the name means nothing else. */
+async function templatesOrUploads(
+  services: GuestServices,
+  caller: Caller,
+  name: string,
+  container: boolean,
+): Promise<Offer[]> {
+  const named = await templatesNamed(services, caller, name, container);
+  const at = (wanted: string) => named.filter(({ level }) => level === wanted).map(({ offer }) => offer);
+  if (at('own').length > 0) return preferLocal(services, at('own'));
+  const problems: AnyText[] = [];
+  const uploads = container
+    ? []
+    : (await uploadOffers(services, caller, problems)).filter((upload) => isUploadNamed(upload, name));
+  const owners = new Set(named.flatMap(({ level, owners }) => (level === 'shared' ? owners : [])));
+  if (uploads.length > 0 || owners.size > 1) return [...uploads, ...at('shared')];
+  // A storage that cannot be read may have an upload of this name.
+  const [problem] = problems;
+  if (problem !== undefined && named.length === 0) throw new ParameterError({ image: problem });
+  if (named.length === 0 || (owners.size === 1 && problem === undefined))
+    return preferLocal(services, at('shared'));
+  const vmids = named.map(({ offer }) => offer.image).join(', ');
+  throw new ParameterError({
+    image: msg`[launch.foreignTemplate] '${name}' is the name of a template that another user controls. To launch it, specify its VMID: ${vmids}`,
+  });
 }
 
 /** A source that cannot be read is reported in `problems`, and does not hide the others. */
@@ -137,6 +191,10 @@ export async function listOffers(
     }
   });
   const templates = templateOffers(services, caller).filter((offer) => !isOnOtherNode(services, offer));
+  const isTinyTaken = {
+    qemu: (await templatesNamedTiny(services, caller, false)).length > 0,
+    lxc: (await templatesNamedTiny(services, caller, true)).length > 0,
+  };
   return {
     offers: [
       ...cloud,
@@ -146,15 +204,13 @@ export async function listOffers(
       )),
       ...templates,
     ].map((offer) =>
-      offer.image === tinyId && templatesNamedTiny(services, caller, offer.type === 'lxc').length > 0
-        ? { ...offer, image: builtInTinyName }
-        : offer,
+      offer.image === tinyId && isTinyTaken[offer.type] ? { ...offer, image: builtInTinyName } : offer,
     ),
     problems,
   };
 }
 
-/** Catalog names other than `tiny` win over the names of templates and uploads, so that a user cannot replace the image that others launch. */
+/** Catalog names win over the names of templates and uploads, so that a user cannot replace the image that others launch. */
 export async function requireOffer(
   services: GuestServices,
   caller: Caller,
@@ -167,24 +223,20 @@ export async function requireOffer(
   if (isRegistryReference(name)) return registryOffer(services, caller, request);
   const problems: AnyText[] = [];
   const find = async (): Promise<Offer[]> => {
-    const templates = () =>
-      templateOffers(services, caller).filter(({ type }) => !container || type === 'lxc');
-    if (/^\d+$/.test(name)) return templates().filter(({ image }) => image === name);
+    if (/^\d+$/.test(name))
+      return templateOffers(services, caller).filter(
+        ({ image, type }) => image === name && (!container || type === 'lxc'),
+      );
     if (!container && cloudImageIds(services.store).includes(name)) return cloudOffers(services, name);
     const archive = (await containerOffers(services, caller, problems)).find(({ image }) => image === name);
     if (archive && !container && !name.includes(':'))
       throw new ParameterError({
         image: msg`[launch.containerOnly] '${name}' exists only for containers. Add the option 'container'`,
       });
-    const named = archive ? [archive] : templates().filter(({ description }) => description === name);
-    if (named.length > 0 || container) return named;
-    return (await uploadOffers(services, caller, problems)).filter((upload) => isUploadNamed(upload, name));
+    return archive ? [archive] : templatesOrUploads(services, caller, name, container);
   };
-  const namesakes = request.image === tinyId ? templatesNamedTiny(services, caller, container) : [];
-  const matches = namesakes.length > 0 ? namesakes : await find();
-  // Nodes without shared storage often have a copy of a template each, under the same name.
-  const local = matches.filter((match) => !isOnOtherNode(services, match));
-  const found = local.length > 0 ? local : matches;
+  const namesakes = request.image === tinyId ? await templatesNamedTiny(services, caller, container) : [];
+  const found = namesakes.length > 0 ? namesakes : await find();
   const [offer] = found;
   if (!offer)
     throw new ParameterError({

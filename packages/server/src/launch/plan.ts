@@ -31,6 +31,7 @@ import {
   parseVolumes,
 } from './lxc/application.ts';
 import { assertSwitchesUsable } from './lxc/switches.ts';
+import { preferTrustedStorages } from './name-trust.ts';
 import { requireOffer } from './offers.ts';
 import {
   defaultBridge,
@@ -215,7 +216,8 @@ export async function requireStorage(
   caller: Caller,
   content: ContentType,
 ): Promise<string> {
-  const [storage] = await usableStorages(services, caller, content);
+  const usable = await usableStorages(services, caller, content);
+  const [storage] = content === 'vztmpl' ? preferTrustedStorages(services.store, caller, usable) : usable;
   if (storage !== undefined) return storage;
   throw new RyokanError(
     'state',

@@ -219,6 +219,24 @@ test('prefers a guest to an image of the same name, except for a removal', async
   expect(await run('ryokan remove web --yes', responses)).toMatchObject({ code: 255, changes: [] });
 });
 
+test.each([
+  ['a pool', { pool: 'ann' }, []],
+  ['an ACL entry', {}, [{ path: '/vms/100' }]],
+])(
+  'does not let a guest that is delegated by %s take the name of an image or a VMID',
+  async (_how, fields, acl) => {
+    const responses = {
+      '/cluster/resources vm': [
+        { ...guests[0], 'display-name': '105', ...fields },
+        { ...guests[2], name: 'web', template: 1 },
+      ],
+      '/access/acl': acl,
+    };
+    for (const line of ['ryokan backup web', 'ryokan stop 105'])
+      expect(await run(line, responses)).toMatchObject({ code: 255, changes: [] });
+  },
+);
+
 test('does not restore over an existing guest', async () => {
   expect(await run('ryokan restore web', backups)).toMatchObject({ code: 255, changes: [] });
 });

@@ -11,6 +11,7 @@ export type GuestRow = {
   readonly node: string;
   readonly name?: string;
   readonly 'display-name'?: string;
+  readonly pool?: string;
   readonly status?: string;
   readonly template?: 0 | 1;
   readonly lock?: string;
@@ -46,16 +47,42 @@ export function matchingGuests(guests: readonly GuestRow[], typed: string): Gues
   );
 }
 
+/** Returns true if users may have been given the guest, through an ACL entry or a pool other than `ownPool`. */
+async function isDelegated({ api }: Session, { vmid, pool }: GuestRow, ownPool?: string): Promise<boolean> {
+  if (pool !== undefined && pool !== ownPool) return true;
+  const { data } = await api.call('GET', '/access/acl', {});
+  return Array.isArray(data) && data.some(({ path }: { path?: string }) => path === `/vms/${vmid}`);
+}
+
+/** Returns the guests that `typed` can mean. A user who names a guest must not redirect a command that means another. */
+async function candidates(
+  session: Session,
+  guests: readonly GuestRow[],
+  typed: string,
+  withTemplates: boolean,
+): Promise<GuestRow[]> {
+  const all = matchingGuests(guests, typed);
+  const others = all.filter(({ template }) => !template);
+  const [first] = all;
+  // The number may be the VMID of a guest that was removed.
+  const isNumericName = first && /^\d+$/.test(foldName(typed)) && String(first.vmid) !== foldName(typed);
+  if (isNumericName && all.length === 1 && (await isDelegated(session, first))) return [];
+  // An image often has the name of the guest that it was saved from. It matters only to commands that accept templates.
+  const image = all.find(({ template }) => template);
+  const [guest] = others;
+  if (withTemplates || !image || !guest) return all;
+  const isSamePool = all.every(({ pool }) => pool === image.pool);
+  return (await isDelegated(session, guest, isSamePool ? image.pool : undefined)) ? all : others;
+}
+
 /** Returns the only guest that matches. Throws with the candidates if there are several, or none. */
-export function selectGuest(
+async function selectGuest(
+  session: Session,
   guests: readonly GuestRow[],
   typed: string,
   { withTemplates = false } = {},
-): GuestRow {
-  const all = matchingGuests(guests, typed);
-  // An image often has the name of the guest that it was saved from. It matters only to commands that accept templates.
-  const matches =
-    withTemplates || all.every(({ template }) => template) ? all : all.filter(({ template }) => !template);
+): Promise<GuestRow> {
+  const matches = await candidates(session, guests, typed, withTemplates);
   const [guest, other] = matches;
   if (guest && !other) return guest;
   if (guest) {
@@ -67,7 +94,9 @@ export function selectGuest(
       `${matches.length} guests are named '${printable(typed)}', so nothing was done. Use the VMID of one:\n${lines.join('\n')}`,
     );
   }
-  const hints = nearest(typed, [...new Set(guests.flatMap(({ name }) => name ?? []))]);
+  const hints = nearest(typed, [...new Set(guests.flatMap(({ name }) => name ?? []))]).filter(
+    (name) => name !== typed,
+  );
   const hint =
     hints.length > 0
       ? `Did you mean ${hints.map((name) => `'${printable(name)}'`).join(' or ')}?`
@@ -76,7 +105,7 @@ export function selectGuest(
 }
 
 export const findGuest = async (session: Session, typed: string): Promise<GuestRow> =>
-  selectGuest(await listGuests(session), typed);
+  selectGuest(session, await listGuests(session), typed);
 
 /** Resolves all names before it returns, so that one wrong name stops a command before it has acted on any guest. */
 export async function findGuests(
@@ -85,5 +114,5 @@ export async function findGuests(
   options: { withTemplates?: boolean } = {},
 ): Promise<GuestRow[]> {
   const guests = await listGuests(session);
-  return [...new Set(typed.map((name) => selectGuest(guests, name, options)))];
+  return [...new Set(await Promise.all(typed.map((name) => selectGuest(session, guests, name, options))))];
 }

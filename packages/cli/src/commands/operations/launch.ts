@@ -37,7 +37,10 @@ async function nodeOfTemplate(
   refusal: unknown,
 ): Promise<string | undefined> {
   if (!(refusal instanceof ApiError && 'node' in refusal.errors)) return undefined;
-  return matchingGuests(await listGuests(session), image).find(({ template }) => template)?.node;
+  const templates = matchingGuests(await listGuests(session), image).filter(({ template }) => template);
+  // Another user may have a template of the same name on a third node.
+  const meant = templates.find(({ node }) => String(refusal.errors.node).includes(`'${node}'`));
+  return (meant ?? templates[0])?.node;
 }
 
 /** Starts the task, and returns the path of the launch on the node that runs it. Without `node`, it follows a template. */

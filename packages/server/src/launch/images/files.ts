@@ -18,6 +18,7 @@ import { mayReadVolume } from '../../storage/core/volume-access.ts';
 import { describeDisk } from '../../storage/sources/import/describe-disk.ts';
 import { isImageArchive } from '../../storage/sources/oci/image.ts';
 import { volumeIfPresent } from '../../storage/sources/uploads/incoming.ts';
+import { preferTrustedStorages } from '../name-trust.ts';
 import { storagesFor, usableStorages } from '../places.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { FileSource, LaunchRequest, Offer } from '../types.ts';
@@ -93,7 +94,8 @@ export async function urlOffer(
     caller.authorize(`/nodes/${request.node}`, ['Sys.AccessNetwork']);
   if (!URL.canParse(url)) throw new ParameterError({ image: msg`[launch.badUrl] this is not a valid URL` });
   const content = container ? 'vztmpl' : 'import';
-  const storages = await usableStorages(services, caller, content, 'Datastore.AllocateTemplate');
+  const usable = await usableStorages(services, caller, content, 'Datastore.AllocateTemplate');
+  const storages = preferTrustedStorages(services.store, caller, usable);
   if (storages.length === 0)
     throw new RyokanError(
       'state',

@@ -19,7 +19,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { tinyFolder } from '../builders/provide.ts';
 import { type Outcome, resetDiskIdentity } from '../identity/disk.ts';
 import { resetContainerIdentity } from '../lxc/identity.ts';
-import { listOffers } from '../offers.ts';
+import { listOffers, templatesNamed } from '../offers.ts';
 import { usablePools } from '../places.ts';
 
 type SaveRequest = ParamsOf<typeof imageSave>;
@@ -50,8 +50,9 @@ export async function assertImageNameFree(
   name: string,
 ): Promise<void> {
   const { offers } = await listOffers(services, caller);
+  const rivals = (await templatesNamed(services, caller, name)).filter(({ level }) => level !== 'supervised');
   const isTaken = offers.some(
-    ({ image, description, source }) => name === (source.kind === 'template' ? description : image),
+    ({ image }) => image === name || rivals.some(({ offer }) => offer.image === image),
   );
   if (isTaken || /^\d+$/.test(name))
     throw new ParameterError({

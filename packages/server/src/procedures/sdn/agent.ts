@@ -10,7 +10,7 @@ import { filterWarnings } from '../../network/foreign-filters/probe.ts';
 import { trialFolder, writeTrialDecision } from '../../network/host/trial/state.ts';
 import { activeTrial, decideNetworkTrial, followTrial } from '../../network/host/trial/trial.ts';
 import { parseRunningConfig, readRunningConfig } from '../../network/sdn/config/documents.ts';
-import { dhcpReservations } from '../../network/sdn/ipam/state.ts';
+import { dhcpReservations, isDelegatedDevice } from '../../network/sdn/ipam/state.ts';
 import type { RunningConfig } from '../../network/sdn/model.ts';
 import { activatePlan } from '../../network/sdn/runtime/activate.ts';
 import {
@@ -100,7 +100,7 @@ export class SdnAgent {
     const reservations = plan.vnets.some(({ dhcp }) => dhcp)
       ? dhcpReservations(store, (vmid) => isMultihomed(store, vmid))
       : new Map();
-    await syncDhcpServers(paths, plan, reservations);
+    await syncDhcpServers(paths, plan, reservations, (mac) => isDelegatedDevice(store, mac));
   }
 
   async step(

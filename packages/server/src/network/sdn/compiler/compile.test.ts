@@ -102,6 +102,29 @@ test("serves guest names in the zone's domain", () => {
   );
 });
 
+test('publishes only the short name of a guest whose full name exists upstream', () => {
+  const { plan } = compile(
+    { id: 'zone', type: 'simple', dnszone: 'lab.test' },
+    [],
+    [
+      {
+        id: '',
+        type: 'subnet',
+        vnet: 'net',
+        zone: 'zone',
+        cidr: '10.0.0.0/24',
+        gateway: '10.0.0.1',
+        snat: true,
+      },
+    ],
+  );
+  const reservation = { mac: '02:00:00:00:00:01', ip4: '10.0.0.2', hostname: 'www' };
+  const isTakenUpstream = (name: string) => name === 'www.lab.test';
+  expect(compileDnsmasq(plan.vnets, [reservation], { ...host, isTakenUpstream })).toContain(
+    'host-record=www,10.0.0.2',
+  );
+});
+
 test('tracks no connections for zones without a gateway', () => {
   const { plan } = compile(vxlan);
   expect(rulesOf(plan)).not.toMatch(/\bct |nat/);

@@ -14,6 +14,8 @@ export interface DnsmasqHost {
   readonly upstream: readonly string[];
   /** The search domains of the node. */
   readonly search?: readonly string[];
+  /** Returns true if the device must leave this full name to the upstream servers. */
+  readonly isTakenUpstream?: (name: string, mac: string) => boolean;
 }
 
 /** Finite, so that a changed address or option reaches a running guest. */
@@ -45,17 +47,13 @@ export function dnsLabel(hostname = ''): string | undefined {
 export function compileDnsmasq(
   vnets: readonly PlannedVnet[],
   reservations: readonly DhcpReservation[],
-  { leaseFile, upstream, search = [] }: DnsmasqHost,
+  { leaseFile, upstream, search = [], isTakenUpstream }: DnsmasqHost,
 ): string {
   const subnets = vnets.flatMap((vnet) => vnet.subnets.map((subnet) => ({ vnet, subnet })));
   const isZoneClosed = subnets.every(({ vnet, subnet }) => isClosed(vnet, subnet));
   // Many DHCP clients keep only the DNS settings of their latest lease, and this server resolves no outside names.
   const yieldsDns = isZoneClosed && !subnets.some(({ subnet }) => subnet.dnsServer);
   const leased = subnets.find(({ subnet }) => subnet.leaseRange);
-  const domains = subnets.map(({ vnet, subnet }) => ({
-    range: parseRange(subnet.cidr),
-    domain: domainOf(vnet, subnet),
-  }));
   // A configured domain may have further names on other servers, and so does one that the site also uses.
   const isLocal = ({ name, subnets }: PlannedVnet) =>
     subnets.some(({ domain }) => !domain) &&
@@ -63,6 +61,11 @@ export function compileDnsmasq(
       !search.some((domain) =>
         `.${domain.toLowerCase().replace(/\.$/, '')}`.endsWith(`.${defaultDomain(name)}`),
       ));
+  const domains = subnets.map(({ vnet, subnet }) => ({
+    range: parseRange(subnet.cidr),
+    domain: domainOf(vnet, subnet),
+    isTaken: isZoneClosed || (!subnet.domain && isLocal(vnet)) ? undefined : isTakenUpstream,
+  }));
   const claimed = new Set<string>();
   const claim = (name: string) => !claimed.has(name) && Boolean(claimed.add(name));
   return [
@@ -170,7 +173,11 @@ function subnetLines(vnet: PlannedVnet, subnet: PlannedSubnet, tag: string, yiel
 
 function reservationLines(
   { mac, ip4, ip6, hostname, isMultihomed }: DhcpReservation,
-  domains: readonly { readonly range: ReturnType<typeof parseRange>; readonly domain: string }[],
+  domains: readonly {
+    readonly range: ReturnType<typeof parseRange>;
+    readonly domain: string;
+    readonly isTaken: DnsmasqHost['isTakenUpstream'];
+  }[],
   claim: (name: string) => boolean,
   isZoneClosed: boolean,
 ): string[] {
@@ -178,8 +185,9 @@ function reservationLines(
   if (addresses.length === 0 || ![mac, ...addresses].every(isAddressText)) return [];
   const label = dnsLabel(hostname);
   const ip = parseIp(addresses[0] ?? '');
-  const domain = domains.find(({ range }) => range && ip && contains(range, ip))?.domain;
-  const names = label && domain ? [`${label}.${domain}`, label].filter(claim) : [];
+  const { domain, isTaken } = domains.find(({ range }) => range && ip && contains(range, ip)) ?? {};
+  const fullName = `${label}.${domain}`;
+  const names = label && domain ? [...(isTaken?.(fullName, mac) ? [] : [fullName]), label].filter(claim) : [];
   return [
     `dhcp-host=${mac},${isMultihomed ? 'set:multihomed,' : ''}${addresses.map((address) => (isIpv6(address) ? `[${address}]` : address)).join(',')}`,
     ...(names.length > 0 ? [`host-record=${[...names, ...addresses].join(',')}`] : []),

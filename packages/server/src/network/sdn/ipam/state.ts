@@ -3,8 +3,11 @@
  * guests start while it is down. Gateways are not stored, because they follow from the subnets.
  */
 import { formatIp, parseIp } from '@ryokan/api/ip-address.ts';
+import { readUserConfig } from '../../../access/access-documents.ts';
+import { guestDelegates } from '../../../access/delegates.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import type { DhcpReservation } from '../compiler/plan.ts';
 import { readRunningConfig } from '../config/documents.ts';
 import type { Subnet } from '../model.ts';
@@ -78,6 +81,15 @@ export function readableAllocations(store: StoreView): readonly Allocation[] {
     return [];
   }
 }
+
+/** Returns true if a limited user can rename a guest that has this MAC address. */
+export const isDelegatedDevice = (store: ConfigStore, mac: string): boolean =>
+  readAllocations(store).some(
+    (other) =>
+      other.mac === mac &&
+      other.vmid !== undefined &&
+      guestDelegates(readUserConfig(store), other.vmid).length > 0,
+  );
 
 export function formatAllocations(allocations: readonly Allocation[]): string | null {
   const zones = new Map<string, { subnets: Record<string, { ips: Record<string, object> }> }>();

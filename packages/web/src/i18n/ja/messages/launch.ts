@@ -52,6 +52,8 @@ export const launch = {
   'launch.earlierDownload':
     '以前にダウンロードした「{0}」を使用します。ダウンロードし直すにはオプション「refresh」を指定してください',
   'launch.damagedImage': '「{0}」は起動できません: {1}',
+  'launch.foreignTemplate':
+    '「{0}」は、ほかのユーザーが管理するテンプレートの名前です。起動するには VMID を指定してください: {1}',
   'launch.ambiguousUpload': '「{0}」という名前のイメージが複数あります。{1} のいずれかを指定してください。',
   'launch.noVlans':
     'ブリッジ「{0}」には VLAN がありません。タグを省略するか、別のブリッジを選択してください。',

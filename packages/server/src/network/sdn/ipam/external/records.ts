@@ -2,9 +2,9 @@
 import { catalog } from '../../../../config-store/catalog/catalog.ts';
 import type { StoreView } from '../../../../config-store/hooks/transaction-hooks.ts';
 import { readPendingConfig, readRunningConfig } from '../../config/documents.ts';
-import { findById, type Ipam } from '../../model.ts';
+import { findById, type Ipam, type Subnet } from '../../model.ts';
 import { isHostAddress } from '../assign.ts';
-import { familyOf, gatewayOf, isInSubnet, readAllocations } from '../state.ts';
+import { familyOf, gatewayOf, isInSubnet, readAllocations, subnetOf } from '../state.ts';
 import { gatewayOwner, ownerOf } from './ipam-servers.ts';
 import { reverseName } from './powerdns.ts';
 
@@ -56,23 +56,40 @@ function* wantedRecords(store: StoreView): Generator<ExternalRecord> {
       ? [{ server: server.id, type, name, content, version: [server.url, server.ttl].join(' ') }]
       : [];
   };
+  const fullName = ({ zone, dnszoneprefix }: Subnet, hostname: string | undefined) => {
+    const dnszone = findById(zones, zone)?.dnszone;
+    if (!hostname || !dnszone) return undefined;
+    const domain = [dnszoneprefix, dnszone].filter(Boolean).join('.');
+    return (hostname.endsWith(`.${domain}`) ? `${hostname}.` : `${hostname}.${domain}.`).toLowerCase();
+  };
+  // A name belongs to the gateway or the guest that had it first. A second address would get half of its connections.
+  const nameOwners = new Map<string | undefined, number | string | undefined>();
+  for (const subnet of subnets)
+    if (subnet.gateway) nameOwners.set(fullName(subnet, `${subnet.vnet}-gw`), gatewayOwner);
+  for (const allocation of allocations) {
+    const subnet = subnetOf(subnets, allocation);
+    const name = subnet && fullName(subnet, allocation.hostname);
+    if (!nameOwners.has(name)) nameOwners.set(name, allocation.vmid);
+  }
   for (const subnet of subnets) {
     const zone = findById(zones, subnet.zone);
     if (!zone) continue;
     const ipam = findById(servers.ipams, zone.ipam);
     const hosts = allocations
       .filter((allocation) => isInSubnet(allocation, subnet))
-      .map(({ ip, mac, hostname }) => ({ ip, hostname, owner: ownerOf(mac) }));
+      .map(({ ip, mac, hostname, vmid }) => ({
+        ip,
+        hostname,
+        owner: ownerOf(mac),
+        claimant: vmid as number | string | undefined,
+      }));
     const gateway = gatewayOf(subnet);
     if (gateway && isHostAddress(subnet, gateway))
-      hosts.push({ ip: gateway, hostname: `${subnet.vnet}-gw`, owner: gatewayOwner });
-    for (const { ip, hostname, owner } of hosts) {
+      hosts.push({ ip: gateway, hostname: `${subnet.vnet}-gw`, owner: gatewayOwner, claimant: gatewayOwner });
+    for (const { ip, hostname, owner, claimant } of hosts) {
       if (ipam && ipam.type !== 'pve') yield addressRecord(ipam, subnet.cidr, ip, owner, hostname);
-      if (!hostname || !zone.dnszone) continue;
-      const domain = [subnet.dnszoneprefix, zone.dnszone].filter(Boolean).join('.');
-      const name = (
-        hostname.endsWith(`.${domain}`) ? `${hostname}.` : `${hostname}.${domain}.`
-      ).toLowerCase();
+      const name = fullName(subnet, hostname);
+      if (!name || nameOwners.get(name) !== claimant) continue;
       yield* dnsRecord(zone.dns, familyOf(ip) === 4 ? 'A' : 'AAAA', name, ip);
       yield* dnsRecord(zone.reversedns, 'PTR', reverseName(ip), name);
     }
