@@ -24,7 +24,7 @@ for (const { name, removals, providerDrift } of [
       'pvesh delete /cluster/ha/resources/vm:19102',
       'qm destroy 19102',
       'qm destroy 19103',
-      'pvesh delete /cluster/firewall/aliases/Office',
+      'pvesh delete /cluster/firewall/aliases/Spare',
       'pvesh delete /access/groups/tf',
       'pvesh delete /access/roles/tf',
       'pvesh delete /pools/tf',
