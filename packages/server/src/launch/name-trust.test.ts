@@ -46,53 +46,55 @@ async function setUp(volids: string[] = []) {
   return {
     template: (vmid: number, name: string, author: string, node = 'pve1') =>
       registerGuest(store, 'qemu', node, vmid, `name: ${name}\ntemplate: 1\n`, author),
-    launch: (image: string, user = 'root@pam', container = false) =>
+    resolve: (image: string, user = 'root@pam', container = false) =>
       requireOffer(services, callerOf(user), { node: 'pve1', image, name: 'web', container }),
     assertFree: (name: string) => assertImageNameFree(services, callerOf('root@pam'), name),
   };
 }
 
 test("keeps a user's templates from replacing the built-in image and uploads", async () => {
-  const { template, launch } = await setUp(['local:import/company.qcow2']);
+  const { template, resolve } = await setUp(['local:import/company.qcow2']);
   await template(150, 'tiny', 'ann@pve');
   await template(151, 'company', 'ann@pve');
-  expect((await launch('tiny')).source.kind).toBe('cloud');
-  expect((await launch('tiny', 'bob@pve')).source.kind).toBe('cloud');
-  expect((await launch('company')).image).toBe('local:import/company.qcow2');
-  expect((await launch('company', 'ann@pve')).image).toBe('151');
+  expect((await resolve('tiny')).source.kind).toBe('cloud');
+  expect((await resolve('tiny', 'bob@pve')).source.kind).toBe('cloud');
+  expect((await resolve('company')).image).toBe('local:import/company.qcow2');
+  expect((await resolve('company', 'ann@pve')).image).toBe('151');
 });
 
 test('distrusts the template of a user who has lost access to it', async () => {
-  const { template, launch } = await setUp();
+  const { template, resolve } = await setUp();
   await template(160, 'tiny', 'ann@pve!token');
-  expect((await launch('tiny')).source.kind).toBe('cloud');
+  expect((await resolve('tiny')).source.kind).toBe('cloud');
 });
 
 test("leaves a name to the administrator's template, even if a user had it first or has it on this node", async () => {
-  const { template, launch, assertFree } = await setUp();
+  const { template, resolve, assertFree } = await setUp();
   await template(150, 'golden', 'ann@pve');
-  await expect(launch('golden')).rejects.toMatchObject({
+  await expect(resolve('golden')).rejects.toMatchObject({
     errors: { image: expect.stringContaining('VMID: 150') },
   });
   await assertFree('golden');
   await template(900, 'golden', 'root@pam', 'pve2');
-  await expect(launch('golden')).rejects.toMatchObject({ errors: { node: expect.stringContaining('pve2') } });
+  await expect(resolve('golden')).rejects.toMatchObject({
+    errors: { node: expect.stringContaining('pve2') },
+  });
   await template(901, 'golden', 'root@pam');
-  expect((await launch('golden')).image).toBe('901');
-  expect((await launch('150')).image).toBe('150');
+  expect((await resolve('golden')).image).toBe('901');
+  expect((await resolve('150')).image).toBe('150');
 });
 
 test("finds a template that was shared with the caller, or that the caller has saved in a user's pool", async () => {
-  const { template, launch } = await setUp();
+  const { template, resolve } = await setUp();
   await template(150, 'golden', 'ann@pve');
   await template(151, 'silver', 'root@pam');
-  expect((await launch('golden', 'bob@pve')).image).toBe('150');
-  expect((await launch('silver')).image).toBe('151');
+  expect((await resolve('golden', 'bob@pve')).image).toBe('150');
+  expect((await resolve('silver')).image).toBe('151');
 });
 
 test("ignores a user's upload with the file name of a container image", async () => {
-  const { launch } = await setUp([`hers:vztmpl/${tinyArchiveName}`]);
-  expect((await launch('tiny', 'root@pam', true)).source).toEqual({
+  const { resolve } = await setUp([`hers:vztmpl/${tinyArchiveName}`]);
+  expect((await resolve('tiny', 'root@pam', true)).source).toEqual({
     kind: 'container',
     file: tinyArchiveName,
   });
