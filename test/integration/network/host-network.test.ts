@@ -271,6 +271,13 @@ test('reverts firewall rules set in a browser unless confirmed on a new connecti
     { timeout: 10, what: 'the rules to be kept' },
   );
   await other;
+  const cidr = '203.0.113.0/24';
+  const guestRules = '/nodes/machine/qemu/700/firewall/rules';
+  await admin.run('POST', '/nodes/machine/qemu', { vmid: 700, memory: 32 });
+  await admin.call('POST', '/cluster/firewall/aliases', { name: 'students', cidr });
+  await admin.call('POST', guestRules, { type: 'in', action: 'DROP', source: 'students' });
+  await browser.call('PUT', '/cluster/firewall/aliases/students', { rename: 'pupils', cidr });
+  expect(await admin.get(guestRules)).toMatchObject([{ source: 'pupils' }]);
   await block(7002);
   await waitFor(async () => (await rules()).includes('dport 7002'), { timeout: 10, what: 'the new rule' });
   kill('run/daemon.pid');
@@ -285,6 +292,8 @@ test('reverts firewall rules set in a browser unless confirmed on a new connecti
   admin = await machine.startNode();
   const remainingRules = await admin.get<{ dport: string }[]>('/nodes/machine/firewall/rules');
   expect(remainingRules.map(({ dport }) => dport)).toEqual(['7003', '7001']);
+  expect(await admin.get(guestRules)).toMatchObject([{ source: 'students' }]);
+  await admin.run('DELETE', '/nodes/machine/qemu/700');
   await admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
 }, 60_000);
 
