@@ -28,8 +28,7 @@ export class NodeService {
   }
 
   /** Starts the unit that shuts down the guests with the machine. Never rejects. */
-  async ensureGuestsUnit(): Promise<void> {
-    const unit = 'ryokan-guests.service';
+  async ensureGuestsUnit(unit = 'ryokan-guests.service'): Promise<void> {
     try {
       // A unit that is stopping may be the caller. Starting it would cancel its stop job.
       if (await this.isStopped(unit)) await this.systemctl('start', '--no-block', unit);

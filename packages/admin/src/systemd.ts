@@ -53,6 +53,10 @@ export const dataDropIn = (dataDir: string): string =>
     '',
   ].join('\n');
 
+/** Lets a unit find a Node.js that is outside the search path of systemd. */
+export const pathDropIn = (folder: string): string =>
+  `[Service]\nEnvironment=${quote(`PATH=${folder}:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`)}\n`;
+
 /** Returns the data folder of the installed service, or undefined if no service is installed. */
 export function serviceDataDir(folder = unitFolder, hasPackageUnit = isPackaged()): string | undefined {
   const unit = readTextIfPresent(join(folder, 'ryokan.service'));

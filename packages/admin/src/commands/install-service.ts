@@ -10,6 +10,7 @@ import { handOverNatBridge } from '@ryokan/server/network/nat-bridge.ts';
 import { stopNode } from '../node-service.ts';
 import { firstStartMarker, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
+import { removeShutdownUnit } from '../shutdown-unit.ts';
 import {
   installedUnits,
   isSystemdRunning,
@@ -61,6 +62,7 @@ export async function installService(args: string[]): Promise<number> {
   await rm(firstStartMarker, { force: true });
   if (!isPackaged()) for (const name of installedUnits) await writeUnit(name);
   await writeDataDropIns(paths.root);
+  await removeShutdownUnit(paths);
   await run('systemctl', ['daemon-reload']);
   await run('systemctl', ['enable', ...nodeUnits]);
   await pinInstalledBuild();

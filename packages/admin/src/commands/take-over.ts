@@ -10,11 +10,13 @@ import { isPackaged } from '@ryokan/server/host/install-layout.ts';
 import { unlinkCommands } from '../command-links.ts';
 import { pathsOf } from '../node-settings.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
+import { removeShutdownUnit } from '../shutdown-unit.ts';
 import {
   execStartWords,
   installedUnits,
   isSystemdRunning,
   packageUnitFolder,
+  serviceDataDir,
   unitFolder,
   writeDataDropIns,
 } from '../systemd.ts';
@@ -25,6 +27,7 @@ export async function takeOver(args: string[]): Promise<number> {
   if (!isPackaged()) throw new Problem("only the Debian package runs 'take-over'");
   unlinkCommands();
   await replaceCheckoutUnits(unitFolder);
+  await removeShutdownUnit(pathsOf(serviceDataDir()));
   // The package restarts the service next.
   if (isSystemdRunning()) await pinInstalledBuild();
   return 0;

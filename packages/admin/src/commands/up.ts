@@ -39,6 +39,7 @@ import {
   checkNotRunning,
   checkSpace,
 } from '../preconditions.ts';
+import { needsShutdownUnit, startShutdownUnit } from '../shutdown-unit.ts';
 import { note, Problem, parseOptions, printLine } from '../terminal.ts';
 
 const bridgeName = 'vmbr0';
@@ -104,9 +105,15 @@ export async function up(args: string[]): Promise<number> {
   const plan = await checkUp(args);
   const service = serviceOf(plan.paths);
   await service?.ensureGuestsUnit();
+  const isWithoutService = !service && needsShutdownUnit(plan.paths, plan.settings);
+  if (isWithoutService) {
+    await startShutdownUnit(plan.paths);
+    const data = ownsMachine(plan.paths) ? '' : ` --data ${plan.paths.root}`;
+    note(`the node does not start at boot; 'ryokan install-service${data}' sets that up`);
+  }
   // Without --detach, the shell of bin/ryokan.sh becomes the daemon.
   const shell = plan.options.detach ? [] : [Number(process.env.RYOKAN_PID)];
-  if (service || ownsMachine(plan.paths)) leaveLoginSession([process.pid, ...shell]);
+  if (service || isWithoutService || ownsMachine(plan.paths)) leaveLoginSession([process.pid, ...shell]);
   // Tests and labs start many nodes, and must not write outside their data folders.
   const inPlace = async () => dirname(installedPath('daemon.js'));
   const code = await startNode(plan, ownsMachine(plan.paths) ? pinInstalledBuild : inPlace);

@@ -41,7 +41,7 @@ export const ownsMachine = ({ root }: DataPaths): boolean => root === defaultDir
 export const labWatchdogSuffix = '.watchdog';
 
 /** Only `./ryokan lab` gives a node an emulated watchdog, which is a socket with this suffix. */
-export const isLabNode = ({ watchdog }: NodeSettings): boolean =>
+export const isLabNode = ({ watchdog }: Pick<NodeSettings, 'watchdog'>): boolean =>
   watchdog?.endsWith(labWatchdogSuffix) ?? false;
 
 export function readSettings(paths: DataPaths): NodeSettings {
