@@ -66,6 +66,7 @@ import { planReplacement, type ReplaceRequest } from '../../../storage/hardware/
 import { replaceDisk } from '../../../storage/hardware/disks/replace/replace.ts';
 import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage/hardware/disks/reports.ts';
 import { readSmart, type SmartState } from '../../../storage/hardware/disks/smart.ts';
+import { assertNoStoredData } from '../../../storage/hardware/disks/stored-data.ts';
 import { zfs } from '../../../storage/tools/zfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { deadline } from '../../../util/deadline.ts';
@@ -309,7 +310,11 @@ function removeHandlers(table: HandlerTable, services: Services): void {
   table.onTask(disksDirectoryRemove, {
     check: checkRemoval,
     async run(params, task) {
-      const disks = await removeDirectory(params.name, task);
+      const disks = await removeDirectory(
+        params.name,
+        (point) => assertNoStoredData(services, point, params['cleanup-disks'] === true),
+        task,
+      );
       const path = `/mnt/pve/${params.name}`;
       await finish(params, disks, ({ type, properties }) => type === 'dir' && properties.path === path, task);
     },
@@ -338,7 +343,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     check: checkRemoval,
     async run(params, task) {
       const { name } = params;
-      const disks = await removePool(name, task);
+      const disks = await removePool(name, (point) => assertNoStoredData(services, point, true), task);
       const uses = ({ type, properties: { pool = '' } }: StorageConfig) =>
         type === 'zfspool' && (pool === name || pool.startsWith(`${name}/`));
       await finish(params, disks, uses, task);

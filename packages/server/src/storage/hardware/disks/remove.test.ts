@@ -3,9 +3,9 @@
  *
  * @module-tag safety
  */
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { Undo, UndoContext, UndoTable } from '../../../tasks/undo.ts';
@@ -14,6 +14,7 @@ import type { BlockDevice } from './disk.ts';
 import { createVolumeGroup, diskUndos, wipe } from './prepare.ts';
 import { requireEmptyDisk } from './read.ts';
 import { removePool, removeThinPool } from './remove.ts';
+import { assertNoStoredData } from './stored-data.ts';
 
 let folder: string;
 const task = { log: () => {} };
@@ -37,7 +38,7 @@ const setDisks = (...blockdevices: BlockDevice[]) => fake('lsblk', JSON.stringif
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'ryokan-disks-'));
   vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
-  for (const name of 'lvmconfig lvremove vgremove wipefs blkdiscard blockdev udevadm zpool'.split(' '))
+  for (const name of 'lvmconfig lvremove vgremove wipefs blkdiscard blockdev udevadm zfs zpool'.split(' '))
     await fake(name);
   for (const name of ['pvs', 'vgs', 'lvs']) await fake(name, report());
 });
@@ -78,7 +79,45 @@ async function createPool(): Promise<void> {
 
 it('selects neither other partitions nor another pool with the same name for wiping', async () => {
   await createPool();
-  expect(await removePool('tank', task)).toEqual(['a', 'b1', 'd', 'e'].map((name) => disk(name).path));
+  expect(await removePool('tank', async () => {}, task)).toEqual(
+    ['a', 'b1', 'd', 'e'].map((name) => disk(name).path),
+  );
+});
+
+it.each(['tank/vm-100-disk-0\tvolume\t-\t-', 'tank/data/subvol-101-disk-0\tfilesystem\tnone\tno'])(
+  'does not destroy a pool that has the dataset %j',
+  async (row) => {
+    await createPool();
+    await fake('zfs', row);
+    await expect(removePool('tank', async () => {}, task)).rejects.toThrow(/still has volumes: tank/);
+    expect(await calls()).not.toContain('zpool');
+  },
+);
+
+it.each([
+  ['images/100/vm-100-disk-0.raw', false, true],
+  ['sub/images/100/vm-100-disk-0.raw', false, true],
+  ['sub/dump/vzdump-qemu-100-2026_01_31-23_59_59.vma', true, true],
+  ['sub/dump/vm/100/2026-01-31T23:59:59Z', true, true],
+  ['sub/dump/vm/100/2026-01-31T23:59:59Z', false, false],
+  ['sub/template/iso/debian.iso', true, false],
+])('with %s, erased: %s, refuses to remove the file system: %s', async (file, isErased, isRefused) => {
+  const point = join(folder, 'tank');
+  await mkdir(dirname(join(point, file)), { recursive: true });
+  await writeFile(join(point, file), '');
+  await createPool();
+  await fake('zfs', `tank\tfilesystem\t${point}\tyes`);
+  const configs = () => [{ storage: 'sub', type: 'dir', properties: { path: `${point}/sub`, disable: '1' } }];
+  const context = { store: new MemoryStore(), storage: { configs }, settings: { node: 'a' } };
+  const removal = removePool('tank', (at) => assertNoStoredData(context, at, isErased), task);
+  expect(await removal.then(() => '', String)).toMatch(isRefused ? /still has disks or backups/ : /^$/);
+});
+
+it('refuses to remove a file system that a container has as a bind mount', async () => {
+  const store = new MemoryStore();
+  await store.commit([], [{ path: 'nodes/a/lxc/101.conf', text: `mp0: ${folder}/photos,mp=/srv\n` }]);
+  const context = { store, storage: { configs: () => [] }, settings: { node: 'a' } };
+  await expect(assertNoStoredData(context, folder, false)).rejects.toThrow('guest 101 uses');
 });
 
 it.each(['d', 'e'])('refuses to wipe the cache or spare disk %s of a pool', async (name) => {

@@ -10,18 +10,27 @@ import { type Mount, readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
-import { zfs } from '../../tools/zfs.ts';
+import { zfs, zfsRows } from '../../tools/zfs.ts';
 import { withWholeDisks } from './disk.ts';
 import { mountUnitName, readMountUnits } from './mount-unit.ts';
 import { hasSystemd } from './prepare.ts';
 import { poolMembers, readBlockDevices } from './read.ts';
+import { firstNames } from './stored-data.ts';
+
+/** Throws if the file system at a mount point holds data that must not be removed with it. */
+type AssertUnused = (mountPoint: string) => Promise<void>;
 
 /** Unmounts a directory storage and removes its mount unit. */
-export async function removeDirectory(name: string, task: Pick<TaskContext, 'log'>): Promise<string[]> {
+export async function removeDirectory(
+  name: string,
+  assertUnused: AssertUnused,
+  task: Pick<TaskContext, 'log'>,
+): Promise<string[]> {
   const path = join('/mnt/pve', name);
   const unit = (await readMountUnits()).find((candidate) => candidate.path === path);
   if (!unit) throw new RyokanError('not-found', msg`[disk.noDirectory] there is no mount unit for ${path}`);
   const mount = (await readMounts()).findLast(({ point }) => point === path);
+  if (mount) await assertUnused(path);
   const disks = withWholeDisks(await devicesOf(mount), await readBlockDevices());
   if (hasSystemd()) await run('systemctl', ['disable', '--now', mountUnitName(path)]);
   else if (mount) await run('umount', [path]);
@@ -80,7 +89,40 @@ async function disksOfGroup(name: string): Promise<string[]> {
   return rows.filter((row) => row.vg_name === name).map((row) => row.pv_name);
 }
 
-export async function removePool(name: string, task: Pick<TaskContext, 'log'>): Promise<string[]> {
+/** Unlike `vgremove`, `zpool destroy` removes everything that is not open. */
+async function assertPoolEmpty(pool: string, assertUnused: AssertUnused): Promise<void> {
+  const datasets = await zfsRows(
+    'zfs',
+    ['name', 'type', 'mountpoint', 'mounted'],
+    ['-r', '-t', 'filesystem,volume', pool],
+  );
+  const volumes = datasets
+    .filter(({ name, type }) => type === 'volume' || /\/(?:subvol|basevol)-\d+-[^/]+$/.test(name))
+    .map(({ name }) => name);
+  if (volumes.length > 0)
+    throw new RyokanError(
+      'state',
+      msg`[disk.zpoolNotEmpty] the ZFS pool '${pool}' still has volumes: ${firstNames(volumes)}. Move or delete them first`,
+    );
+  // The mount table also has the datasets with `mountpoint=legacy`.
+  const names = new Set(datasets.map(({ name }) => name));
+  const points = [
+    ...datasets.flatMap(({ mountpoint, mounted }) =>
+      mounted === 'yes' && mountpoint.startsWith('/') ? mountpoint : [],
+    ),
+    ...(await readMounts()).flatMap(({ type, source, point }) =>
+      type === 'zfs' && names.has(source) ? point : [],
+    ),
+  ];
+  for (const point of new Set(points)) await assertUnused(point);
+}
+
+export async function removePool(
+  name: string,
+  assertUnused: AssertUnused,
+  task: Pick<TaskContext, 'log'>,
+): Promise<string[]> {
+  await assertPoolEmpty(name, assertUnused);
   // A label is no proof of membership, because an exported pool or a guest's pool can have the same name.
   const members = [...(await poolMembers(name)).keys()].filter((path) => path.startsWith('/dev/'));
   const disks = withWholeDisks(members, await readBlockDevices());

@@ -50,6 +50,11 @@ export const disk = {
   'disk.groupNameInDev':
     'ボリュームグループに /dev/{0} と同じ名前は付けられません。別の名前を指定してください。',
   'disk.groupExists': 'ボリュームグループ「{0}」はすでにあります。',
+  'disk.folderNotEmpty':
+    '{0} にはゲストのディスクまたはバックアップが残っています: {1}。先に移動または削除してください。',
+  'disk.folderOfGuest': 'ゲスト {0} が {1} 内のパスを使用しています。先にゲストから削除してください。',
+  'disk.zpoolNotEmpty':
+    'ZFS プール「{0}」にはボリュームが残っています: {1}。先に移動または削除してください。',
   'disk.groupNotEmpty': 'ボリュームグループ「{0}」にはまだ論理ボリュームがあります: {1}',
   'disk.groupRemoved': 'ボリュームグループ「{0}」を削除しました',
   'disk.held':
