@@ -240,6 +240,7 @@ async function makeDisk(
     vmid,
     format,
     size,
+    isOverwritten: !options.layOver,
     onStaged: (path) => task.undo(stagedFileUndo, { path }),
     onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
   });

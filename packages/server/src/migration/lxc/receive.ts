@@ -106,7 +106,7 @@ async function allocateTrees(
         'unsupported',
         msg`[migration.noContainerFormat] storage '${storage}' on node '${services.settings.node}' has no format that containers can use. Choose another target storage`,
       );
-    const source = { volid, name: '', content: 'images', format, size, used: size } as const;
+    const source = { volid, name: '', content: 'rootdir', format, size, used: size } as const;
     const plan = {
       key,
       source,

@@ -122,7 +122,13 @@ async function copyImage(
   fill: ImageFiller | undefined,
 ): Promise<string> {
   const { vmid, format, file } = target;
-  const volid = await manager.allocate(storage, { vmid, format, size: source.size, name: file });
+  const volid = await manager.allocate(storage, {
+    vmid,
+    format,
+    size: source.size,
+    name: file,
+    isOverwritten: true,
+  });
   task.undo('volume.remove', { volid });
   if (fill) await fill(volid);
   else

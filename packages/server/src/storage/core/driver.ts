@@ -163,6 +163,11 @@ export interface AllocateRequest {
    * number.
    */
   readonly name?: string;
+  /**
+   * Set if no guest can read a byte of the first `size` bytes before the caller has written it. Thick storage then
+   * does not zero them first.
+   */
+  readonly isOverwritten?: boolean;
   /** File names whose disk numbers count as taken when the driver chooses the name. */
   readonly reserved?: readonly string[] | undefined;
   /**

@@ -70,6 +70,8 @@ export interface FlatBackend {
   /** Returns one image, or undefined if it does not exist. Only needed if `list` is expensive. */
   find?(file: string): Promise<FlatVolume | undefined>;
   create(file: string, size: number, format: DeviceFormat): Promise<boolean>;
+  /** Zeroes a new image from byte `start` on. Absent if new images hold no old data. */
+  clearNew?(file: string, format: DeviceFormat, start: number): Promise<void>;
   /** Removes an image and its snapshots. */
   remove(file: string): Promise<void>;
   /** See `StorageDriver.resize`. */
@@ -110,6 +112,9 @@ export interface FlatStreams {
     signal: AbortSignal,
   ): Promise<boolean>;
 }
+
+/** Cloud-init, EFI and TPM volumes may be regenerated instead of copied in full, and zeroing them costs nothing. */
+const smallImageBytes = 16 * 1024 ** 2;
 
 export interface FlatSnapshots {
   /** Returns the snapshot names, oldest first. */
@@ -208,16 +213,27 @@ class FlatDriver implements StorageDriver {
     throw new RyokanError('not-found', msg`[storage.volumeMissing] volume '${name}' does not exist`);
   }
 
-  allocate({ vmid, name, size, format, reserved, onPlaced }: AllocateRequest): Promise<string> {
+  async allocate({
+    vmid,
+    name,
+    size,
+    format,
+    reserved,
+    isOverwritten,
+    onPlaced,
+  }: AllocateRequest): Promise<string> {
     const kind = format as DeviceFormat;
     const bytes = volumeSizeFor(format, size);
-    return this.place(
-      vmid,
-      kind,
-      { name, reserved },
-      (file) => this.backend.create(file, bytes, kind),
-      onPlaced,
-    );
+    const create = (file: string) => this.backend.create(file, bytes, kind);
+    const created = await this.place(vmid, kind, { name, reserved }, create, onPlaced);
+    // Zeroing can take long, so it holds no lock, and follows `onPlaced`, which registers the undo.
+    await this.backend
+      .clearNew?.(created, kind, isOverwritten && bytes > smallImageBytes ? bytes : 0)
+      .catch(async (error: unknown) => {
+        await this.backend.remove(created).catch(() => {});
+        throw error;
+      });
+    return created;
   }
 
   async remove(name: string): Promise<void> {

@@ -8,8 +8,12 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { DriverHost, StorageDriver } from '../core/driver.ts';
 import { createLvmDriver } from './lvm/lvm.ts';
+import { SharedMappings } from './lvm/lvm-mappings.ts';
 import { createLvmThinDriver } from './lvm/lvm-thin.ts';
 import { createZfsDriver } from './zfspool.ts';
+
+// The fake commands create no devices.
+vi.mock('./device.ts', () => ({ deviceExists: async () => true, grantDeviceToGuestUser: async () => {} }));
 
 const GiB = 1024 ** 3;
 let folder: string;
@@ -41,6 +45,9 @@ beforeAll(async () => {
   await installFakeProgram('lvs', JSON.stringify({ report: [{ lv }] }));
   for (const name of ['lvcreate', 'lvremove', 'lvextend', 'lvrename', 'lvchange'])
     await installFakeProgram(name);
+  // These commands do not change the volume group.
+  for (const name of ['blockdev', 'fallocate'])
+    await writeFile(join(folder, name), `#!/bin/sh\necho ${2 * GiB}\n`, { mode: 0o755 });
   // The filters are cached across operations, so this command is not counted.
   await writeFile(join(folder, 'lvmconfig'), '#!/bin/sh\n', { mode: 0o755 });
   const datasets = [
@@ -71,6 +78,8 @@ it('modifies a shared volume group only while holding the cluster lock', async (
     await writeFile(join(folder, 'calls'), '');
     return result;
   };
+  // Activation changes only this node's kernel.
+  vi.spyOn(SharedMappings.prototype, 'activate').mockResolvedValue();
   const shared = config('lvm', { vgname: 'san', shared: '1' });
   const driver = createLvmDriver(shared, { ...host, exclusive });
   await driver.remove('vm-200-disk-0');

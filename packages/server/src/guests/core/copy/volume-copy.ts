@@ -131,6 +131,8 @@ export async function allocateCopyTarget(
     vmid,
     format: plan.format,
     size: wantedSize,
+    // A container's volume may get a new file system instead of every block.
+    isOverwritten: source.content === 'images',
     ...(plan.name === undefined ? {} : { name: plan.name }),
     onStaged: (path) => context.undo(stagedFileUndo, { path }),
     onPlaced,

@@ -175,6 +175,7 @@ export class FleecingTargets {
       vmid: this.vmid,
       format,
       size,
+      isOverwritten: true,
       onStaged: (path) => task.undo(stagedFileUndo, { path }),
       onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),
     });

@@ -189,7 +189,12 @@ export async function receiveVolume(
   const size = await readSizeHeader(bytes);
   const wanted = { vmid, onPlaced, ...(name === undefined ? {} : { name }) };
   if (format === 'qcow2+size') return receiveImageFile(services, storageId, wanted, size, bytes, task);
-  const volid = await storage.allocate(storageId, { ...wanted, format: request.volume, size });
+  const volid = await storage.allocate(storageId, {
+    ...wanted,
+    format: request.volume,
+    size,
+    isOverwritten: true,
+  });
   if (format === 'tar+size') {
     await extractTree(bytes.rest(), await storage.path(volid), { signal: task.signal, mustWait });
     return volid;

@@ -12,7 +12,11 @@ import { canSkipZeros } from '../../core/volumes.ts';
 import { createLvmDriver } from './lvm.ts';
 import { createLvmThinDriver } from './lvm-thin.ts';
 
+// The fake commands create no devices.
+vi.mock('../device.ts', () => ({ deviceExists: async () => true, grantDeviceToGuestUser: async () => {} }));
+
 const disk = 'vm-100-disk-0';
+const mib = 1024 ** 2;
 let folder: string;
 
 const install = (name: string, script = '') =>
@@ -22,7 +26,14 @@ const fake = (name: string, script = '') =>
 const calls = () => readFile(join(folder, 'calls'), 'utf8');
 
 function setVolumes(volumes: readonly object[], poolAttributes = 'twi-aotz--') {
-  const row = { lv_tags: '', lv_attr: 'Vwi-a-tz--', lv_size: '1048576', pool_lv: 'pool' };
+  const row = {
+    lv_tags: '',
+    lv_attr: 'Vwi-a-tz--',
+    lv_size: '1048576',
+    pool_lv: 'pool',
+    vg_size: '1073741824',
+    vg_free: '1073741824',
+  };
   const pool = { lv_name: 'pool', lv_attr: poolAttributes, pool_lv: '' };
   const lv = [pool, ...volumes].map((volume) => ({ ...row, ...volume }));
   return install('lvs', `echo '${JSON.stringify({ report: [{ lv }] })}'`);
@@ -91,6 +102,40 @@ it('skips the names of orphaned snapshots and of volumes in another pool', async
   await setVolumes([{ lv_name: `snap_${disk}_one` }]);
   await fake('lvcreate', 'case "$*" in *disk-1*) echo "already exists" >&2; exit 5 ;; esac');
   expect(await thin().allocate({ vmid: 100, format: 'raw', size: 4096 })).toBe('vm-100-disk-2');
+});
+
+/** Fakes a device of 24 MiB. `fallocate` fails if the device cannot zero blocks in hardware. */
+async function fakeDevice(hasWriteZeroes: boolean): Promise<void> {
+  await install('blockdev', `echo ${24 * mib}`);
+  await install('fallocate', hasWriteZeroes ? `echo "fallocate $*" >> ${folder}/calls` : 'exit 1');
+  await fake('lvextend');
+}
+const range = (from: number) => `--offset ${from} --length ${24 * mib - from} /dev/test/${disk}`;
+
+it.each([
+  [true, false, `fallocate --punch-hole ${range(0)}`],
+  [false, false, `blkdiscard ${range(0)}`],
+  [false, true, `blkdiscard ${range(21 * mib)}`],
+])(
+  'zeroes a new thick disk, in hardware: %s, for a copy: %s',
+  async (hasWriteZeroes, isOverwritten, command) => {
+    await setVolumes([]);
+    await fakeDevice(hasWriteZeroes);
+    await thick().allocate({ vmid: 100, format: 'raw', size: 21 * mib, isOverwritten });
+    expect(await calls()).toContain(`${command}\nlvchange --deltag ryokan-unzeroed test/${disk}\n`);
+  },
+);
+
+it('zeroes only the added part of an enlarged thick disk', async () => {
+  await setVolumes([{ lv_name: disk, lv_attr: '-wi-ao----', pool_lv: '', lv_size: String(4 * mib) }]);
+  await fakeDevice(false);
+  await thick().resize(disk, 24 * mib, true);
+  expect((await calls()).match(/^blkdiscard.*/gm)).toEqual([`blkdiscard ${range(4 * mib)}`]);
+});
+
+it('refuses to open a disk whose zeroing was interrupted', async () => {
+  await setVolumes([{ lv_name: disk, lv_attr: '-wi-------', pool_lv: '', lv_tags: 'ryokan-unzeroed' }]);
+  await expect(thick().prepare?.(disk)).rejects.toThrow('not completely created');
 });
 
 it('does not zero a volume that is open', async () => {

@@ -6,8 +6,10 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { volumeRemovalFields } from '@ryokan/api/schema/storage-options.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../../host/process/exec.ts';
 import { clearOperationCache, withOperationCache } from '../../../util/operation-cache.ts';
 import { isOn } from '../../core/config/storage-config.ts';
@@ -38,6 +40,7 @@ import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
 import { isBeingZeroed, leftoversIn } from './lvm-leftovers.ts';
 import { SharedMappings } from './lvm-mappings.ts';
+import { unzeroedTag, zeroFrom } from './lvm-zeroing.ts';
 
 export const createLvmDriver = (config: StorageConfig, host: DriverHost): StorageDriver =>
   createFlatDriver(config, new VolumeGroup(config, host));
@@ -139,7 +142,7 @@ export class VolumeGroup implements FlatBackend {
 
   create(file: string, size: number, format: string): Promise<boolean> {
     return this.exclusive(async () => {
-      if (format !== 'qcow2') return this.createThickVolume(file, size);
+      if (format !== 'qcow2') return this.createThickVolume(file, size, ['--addtag', unzeroedTag]);
       const names = (await this.volumes()).map((row) => row.lv_name);
       if (names.includes(file)) return false;
       await this.removeStaged(file);
@@ -149,6 +152,14 @@ export class VolumeGroup implements FlatBackend {
       await this.renameVolume(staged, file);
       return true;
     });
+  }
+
+  /** qcow2 images and thin volumes keep track of what has been written. */
+  async clearNew(file: string, format: string, start: number): Promise<void> {
+    if (this.capabilities.thin || format === 'qcow2') return;
+    await this.activateVolumes([file]);
+    await zeroFrom(this.path(file), start);
+    await this.exclusive(() => lvm('lvchange', ['--deltag', unzeroedTag, this.nameOf(file)]));
   }
 
   async remove(file: string): Promise<void> {
@@ -217,12 +228,38 @@ export class VolumeGroup implements FlatBackend {
   }
 
   async resize(file: string, size: number, isOpen: boolean): Promise<void> {
-    if (isQcow2(file)) await this.prepare(file);
+    if (!isQcow2(file)) return this.extend(file, size);
+    await this.prepare(file);
     return this.exclusive(async () => {
-      if (!isQcow2(file)) return void (await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]));
       await this.ensureCapacity(file, size);
       if (!isOpen) await resizeImage(this.path(file), 'qcow2', size);
     });
+  }
+
+  private async extend(file: string, size: number): Promise<void> {
+    const oldSize = await this.exclusive(async () => {
+      const row = this.capabilities.thin ? undefined : await this.volume(file);
+      await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]);
+      return row && Number(row.lv_size);
+    });
+    if (oldSize === undefined) return;
+    await this.activateVolumes([file]);
+    await zeroFrom(this.path(file), oldSize);
+  }
+
+  private async volume(file: string): Promise<LogicalVolume | undefined> {
+    // A cached size that is too small would have the guest's data zeroed.
+    clearOperationCache();
+    return (await this.volumes()).find((row) => row.lv_name === file);
+  }
+
+  private async assertZeroed(file: string): Promise<void> {
+    const row = (await this.volumes()).find(({ lv_name: name }) => name === file);
+    if (!row?.lv_tags.split(',').includes(unzeroedTag)) return;
+    throw new RyokanError(
+      'state',
+      msg`[storage.unzeroed] volume '${file}' is not completely created, and may contain old data. Wait for its creation, or remove it if that was interrupted`,
+    );
   }
 
   rename(file: string, to: string): Promise<boolean> {
@@ -235,6 +272,7 @@ export class VolumeGroup implements FlatBackend {
   }
 
   async prepare(file: string): Promise<void> {
+    if (!this.capabilities.thin && !isQcow2(file)) await this.assertZeroed(file);
     // Opening a qcow2 image also opens its backing chain.
     const layers = isQcow2(file)
       ? (await withOperationCache(() => this.chains.settledVolumes(file))).volumes
@@ -309,11 +347,11 @@ export class VolumeGroup implements FlatBackend {
     return unlessTaken(lvm('lvcreate', ['--yes', '--addtag', tagOf(file), '--name', file, ...args]));
   }
 
-  private createThickVolume(file: string, size: number): Promise<boolean> {
+  private createThickVolume(file: string, size: number, tags: readonly string[] = []): Promise<boolean> {
     // Disable autoactivation, so that the volume is activated only when it is used. Otherwise every node that
     // sees the volume group would activate it at boot.
     const options = ['--setautoactivation', 'n', '--wipesignatures', 'y', '--size', `${size}b`];
-    return this.lvcreate(file, [...options, this.group]);
+    return this.lvcreate(file, [...tags, ...options, this.group]);
   }
 }
 
