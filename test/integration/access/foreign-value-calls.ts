@@ -36,7 +36,7 @@ const restrictedMethods: Readonly<Record<string, RegExp>> = {
   'administrators of the datacenter or the node':
     /^(?:(?:lxc|qemu)\.(?:document\.repair|mount|unmount|unlock|monitor|tunnel)|backup\.(?:job\w*|copy)|snapshotJob\.\w+|nodes\.recover-guests|nodes\.port-forwards\.add|cluster\.(?:port-ranges|sdn\.private)\.\w+)$/,
   'administrators of all groups, storages or mappings':
-    /^(?:access\.group|storage|cluster\.mapping\.\w+)\.?(?:Create|Update|Delete|create|update|delete)$/,
+    /^(?:access\.group|storage|cluster\.mapping\.\w+)\.?(?:Create|Update|Delete|create|update|delete|node\.acceptDisk)$/,
 };
 const isRestricted = ({ id }: Method): boolean =>
   Object.values(restrictedMethods).some((ids) => ids.test(id));
