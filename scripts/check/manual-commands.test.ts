@@ -64,6 +64,7 @@ it.each(commands)('%s', async (command) => {
   daemon.handle = (request) => {
     const problem = problemOf(request);
     if (problem !== undefined) problems.push(problem);
+    if (request.path === '/cluster/recovery-key') return { body: { data: { created: 1 } } };
     const returns = methodOf(request)?.method.returns;
     return { body: { data: returns?.type === 'array' ? [] : returns?.type === 'object' ? {} : null } };
   };

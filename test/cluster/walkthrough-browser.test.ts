@@ -97,12 +97,12 @@ async function addBridge(): Promise<void> {
 async function createRecoveryKeyAsRoot(): Promise<void> {
   await followChecklist('Set up the key');
   await text('sudo ryokan login-link').waitFor();
-  expect(await button('Create node recovery key').isDisabled()).toBe(true);
+  expect(await button('Show node recovery key').isDisabled()).toBe(true);
   await page.goto((await ryokan('login-link', '--data', first.data)).stdout.trim());
   await page.waitForURL('**/datacenter/summary');
   await followChecklist('Set up the key');
-  await button('Create node recovery key').click();
-  await dialog().getByRole('button', { name: 'Create node recovery key' }).click();
+  await button('Show node recovery key').click();
+  await dialog().getByRole('button', { name: 'Show node recovery key' }).click();
   await pressInDialog(page, 'I have saved the key');
 }
 

@@ -1,9 +1,9 @@
 import { quotaSet } from '@ryokan/api/methods/access/quotas.ts';
-import { recoveryKeyCreate } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { standbyFailover } from '@ryokan/api/methods/backup/standby.ts';
 import { cephSetupPlan } from '@ryokan/api/methods/ceph/setup.ts';
 import { sdnDryRun } from '@ryokan/api/methods/sdn/apply.ts';
 import { sdnControllers } from '@ryokan/api/methods/sdn/routing.ts';
+import { storageUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { expect, it } from 'vitest';
 import { commandOf } from './command.ts';
 import { buildCliManifest } from './manifest-build.ts';
@@ -36,32 +36,19 @@ it.each([
 });
 
 it.each([
-  ['keeps the key if the user declines', { created: 1 }, 'no', true, false],
-  ['replaces the key if the user agrees', { created: 1 }, 'yes', true, true],
-  ['creates the first key without asking', {}, 'no', true, true],
-  ['does not ask a script that captures the key', { created: 1 }, 'no', false, true],
-])('vzdump recovery-key %s', async (_title, info, answer, stdoutIsTerminal, isCreated) => {
+  ['shows the key if the user agrees', {}, 'yes', true, /NEW-KEY/],
+  ['warns a user who declines', {}, 'no', true, /^WARN: The node recovery key/],
+  ['warns a script without asking', {}, 'yes', false, /^WARN: The node recovery key/],
+  ['says nothing once the key is stored', { created: 1 }, 'yes', true, /^$/],
+])('encrypting a storage %s', async (_title, info, answer, stdoutIsTerminal, expected) => {
   daemon.handle = () => ({ body: { data: { ...info, key: 'NEW-KEY' } } });
-  const { out } = await runTest(['vzdump', 'recovery-key'], {
+  const { code, err } = await runTest(['pvesm', 'set', 'nas', '--encryption-key', 'autogen'], {
     socket: daemon.socket,
-    manifest: () => buildCliManifest([recoveryKeyCreate], '1.0').manifest,
+    manifest: () => buildCliManifest([storageUpdate], '1.0').manifest,
     askLine: async () => answer,
     stdoutIsTerminal,
   });
-  expect(out.includes('NEW-KEY')).toBe(isCreated);
-});
-
-it.each([
-  [{ created: 1 }, expect.stringMatching(/^WARN: The node recovery key was replaced/)],
-  [{}, ''],
-])('vzdump recovery-key warns a script only if it has replaced a key: %j', async (info, warning) => {
-  daemon.handle = () => ({ body: { data: { ...info, key: 'NEW-KEY' } } });
-  const { code, out, err } = await runTest(['vzdump', 'recovery-key', '--output-format', 'json'], {
-    socket: daemon.socket,
-    manifest: () => buildCliManifest([recoveryKeyCreate], '1.0').manifest,
-    stdoutIsTerminal: false,
-  });
-  expect([code, JSON.parse(out).key, err]).toEqual([0, 'NEW-KEY', warning]);
+  expect([code, err]).toEqual([0, expect.stringMatching(expected)]);
 });
 
 it.each<[string, number[]]>([

@@ -1,4 +1,5 @@
 /** Calls an API method with the parsed parameters and prints the response. */
+
 import { resolve } from 'node:path';
 import { parseLocalTime } from '@ryokan/api/methods/node/local-time.ts';
 import { bitLockerWarning } from '@ryokan/api/methods/qemu/windows-advice.ts';
@@ -11,6 +12,7 @@ import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
 import { printNotes } from './commands/notes.ts';
 import { confirmQuorumLoss } from './commands/operations/quorum-warning.ts';
+import { askToStoreRecoveryKey } from './commands/operations/recovery-key.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
 import type { CliMethod } from './manifest.ts';
 import type { Presenter } from './output/presenter.ts';
@@ -35,10 +37,7 @@ export async function runMethod(
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
   if (spec.words === 'vzdump' && rest.stdout === '1') return backUpToStdout(session, params, path, rest);
-  const keyWarning =
-    spec.words === 'vzdump recovery-key' && rest['dry-run'] !== '1'
-      ? await confirmKeyReplacement(session, path)
-      : undefined;
+  const keyWarning = await askToStoreRecoveryKey(session, rest);
   if (spec.words === 'qm enroll-efi-keys' && rest['dry-run'] !== '1') await confirmEnrollment(session);
   await confirmQuorumLoss(session, method, params);
   // Another node may run a release without this parameter.
@@ -53,26 +52,6 @@ export async function runMethod(
   const code = await showResponse(session, method, data, presenterOf(method.command ?? ''), params);
   const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
   return hasBlockers ? exitCode.refused : code;
-}
-
-/**
- * Asks a user at a terminal before an existing key is replaced. A script may rotate the key on purpose, so it is not
- * refused: the function returns the warning to print after the replacement.
- */
-async function confirmKeyReplacement({ api, system }: Session, path: string): Promise<string | undefined> {
-  // A key whose record cannot be read may exist.
-  const exists = await api.call('GET', path, {}).then(
-    ({ data }) => isRecord(data) && data.created !== undefined,
-    () => true,
-  );
-  if (!exists) return undefined;
-  if (!system.askLine || !system.stdoutIsTerminal)
-    return 'The node recovery key was replaced. Save the new key, because the former one does not decrypt later copies.';
-  const answer = await system.askLine(
-    'A node recovery key already exists. It will not decrypt the copies that are made from now on.\nReplace it (yes/no)? ',
-  );
-  if (!/^y(es)?$/i.test(answer.trim())) throw new LocalError('the node recovery key was not changed');
-  return undefined;
 }
 
 /** Asks only a user at a terminal. A script gets the warning in the task log. */

@@ -32,7 +32,12 @@ const exportCommand: LocalCommand = {
   spec: {
     words: 'pvesm export',
     args: [...args],
-    params: { ...common, snapshot: { type: 'string' }, 'with-snapshots': { type: 'boolean' } },
+    params: {
+      ...common,
+      snapshot: { type: 'string' },
+      decrypt: { type: 'boolean' },
+      'with-snapshots': { type: 'boolean' },
+    },
     required: [...args],
     implied: [],
   },
@@ -40,9 +45,11 @@ const exportCommand: LocalCommand = {
   paramHelp: {
     ...help,
     snapshot: { description: 'Export the state of this snapshot.' },
+    decrypt: { description: 'Allow writing the data of an encrypted disk without encryption.' },
     'with-snapshots': { description: 'Include the snapshots.' },
   },
-  run: (session, parsed) => transfer(session, parsed, 'export', ['base', 'snapshot', 'with-snapshots']),
+  run: (session, parsed) =>
+    transfer(session, parsed, 'export', ['base', 'snapshot', 'decrypt', 'with-snapshots']),
 };
 
 const importCommand: LocalCommand = {

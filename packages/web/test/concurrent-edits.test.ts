@@ -165,10 +165,10 @@ test('creating the node recovery key does not replace a key that was created sin
   await withServer(20, async (server) => {
     const { page } = await open(server, '/datacenter/backups?part=guests');
     const dialog = page.getByRole('dialog');
-    await button(page, 'Create node recovery key').click();
+    await button(page, 'Show node recovery key').click();
     await dialog.waitFor();
     await serve(page, '/cluster/recovery-key', () => ({ created: 1 }));
-    await button(dialog, 'Create node recovery key').click();
+    await button(dialog, 'Show node recovery key').click();
     await dialog.getByText('was changed by someone else').waitFor();
     await button(dialog, 'Replace node recovery key').waitFor();
   });

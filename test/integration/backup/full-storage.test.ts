@@ -96,7 +96,8 @@ test('keeps the last good backup when a server has lost a chunk, and prunes agai
   await backUp('server', small);
   await writeRandom(small, 1);
   await backUp('server', small);
-  server.chunks.delete([...server.chunks.keys()].at(-1) ?? '');
+  // The last chunk is the copy of the node's configuration.
+  server.chunks.delete([...server.chunks.keys()].at(-2) ?? '');
   const [, damaged = ''] = await backupsOn('server');
   await expect(node.cli('vzdump', 'verify', damaged)).rejects.toThrow(/is damaged/);
   const retention = { 'prune-backups': 'keep-last=1' };
@@ -116,5 +117,5 @@ test('keeps the last good backup when a server has lost a chunk, and prunes agai
   expect((await backUp('server', small, retention)).exitstatus).toBe('WARNINGS: 1');
   server.mayDelete = true;
   expect((await backUp('server', small, retention)).exitstatus).toBe('OK');
-  expect(server.snapshots).toHaveLength(1);
+  expect(server.snapshots.filter(({ type }) => type !== 'host')).toHaveLength(1);
 });

@@ -57,7 +57,7 @@ test('fails instead of suspending the container during an upload, and succeeds w
   );
   await lab.inside(100, 'true');
   await lab.node.cli('vzdump', '100', '--storage', 'server', '--tmpdir', at('few'));
-  expect(server.snapshots.filter(({ finished }) => finished)).toHaveLength(1);
+  expect(server.snapshots.filter(({ finished, type }) => finished && type !== 'host')).toHaveLength(1);
 }, 180_000);
 
 test('writes to a local disk without a rate limit while the container is suspended', async () => {

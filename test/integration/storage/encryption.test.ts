@@ -167,7 +167,7 @@ it('keeps disks encrypted through clone, move, backup and restore without exposi
   );
   expect(found.stdout.trim()).toBe(join(node.dataDir, 'run/disk-keys/500'));
 
-  await admin.run('POST', qemu(500, '/clone'), { newid: 501, full: true });
+  await admin.run('POST', qemu(500, '/clone'), { newid: 501, full: true, format: 'qcow2' });
   await admin.run('POST', `${node.path}/vzdump`, { vmid: 500, storage: 'local' });
   const [backup] = await admin.get<{ volid: string }[]>(`${node.path}/storage/local/content?content=backup`);
   await admin.run('POST', `${node.path}/qemu`, { vmid: 502, archive: backup?.volid ?? '' });

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import {
+  copyForKey,
   hasHadGuests,
   isNodeFolder,
   newerCopies,
@@ -40,7 +41,9 @@ export async function restoreNode(args: string[]): Promise<number> {
   const input = createInterface({ input: process.stdin });
   const { value: key = '' } = await input[Symbol.asyncIterator]().next();
   input.close();
-  const replaced = await restoreNodeCopy(resolve(copy), String(key), root, () => stopNode(paths));
+  const file = copyForKey(copy, String(key));
+  if (file !== copy) note(`${copy} is from a later installation. Restoring ${file}, which this key opens.`);
+  const replaced = await restoreNodeCopy(resolve(file), String(key), root, () => stopNode(paths));
   if (replaced) printLine(`stopped the node that was here, and moved its configuration to ${replaced}`);
   printLine(`restored the node's configuration and keys to ${root}`);
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);

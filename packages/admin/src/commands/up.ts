@@ -2,12 +2,14 @@
  * Implements `ryokan up`, which sets up the data directory and starts the node. All preconditions are
  * checked before anything is changed, and changes are rolled back if a later step fails.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { recoveryKeyHint } from '@ryokan/server/backup/keep/node-config/recovery-key.ts';
 import { assertConfigDbIntact } from '@ryokan/server/config-store/backup-files.ts';
 import { makeDataFolders, removeFolders } from '@ryokan/server/host/data-folder.ts';
 import { ensureDir, isNoSpace, readTextIfPresent, writeFileAtomic } from '@ryokan/server/host/files.ts';
@@ -249,4 +251,5 @@ export function printLoginHelp(paths: DataPaths, ready: Ready): void {
   printLine(
     hasInitialPassword ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set',
   );
+  if (hasInitialPassword) printLine(recoveryKeyHint);
 }

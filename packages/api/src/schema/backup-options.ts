@@ -163,6 +163,10 @@ export const backupOptions = {
       'Copy the backups to this storage at the end of the run. Both need deduplicated backups (extension).',
     ),
   ),
+  decrypt: flag(
+    'Store the backups of encrypted disks, and the copies of encrypted backups, without encryption where the destination has no key (extension).',
+    false,
+  ),
   mailto: Optional(
     Format('email-or-username-list', {
       description:

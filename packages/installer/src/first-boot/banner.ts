@@ -17,6 +17,8 @@ export function bannerText(url: string, fingerprint: string, notice?: string): s
     '',
     `  ${url}`,
     '',
+    'Follow the first steps there, and store the node recovery key elsewhere.',
+    '',
     'SHA-256 fingerprint of the certificate:',
     '',
     `  ${fingerprint.slice(0, 48)}`,

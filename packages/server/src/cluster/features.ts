@@ -29,6 +29,7 @@ import type { Member, Members } from './members-document.ts';
  * - `hardware-comment`: the node reads the hardware version and `meta` of a backed-up guest from comments in its config.
  * - `interface-names`: the node builds the virtual hardware that this option of a VM asks for.
  * - `ci-instance`: the node gives cloud-init the instance ID that this option of a VM keeps.
+ * - `encrypted-state`: the node loads the encrypted saved state of a VM.
  */
 export const ownFeatures = [
   'news',
@@ -52,6 +53,7 @@ export const ownFeatures = [
   'hardware-comment',
   'interface-names',
   'ci-instance',
+  'encrypted-state',
 ] as const;
 
 /**

@@ -17,6 +17,7 @@ import { spiceTunnel } from '../api/handlers/qemu/spice.ts';
 import { IdempotentCalls } from '../api/idempotency.ts';
 import { withNotes } from '../api/policy/notes.ts';
 import { serveGateway, serveLocal } from '../api/servers.ts';
+import { isRecoveryKeyClaimed, recoveryKeyHint } from '../backup/keep/node-config/recovery-key.ts';
 import { cephDelegate } from '../ceph/config/delegate.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
@@ -141,7 +142,8 @@ export async function printLoginHelp({ paths, settings, store }: DaemonServices)
   const password = (await hasInitialPassword(store, paths))
     ? `in the file ${paths.initialPassword}`
     : 'the one you have set';
+  const hint = isRecoveryKeyClaimed(store) ? '' : `${recoveryKeyHint}\n`;
   process.stdout.write(
-    `\nRyokan runs on node ${settings.node}.\nURL:      ${gatewayUrl(settings)}\nUser:     admin@pve (or root@pam with the password of root on this machine)\nPassword: ${password}\n\n`,
+    `\nRyokan runs on node ${settings.node}.\nURL:      ${gatewayUrl(settings)}\nUser:     admin@pve (or root@pam with the password of root on this machine)\nPassword: ${password}\n${hint}\n`,
   );
 }

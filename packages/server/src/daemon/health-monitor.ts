@@ -5,6 +5,7 @@ import type { DaemonServices } from '../api/daemon-services.ts';
 import { backupsCheck } from '../backup/check/health/backups.ts';
 import { bootTestsCheck } from '../backup/check/health/boot-tests.ts';
 import { BackupInventory } from '../backup/keep/backup-inventory.ts';
+import { encryptionCheck } from '../backup/take/job-runs/encryption.ts';
 import { jobsCheck } from '../backup/take/job-runs/health.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
 import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
@@ -91,6 +92,7 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     ),
     backupsCheck(store, guests, new BackupInventory(services), Date.now, recentTasks),
     bootTestsCheck(store, guests),
+    encryptionCheck(services),
     replicasCheck(services, (node) => peers.isOnline(node)),
     sitesCheck(services, (vmid) => runningOn(vmid) !== undefined),
     jobsCheck(store, isOnline),

@@ -9,8 +9,8 @@ import {
 import type { SiteSummary } from '@ryokan/api/methods/sites/values.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { retainedKeyPath } from '../storage/core/driver-host.ts';
-import { formatKeyFile, parseKeyFile } from '../storage/datastore/data-key.ts';
+import { retainKey } from '../storage/core/driver-host.ts';
+import { parseKeyFile } from '../storage/datastore/data-key.ts';
 import { SiteClient, type SiteLink } from '../storage/datastore/site/client.ts';
 import { requireLink } from './documents.ts';
 import { pollPve } from './pve.ts';
@@ -71,8 +71,7 @@ export async function fetchKeys(store: ConfigStore, client: SiteClient, signal: 
   for (const file of await client.call(partnerKeys, {}, signal)) {
     if (keys.size >= maxBackupKeys) break;
     const key = parseKeyFile(file);
-    const path = retainedKeyPath(key.fingerprint);
-    if (!store.get(path)) await store.commit([], [{ path, text: formatKeyFile(key) }], { author });
+    await retainKey(store, key, author);
     keys.add(key.fingerprint);
   }
   await updateLink(store, client.site, { keys: [...keys] });

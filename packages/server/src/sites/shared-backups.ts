@@ -1,4 +1,5 @@
 /** Serves the deduplicated backups of the main site to a second site, as they are stored. Nothing here writes. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { filePartBytes, maxBackupKeys, type partnerBackups } from '@ryokan/api/methods/sites/partner.ts';
@@ -12,6 +13,7 @@ import type { StorageConfig } from '../storage/core/driver.ts';
 import { retainedKeyPath } from '../storage/core/driver-host.ts';
 import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import { manifestFile } from '../storage/datastore/manifest.ts';
+import { automaticBackupKey } from '../storage/images/disk-keys.ts';
 import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
 import { requirePartner } from './documents.ts';
 
@@ -74,10 +76,20 @@ export async function listSharedBackups(
     }));
 }
 
+/** Returns the fingerprint of the key for new backups on a storage, or else of the automatic key, once a backup uses it. */
+export function currentKeyOf(services: Omit<Services, 'storage'>, storage: string): string | undefined {
+  const own = storageConfigOf(services, storage)?.properties['encryption-key'];
+  if (own !== undefined) return own;
+  const automatic = automaticBackupKey(services.store, storage)?.fingerprint;
+  return automatic !== undefined && services.store.get(retainedKeyPath(automatic)) ? automatic : undefined;
+}
+
 /** Returns the key files of the storages, and the earlier keys that their backups on this node still need. */
 export async function sharedKeys(services: Services, storages: readonly string[]): Promise<string[]> {
   const { store } = services;
   const paths = new Set(storages.map((storage) => catalog.storageEncryptionKey.path(storage)));
+  for (const key of storages.flatMap((storage) => currentKeyOf(services, storage) ?? []))
+    paths.add(retainedKeyPath(key));
   // The storage may exist only on other nodes. New backups need only its current key.
   for (const storage of storages)
     for (const { encrypted } of await listSharedBackups(services, storage).catch(() => []))

@@ -1,10 +1,12 @@
 /** Brings a standby to the state of a recovery point. Reads only this site's storage, so the source may be gone. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { beginSnapshot } from '../backup/core/new-backup.ts';
 import { volumesIn } from '../backup/core/replaced-volumes.ts';
 import { planRun } from '../backup/core/run-plan.ts';
+import { backsUpEncryptedDisk, requireAutomaticKey } from '../backup/keep/encryption.ts';
 import { restoreDifferentiallyWithLock } from '../backup/restore/differential.ts';
 import { assertReplaceable } from '../backup/restore/preflight.ts';
 import { isLost, removeOldVolumes } from '../backup/restore/replaced-guest.ts';
@@ -29,7 +31,8 @@ import {
 import { identityOf } from '../guests/core/identity.ts';
 import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
 import { reuseFreedMemory } from '../host/native/allocator.ts';
-import type { StoredBackup } from '../storage/datastore/datastore.ts';
+import { retainKey } from '../storage/core/driver-host.ts';
+import { encryptionKeyOf, type StoredBackup } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { RateLimit } from '../util/rate-limit.ts';
 import { lacksFirewall } from './firewall.ts';
@@ -95,8 +98,11 @@ export class Standby {
     return true;
   }
 
-  /** Backs up an original before its first update, because its disks may have data that no backup has. */
-  async keepOriginal(): Promise<void> {
+  /**
+   * Backs up an original before its first update, because its disks may have data that no backup has. With the key of
+   * the `incoming` backup, the two share their chunks.
+   */
+  async keepOriginal(incoming?: StoredBackup): Promise<void> {
     const { services, job, locked, task } = this;
     const { state, mark, type, vmid } = this.guest;
     if (state !== 'original') return;
@@ -105,7 +111,12 @@ export class Standby {
     const { writer } = backupStrategies[type];
     const storage = job.points;
     const datastore = await pointsDatastore(services, job);
-    const request = { type: writer.datastoreType, vmid, time: nowSeconds() };
+    const { store } = services;
+    const inherited = incoming && encryptionKeyOf(incoming);
+    const fallbackKey =
+      inherited ?? (backsUpEncryptedDisk(store, vmid) ? requireAutomaticKey(store, storage) : undefined);
+    if (fallbackKey) await retainKey(store, fallbackKey, 'standby');
+    const request = { type: writer.datastoreType, vmid, time: nowSeconds(), fallbackKey };
     const settings = planRun({ storage, mode: 'stop', stdexcludes: false }, {}).settings(services.storage);
     const hooks = { async beforePause() {}, async beforeResume() {}, async afterResume() {} };
     const backup = await beginSnapshot(services, storage, datastore, request, task);
@@ -137,7 +148,7 @@ export class Standby {
     if (state === 'active') throw conflictError(this.guest);
     await reuseFreedMemory();
     await withTrustedView(services, job, this.guest, point.volid, async (backup, view) => {
-      await this.keepOriginal();
+      await this.keepOriginal(backup);
       if (state === 'original') await this.suspendProtection();
       if (state === 'pending') await this.claim();
       else if (locked.config.properties.lock !== 'create')

@@ -9,9 +9,9 @@ import { withStoredBackup } from '../backup/core/source.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { prepareBackupKeys } from '../storage/core/driver-host.ts';
+import { prepareBackupKeys, retainKey } from '../storage/core/driver-host.ts';
 import { copyBackup } from '../storage/datastore/copy.ts';
-import type { Datastore, StoredBackup } from '../storage/datastore/datastore.ts';
+import { type Datastore, encryptionKeyOf, type StoredBackup } from '../storage/datastore/datastore.ts';
 import { chunkSize, digestsIn } from '../storage/datastore/index-file.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { RateLimit } from '../util/rate-limit.ts';
@@ -67,7 +67,9 @@ export async function receivePoint(
     },
   });
   const type = backupStrategies[guest.type].writer.datastoreType;
-  const request = { type, vmid: guest.vmid, time: offer.time, keepsTime: true };
+  const fallbackKey = encryptionKeyOf(backup);
+  if (fallbackKey) await retainKey(store, fallbackKey, 'standby');
+  const request = { type, vmid: guest.vmid, time: offer.time, keepsTime: true, fallbackKey };
   const datastore = await pointsDatastore(services, job);
   // A copy that was finished but never recorded would stay forever.
   if (guest.incoming !== undefined) await removePoint(services, guest.incoming, task);
@@ -130,6 +132,8 @@ async function changeSince(
     });
   const before = previous && (await chunksOf(previous.volid).catch(() => undefined));
   if (!before) return {};
+  // Digests depend on the key, so the first encrypted point shares none with a plain one.
+  if (!(await storage.info(previous.volid)).encrypted && (await storage.info(volid)).encrypted) return {};
   const after = await chunksOf(volid);
   let added = 0;
   for (const chunk of after) if (!before.has(chunk)) added++;

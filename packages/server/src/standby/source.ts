@@ -1,4 +1,5 @@
 /** Lists the backups of a job's source, and attributes them to guests. Everything here is untrusted. */
+
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -12,6 +13,9 @@ import { type GuestIdentity, identityOf, isSameGuest } from '../guests/core/iden
 import { leftoverVolumes } from '../guests/core/leftover-volumes.ts';
 import { unusedVmid } from '../guests/core/next-vmid.ts';
 import { printable } from '../import/assistant/translate.ts';
+import { clientOf, fetchKeys } from '../sites/poll.ts';
+import { retainedKeyPath } from '../storage/core/driver-host.ts';
+import type { Volume } from '../storage/core/manager.ts';
 import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import { parseSnapshotName } from '../storage/datastore/snapshots.ts';
 import { type StandbyJobConfig, standbyJobsOf } from './job.ts';
@@ -41,10 +45,12 @@ export function offerOf(name: string): Offer | undefined {
  * or dated in the future.
  */
 export async function listSource(
-  { storage }: GuestServices,
+  services: GuestServices,
   job: StandbyJobConfig,
 ): Promise<{ readonly newest: Offer[]; readonly skipped: SkippedOffer[] }> {
-  const offers = (await storage.list(job.source, { content: 'backup' }))
+  const volumes = await services.storage.list(job.source, { content: 'backup' });
+  await fetchMissingKeys(services, job.source, volumes);
+  const offers = volumes
     .flatMap(({ volid, unreadable, verified }) => {
       const offer = isDeduplicated(volid) && offerOf(parseVolumeId(volid).name.slice('backup/'.length));
       return offer && job.selects(offer.vmid)
@@ -58,6 +64,22 @@ export async function listSource(
     newest: [...byVmid.values()].sort((a, b) => a.vmid - b.vmid),
     skipped: offers.filter(({ vmid, time }) => time > (byVmid.get(vmid)?.time ?? 0)),
   };
+}
+
+/** A site announces one key for each storage, but the copies on a storage without a key keep the keys of their sources. */
+async function fetchMissingKeys(
+  { store, storage }: GuestServices,
+  source: string,
+  volumes: readonly Volume[],
+): Promise<void> {
+  const site = storage.config(source).properties.site;
+  if (
+    site === undefined ||
+    volumes.every(({ encrypted }) => !encrypted || store.get(retainedKeyPath(encrypted)))
+  )
+    return;
+  // The backup that needs the key reports its absence, and the others are still received.
+  await fetchKeys(store, clientOf(store, site), AbortSignal.timeout(30_000)).catch(() => {});
 }
 
 export interface SkippedOffer extends Offer {

@@ -44,6 +44,18 @@ describe('an update', { timeout }, () => {
     expect(await site.services.storage.list('local', { content: 'images' })).toHaveLength(1);
   });
 
+  test('keeps the points of encrypted backups encrypted on a storage without a key', async () => {
+    site = await StandbyBed.make(['main']);
+    await site.backUp('abc');
+    await site.update();
+    await site.backUp('xbc');
+    await site.update();
+    expect([site.fetched, await site.letters()]).toEqual([1, 'xbc']);
+    const { storage } = site.services;
+    const keys = (await storage.list('points', { content: 'backup' })).map(({ encrypted }) => encrypted);
+    expect(new Set(keys)).toEqual(new Set([storage.config('main').properties['encryption-key']]));
+  });
+
   test('continues from a first copy on a disk, even if all three storages have different keys', async () => {
     site = await StandbyBed.make(['main', 'points']);
     await site.addFolder('seed', true);

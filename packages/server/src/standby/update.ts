@@ -225,7 +225,7 @@ export class Update {
           const { key } = guest;
           // The backup of an original also stores the chunks that the source need not send.
           if (guest.state === 'original' && supersedes(services, guest, { ...offer, ...offered.identity }))
-            await Standby.with(services, job, key, task, (standby) => standby.keepOriginal());
+            await Standby.with(services, job, key, task, (standby) => standby.keepOriginal(backup));
           isCopying = true;
           await receivePoint(
             services,

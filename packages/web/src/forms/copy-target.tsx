@@ -1,6 +1,7 @@
 import type { GuestType } from '../api/guest-kinds.ts';
 import { diskContentOf, useTargetStorages } from '../api/volumes.ts';
 import { useT } from '../i18n/index.ts';
+import { useRecoveryKeyWarning } from './core/recovery-key-warning.ts';
 import { diskFormats, formatLabel } from './disk-formats.ts';
 import { SelectField } from './fields.tsx';
 import { StorageSelect } from './storage-select.tsx';
@@ -29,6 +30,7 @@ export function CopyTargetFields(props: {
     return diskFormats.filter((format) => supported?.includes(format) ?? format !== 'vmdk');
   };
   const formats = formatsOn(props.storage);
+  const keyWarning = useRecoveryKeyWarning(props.format === 'luks');
   return (
     <div className="ry-form-grid">
       <StorageSelect
@@ -50,6 +52,7 @@ export function CopyTargetFields(props: {
           value={props.format}
           onChange={(format) => props.onChange({ storage: props.storage, format })}
           empty={t('clone.sameFormat')}
+          warning={keyWarning}
           choices={formats.map((format) => ({ value: format, label: formatLabel(t, format) }))}
         />
       )}

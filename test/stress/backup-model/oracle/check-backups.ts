@@ -14,6 +14,9 @@ export const nameOf = ({ volid }: Pick<Backup, 'volid'>): string => volid.slice(
 export class BackupChecker {
   readonly readers;
 
+  /** The key that each backup must have, by volume ID. */
+  private readonly keys = new Map<string, Buffer | undefined>();
+
   constructor(
     private readonly model: Model,
     private readonly environment: Environment,
@@ -43,6 +46,9 @@ export class BackupChecker {
           const backup = { ...data, volid, storage, exemption: undefined };
           model.backups.set(volid, backup);
           created.push(backup);
+          // A copy keeps the key of its source on a storage without a key.
+          const inherited = 'volid' in data ? this.keys.get(String(data.volid)) : undefined;
+          this.keys.set(volid, model.currentKeys.get(storage) ?? inherited);
         } else if (isLastPass) problems.push(`the backup ${volid} should not exist`);
       }
     }
@@ -73,10 +79,10 @@ export class BackupChecker {
     const { volid, storage } = backup;
     try {
       const { contents, key } = this.readers[storage].read(nameOf(backup));
-      const hasWrongKey = isNew && key !== this.model.currentKeys.get(storage);
+      const hasWrongKey = isNew && key !== this.keys.get(volid);
       return [
         ...volumeDifferences(volid, backup.contents, contents),
-        ...(hasWrongKey ? [`${volid} is not encrypted with the current key of its storage`] : []),
+        ...(hasWrongKey ? [`${volid} is not encrypted with the key of its storage or source`] : []),
       ];
     } catch (error) {
       // `checkListings` demands that the node reports this damage.

@@ -53,6 +53,7 @@ const Job = Type.Object(
     'repeat-missed': Optional(Bit()),
     'boot-test': Optional(Type.String()),
     'copy-to': Optional(Type.String()),
+    decrypt: Optional(Bit()),
     'test-only': Optional(Bit()),
     'next-run': Optional(Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' })),
     'prune-backups': Optional(Type.Record(Type.String(), Type.Any())),

@@ -100,6 +100,14 @@ export const backupUnpackDisk = defineMethod({
   task: { type: 'vzunpack' },
 });
 
+const decrypt = Optional(
+  Type.Boolean({
+    default: false,
+    description:
+      'Store encrypted backups without encryption if the target has no key. Otherwise they keep their key.',
+  }),
+);
+
 export const backupCopy = defineMethod({
   id: 'backup.copy',
   verb: 'POST',
@@ -111,6 +119,7 @@ export const backupCopy = defineMethod({
     storage: StorageId('Storage with the backups.'),
     target: StorageId('Storage for the copies.'),
     vmid: Optional(Vmid()),
+    decrypt,
   }),
   returns: Type.String(),
   permission: { perm: '/storage/{storage}', privs: ['Datastore.Allocate'] },
@@ -130,6 +139,7 @@ export const backupFetch = defineMethod({
     storage: StorageId('Storage for the copies.'),
     from: StorageId('Storage of the other node.'),
     vmids: Optional(Format('pve-vmid-list', { description: 'Copy only backups of these guests.' })),
+    decrypt,
     ...streamAddress,
   }),
   returns: Type.String(),
@@ -228,8 +238,15 @@ export const recoveryKeyCreate = defineMethod({
   verb: 'POST',
   path: '/cluster/recovery-key',
   description:
-    'Creates the key that decrypts the copies of the node configurations, which are stored next to the backups. The key is shown once and not stored. Older copies require the previous key.',
-  params: Type.Object({}),
+    'Returns the key that decrypts the copies of the node configurations, which are stored next to the backups. The key is shown once, and then removed from the configuration.',
+  params: Type.Object({
+    replace: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Create a new key if one has been shown already. Older copies require the previous key.',
+      }),
+    ),
+  }),
   returns: Type.Object({ key: Type.String({ description: 'Write it down, or print it.' }) }),
   permission: { user: 'root' },
   dryRun: 'documents',
@@ -241,10 +258,12 @@ export const recoveryKeyInfo = defineMethod({
   id: 'backup.recoveryKey',
   verb: 'GET',
   path: '/cluster/recovery-key',
-  description: 'When the recovery key was created.',
+  description: 'When the recovery key was shown.',
   params: Type.Object({}),
   returns: Type.Object({
-    created: Optional(Type.Integer({ renderer: 'timestamp', description: 'Absent when there is none.' })),
+    created: Optional(
+      Type.Integer({ renderer: 'timestamp', description: 'Absent until it has been shown.' }),
+    ),
   }),
   permission: { perm: '/', privs: ['Sys.Audit'] },
   extension: true,

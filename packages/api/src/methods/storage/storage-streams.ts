@@ -33,6 +33,12 @@ export const volumeExport = defineMethod({
     snapshot: snapshotName('Export the state of this snapshot.'),
     base: snapshotName('Export only changes since this snapshot (ZFS).'),
     'with-snapshots': Optional(Type.Boolean({ default: false, description: 'Include the snapshots.' })),
+    decrypt: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'Allow writing the data of an encrypted disk without encryption.',
+      }),
+    ),
   }),
   returns: Type.String(),
   permission: { user: 'root' },

@@ -58,6 +58,8 @@ export interface BackupSettings {
   readonly scratch: string | undefined;
   /** False if no fleecing images may be created. */
   readonly fleecing: boolean;
+  /** Whether encrypted disks may be stored without encryption. */
+  readonly decrypts: boolean;
 }
 
 /** Defaults for the options that a request omits. */
@@ -164,6 +166,7 @@ export function backupSettings(
     tmpdir: options.tmpdir,
     scratch: fleecing.storage,
     fleecing: fleecing.enabled !== false,
+    decrypts: options.decrypt === true,
   };
 }
 

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -12,7 +12,8 @@ import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { updateBackupState } from '../core/guest-state.ts';
 import { BackupInventory } from './backup-inventory.ts';
 import { copyBackups } from './copy-backups.ts';
-import { copyName, createRecoveryKey } from './node-config/node-copy.ts';
+import { copyName } from './node-config/node-copy.ts';
+import { claimRecoveryKey } from './node-config/recovery-key.ts';
 import { unsealFile } from './node-config/sealed-file.ts';
 
 // Each backup syncs many files, which is slow on a busy disk.
@@ -56,11 +57,10 @@ async function backUp(storage: string, time: number, uid = 'aaa'): Promise<strin
 }
 
 test('stores the configuration of the node next to the copies', async () => {
-  const { store, settings, paths } = bed.services;
-  await writeFile(join(paths.root, 'node.json'), '{}');
-  const key = await createRecoveryKey(store, 'test');
+  const { store, settings } = bed.services;
   await backUp('near', 1_800_000_000);
   expect(await copy()).toEqual([]);
+  const key = await claimRecoveryKey(store, 'test');
   const sealed = join(root, 'far/dump', copyName(settings.node));
   await expect(unsealFile(sealed, join(root, 'node.tar.gz'), key)).resolves.toBeUndefined();
 });
@@ -187,23 +187,31 @@ test("fails if a guest's directory on the source cannot be listed", async () => 
 });
 
 test.each([
-  [['near'], 1],
-  [['near', 'far'], 0],
-  [[], 0],
-])('with keys on %j, logs %i times that the copy is not encrypted', async (storages, count) => {
-  for (const storage of storages)
-    await bed.call('PUT', `/storage/${storage}`, { 'encryption-key': 'autogen' });
-  const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time: 1000 });
-  const index = await backup.beginIndex('root.pxar');
-  const stream = new StreamWriter(index);
-  await stream.write(Buffer.from('secret'));
-  await stream.finish();
-  await index.finish(stream.index);
-  await backup.finish();
-  const lines: string[] = [];
-  expect(await copy('near', lines)).toEqual([]);
-  expect(lines.filter((line) => line.includes('not encrypted'))).toHaveLength(count);
-});
+  [['near'], false, 'near'],
+  [['near'], true, undefined],
+  [['near', 'far'], false, 'far'],
+  [[], false, undefined],
+])(
+  'with keys on %j and decrypt=%s, encrypts the copy with the key of %s',
+  async (storages, decrypt, owner) => {
+    for (const storage of storages)
+      await bed.call('PUT', `/storage/${storage}`, { 'encryption-key': 'autogen' });
+    const backup = await (await datastoreOf('near')).begin({ type: 'ct', vmid: 100, time: 1000 });
+    const index = await backup.beginIndex('root.pxar');
+    const stream = new StreamWriter(index);
+    await stream.write(Buffer.from('secret'));
+    await stream.finish();
+    await index.finish(stream.index);
+    await backup.finish();
+    await copyBackups(bed.services, { from: 'near', to: 'far', decrypt }, testTask());
+    const copied = await (await datastoreOf('far')).open(backup.name);
+    expect(copied.key?.fingerprint).toBe(
+      owner && bed.services.storage.config(owner).properties['encryption-key'],
+    );
+    const [digest] = digestsIn(await copied.index('root.pxar.didx'));
+    expect(String(await copied.chunk(digest?.toString('hex') ?? ''))).toBe('secret');
+  },
+);
 
 const writeKeyFile = (text: string | null) =>
   bed.services.store.commit([], [{ path: 'priv/storage/far.enc', text }]);

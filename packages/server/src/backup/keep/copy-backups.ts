@@ -10,8 +10,8 @@ import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { driverHost, prepareBackupKeys } from '../../storage/core/driver-host.ts';
 import type { Volume } from '../../storage/core/manager.ts';
 import { copyBackup } from '../../storage/datastore/copy.ts';
-import { keysOf } from '../../storage/datastore/data-key.ts';
-import type { Datastore, StoredBackup } from '../../storage/datastore/datastore.ts';
+import { type DataKey, keysOf } from '../../storage/datastore/data-key.ts';
+import { type Datastore, encryptionKeyOf, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../storage/datastore/free-space.ts';
 import { checkAfterLoss, checkBackupStorage } from '../../storage/datastore/integrity/report.ts';
 import { NodeFolder } from '../../storage/datastore/node-folder.ts';
@@ -24,9 +24,10 @@ import { retentionOf } from '../core/options.ts';
 import { ownershipOf, pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { identityIn, readBackupIdentity } from './backup-identity.ts';
+import { FallbackKeys } from './encryption.ts';
 import { knownDamage } from './known-damage.ts';
 import { latestWithLostChunks } from './lost-chunks.ts';
-import { hasRecoveryKey, storeNodeCopy } from './node-config/node-copy.ts';
+import { storeNodeCopy } from './node-config/node-copy.ts';
 import { pruneBackups } from './prune.ts';
 import { type BackupCopyRequest, otherNodeOf, sendBackups } from './send-backups.ts';
 
@@ -94,8 +95,6 @@ export async function copyBackups(
     request,
     task,
   );
-  // After the loss of a site, the second storage is all that is left, and its keys are in the node's config.
-  if (hasRecoveryKey(services.store)) await storeNodeCopy(services, request.to, task);
 }
 
 /**
@@ -105,7 +104,7 @@ export async function copyBackups(
 async function copyFrom(
   services: GuestServices,
   source: CopySource,
-  { from, to, vmids }: BackupCopyRequest,
+  { from, to, vmids, decrypt }: BackupCopyRequest,
   task: TaskContext,
 ): Promise<void> {
   const { storage: storages } = services;
@@ -156,13 +155,16 @@ async function copyFrom(
   await collectBeforeBackup(storages, to, task);
   const problems: string[] = [];
   const volids: string[] = [];
+  const keys = new FallbackKeys(services, to);
   const newestCopies = new Map<string, { readonly name: string; readonly vmid: number }>();
   for (const [number, backup] of missing.entries()) {
     const volid = formatVolumeId(from, `backup/${backup.name}`);
     try {
       const onProgress = (part: number) => task.progress((number + part) / missing.length, volid);
       const nextTime = missing.slice(number + 1).find((later) => guestOf(later) === guestOf(backup))?.time;
-      const { name, stored } = await copyOne(services, source, { ...backup, nextTime }, to, target, {
+      const keepKey = async (key: DataKey) =>
+        decrypt ? undefined : keys.forCopy(key, from, backup.vmid, task);
+      const { name, stored } = await copyOne(services, source, { ...backup, nextTime, keepKey }, to, target, {
         ...task,
         progress: onProgress,
       });
@@ -179,6 +181,8 @@ async function copyFrom(
       task.warn(msg`[backup.volumeNotCopied] '${volid}' could not be copied: ${textOf(error)}`);
     }
   }
+  // After the loss of a site, the second storage is all that is left, and its keys are in the node's config.
+  await storeNodeCopy(services, to, task);
   const retention = retentionOf(storages, to, undefined);
   if (!keepsAll(retention) && problems.length === 0) {
     // Other guests on the target may belong to jobs with a longer retention, so only the copied guests are pruned.
@@ -279,7 +283,11 @@ function snapshotInfoOf({ volid, unreadable, verified }: Volume) {
 async function copyOne(
   services: GuestServices,
   source: CopySource,
-  request: ListedBackup & { readonly nextTime: number | undefined },
+  request: ListedBackup & {
+    readonly nextTime: number | undefined;
+    /** Returns the `fallbackKey` for a backup that is encrypted with `key`. */
+    keepKey(key: DataKey): Promise<DataKey | undefined>;
+  },
   to: string,
   target: Datastore,
   task: TaskContext,
@@ -287,7 +295,9 @@ async function copyOne(
   const { type, vmid, time, nextTime = Number.POSITIVE_INFINITY } = request;
   const stored = await source.open(request.name);
   try {
-    const backup = await beginSnapshot(services, to, target, { type, vmid, time, keepsTime: true }, task);
+    const key = encryptionKeyOf(stored);
+    const wish = { type, vmid, time, keepsTime: true, fallbackKey: key && (await request.keepKey(key)) };
+    const backup = await beginSnapshot(services, to, target, wish, task);
     try {
       // Later runs would take the next backup for copied, even if its copy fails.
       if ((parseSnapshotName(backup.name)?.time ?? 0) >= nextTime)
@@ -295,19 +305,10 @@ async function copyOne(
           'exists',
           msg`[backup.copyTimeTaken] an unreadable or unfinished backup on storage '${to}' is in its way. Remove that backup`,
         );
-      let isDecrypted = false;
       const bytes = await copyBackup(stored, backup, {
         signal: task.signal,
         onProgress: (part) => task.progress(part),
-        onDecrypted() {
-          isDecrypted = true;
-        },
       });
-      // Not a warning, because a job that is meant to do this would then send a notification after every run.
-      if (isDecrypted)
-        task.log(
-          msg`[backup.copyDecrypted] the copy of the encrypted backup '${request.name}' is not encrypted, because storage '${to}' has no key. To encrypt later copies, set 'encryption-key' on that storage`,
-        );
       await checkAfterLoss(services.storage, to, backup, task);
       return { name: backup.name, stored: bytes };
     } finally {

@@ -30,7 +30,7 @@ export function otherNodeOf(
 
 export async function sendBackups(
   services: GuestServices,
-  { from, to, vmids }: BackupCopyRequest,
+  { from, to, vmids, decrypt }: BackupCopyRequest,
   node: string,
   task: TaskContext,
 ): Promise<void> {
@@ -45,7 +45,12 @@ export async function sendBackups(
   try {
     const params = { from, ...served.address, ...(vmids ? { vmids: [...vmids].join(',') } : {}) };
     const client = clusterClient(services, { signal: task.signal, pollMs: 250 });
-    const upid = await client.send(node, backupFetch, { ...params, node, storage: to });
+    const upid = await client.send(node, backupFetch, {
+      ...params,
+      ...(decrypt && { decrypt }),
+      node,
+      storage: to,
+    });
     task.log(msg`[backup.nodeFetches] node '${node}' fetches the backups: ${upid}`);
     await waitForCopy(client, node, upid, task);
   } finally {
@@ -58,4 +63,6 @@ export interface BackupCopyRequest {
   readonly to: string;
   /** Guests whose backups are copied. Defaults to all guests. */
   readonly vmids?: ReadonlySet<number> | undefined;
+  /** Stores encrypted backups without encryption if the target has no key. */
+  readonly decrypt?: boolean | undefined;
 }

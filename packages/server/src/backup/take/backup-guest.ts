@@ -18,6 +18,7 @@ import { type GuestResult, leftOutText } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { WriteRequest } from '../core/strategy.ts';
+import { assertEncryptable } from '../keep/encryption.ts';
 import { backupStrategies } from '../strategies.ts';
 import type { CreatedBackup } from './destination/destination.ts';
 import { padTwoDigits } from './destination/write-archive.ts';
@@ -145,9 +146,12 @@ async function writeBackup(
   task: TaskContext,
 ): Promise<WrittenBackup> {
   const { mode } = settings;
+  assertEncryptable(services, guest.vmid, settings);
   await destination.prepare?.(guest, task);
   const lockTimeoutMs = Math.max(minLockTimeoutMs, settings.lockWait * 60_000);
   return whileLocked(services, guest, lockTimeoutMs, task, async (locked) => {
+    // The lock may have been held by a task that encrypted a disk.
+    assertEncryptable(services, guest.vmid, settings);
     const isUp = locked.isRunning();
     task.log(msg`[backup.guestStatus] status = ${isUp ? 'running' : 'stopped'}`);
     task.log(msg`[backup.mode] backup mode: ${mode}`);

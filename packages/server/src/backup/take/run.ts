@@ -222,7 +222,7 @@ async function startBackupOnNode(
  */
 async function copyTo(
   services: BackupServices,
-  { 'copy-to': to }: BackupRunRequest,
+  { 'copy-to': to, decrypt }: BackupRunRequest,
   from: string,
   results: readonly GuestResult[],
   task: TaskContext,
@@ -232,7 +232,7 @@ async function copyTo(
   let problem: AnyText | undefined;
   try {
     await assertBackupsCopyable(services, { from, to });
-    await copyBackups(services, { from, to, vmids }, task);
+    await copyBackups(services, { from, to, vmids, decrypt }, task);
   } catch (error) {
     task.signal.throwIfAborted();
     problem = textOf(error);

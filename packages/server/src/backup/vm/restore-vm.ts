@@ -97,10 +97,10 @@ export function restoreVmDisks(
           msg`[backup.deviceNotMapped] the backup contains '${device}', but its configuration assigns no disk to it, so it is not restored. Keep the backup if you need this data`,
         );
     const { layOver } = options;
-    // An overlay is not encrypted, and QEMU cannot stream into a read-only one. Neither matters to a boot test.
+    // An overlay is not encrypted. QEMU cannot stream into a read-only one, which does not matter to a boot test.
     const isReadOnly = (key: string) => salvageDrive(key, properties[key] ?? '')?.ro === true;
     const canBeOverlay = ({ key, format }: MappedDisk) =>
-      !stateDiskKeys.includes(key) && (options.isolated || (format !== 'luks' && !isReadOnly(key)));
+      !stateDiskKeys.includes(key) && format !== 'luks' && (options.isolated || !isReadOnly(key));
     const layered = layOver ? disks.filter(canBeOverlay) : [];
     const copied = disks.filter((disk) => !layered.includes(disk));
     const keys = disks.map(({ key }) => key);
@@ -214,6 +214,11 @@ async function planDisk(
     throw new RyokanError(
       'unsupported',
       msg`[backup.noOverlay] storage '${storage}' has no images in the format qcow2, which starting from a backup needs. Choose a storage of type dir, nfs or cifs`,
+    );
+  if (disk.format === 'luks' && !capabilities.imageFormats.includes('luks'))
+    throw new RyokanError(
+      'unsupported',
+      msg`[backup.noEncryptedVolumes] the disk '${disk.key}' is encrypted, but storage '${storage}' cannot hold encrypted disks. Choose another storage`,
     );
   const format: VolumeFormat =
     disk.key === 'tpmstate0'

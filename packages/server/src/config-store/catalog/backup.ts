@@ -2,7 +2,7 @@
 import { Type } from '@ryokan/api/schema/types.ts';
 import { inspectJson } from '../../host/records/json-record.ts';
 import { defineDocument } from './define.ts';
-import { ofGuest, setting, workingState } from './policies.ts';
+import { ofGuest, secret, setting, workingState } from './policies.ts';
 
 function withoutReplacedDisks(text: string): string {
   const state = inspectJson<{ replaced: unknown[] }>(
@@ -64,6 +64,14 @@ export const backupDocuments = {
     onJoin: 'merge',
     schema: Type.Object({ publicKey: Type.String(), created: Type.Number() }),
     onDamage: 'refuse',
+  }),
+  /** The key that seals the copies of the nodes until the user fetches it. `recoveryKey` takes its place then. */
+  unclaimedRecoveryKey: defineDocument({
+    path: 'priv/unclaimed-recovery-key.json',
+    ...secret,
+    onJoin: 'discard',
+    schema: Type.Object({ key: Type.String({ pattern: '^(?:[A-Z2-7]{4}-){12}[A-Z2-7]{4}$' }) }),
+    onDamage: 'reset',
   }),
   replicationJobs: defineDocument({
     path: 'replication.cfg',

@@ -9,6 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { assertAttachable, isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
+import { isEncrypted } from '../../storage/images/volume-ids.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { formatSize } from '../core/config/disk-size.ts';
@@ -98,7 +99,9 @@ async function createVolume(
   }
   storage.assertContentAllowed(request.storage, 'images');
   const { capabilities } = await storage.driver(request.storage);
+  const inherited = isEncrypted(drive['import-from'] ?? '') ? 'luks' : undefined;
   const format = (drive.format ??
+    inherited ??
     (key === 'tpmstate0'
       ? defaultTpmFormat(services.store, capabilities)
       : capabilities.imageFormats[0])) as VolumeFormat;

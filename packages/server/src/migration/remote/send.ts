@@ -16,6 +16,7 @@ import { removeWithVolumes } from '../../guests/core/removal.ts';
 import { type Guest, withLockedGuest } from '../../guests/guest.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
+import { isEncrypted } from '../../storage/images/volume-ids.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withPeerWatch } from '../../transfer/peer-watch.ts';
 import { lockForMigration } from '../handover.ts';
@@ -157,6 +158,7 @@ async function sendThroughTunnel(
     const { api, features = [] } = await tunnel.run<{ api: number; features?: string[] }>('version');
     task.log(msg`[remote.connected] connected to the other cluster (protocol version ${api})`);
     const sending: RemoteSendContext = { ...context, socketPath, tunnel };
+    assertStaysEncrypted(sending, origin, features);
     await offerUid(sending, origin.properties, { api, features });
     const placed = await transfer.placeVolumes(sending, origin);
     const file = withCloudInitRequest(sending, origin, placed, features);
@@ -170,6 +172,20 @@ async function sendThroughTunnel(
     await tunnel.run('quit', handover.isCommitted ? {} : { cleanup: true }).catch(() => {});
     tunnel.close();
   }
+}
+
+/** Proxmox VE, which lists no features, has no encrypted disks and would store the data as it arrives. */
+function assertStaysEncrypted(
+  { driver }: RemoteSendContext,
+  file: GuestConfigFile,
+  features: readonly string[],
+): void {
+  const disk = volumesOf(driver, file).find(({ volid }) => isEncrypted(volid));
+  if (!disk || features.length > 0) return;
+  throw new RyokanError(
+    'unsupported',
+    msg`[remote.noEncryption] the disk '${disk.key}' is encrypted, which the other cluster does not support. To migrate it without encryption, first move it to the format 'raw'`,
+  );
 }
 
 const prepareStopped = ({ vmid, driver }: Guest): RemoteTransfer => ({

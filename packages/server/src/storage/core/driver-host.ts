@@ -11,7 +11,7 @@ import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';
 import { readMounts } from '../../host/mount-table.ts';
-import { parseKeyFile } from '../datastore/data-key.ts';
+import { type DataKey, formatKeyFile, parseKeyFile } from '../datastore/data-key.ts';
 import { isWithin } from './config/relative-paths.ts';
 import type { DriverHost, StorageConfig, StorageSecret } from './driver.ts';
 
@@ -38,6 +38,12 @@ export const retainedKeyFolder = 'priv/backup-keys/';
  */
 export const retainedKeyPath = (fingerprint: string): string =>
   `${retainedKeyFolder}${fingerprint.replaceAll(':', '').toLowerCase()}.enc`;
+
+/** Makes the backups that are encrypted with `key` readable on every storage. */
+export async function retainKey(store: ConfigStore, key: DataKey, author: string): Promise<void> {
+  const path = retainedKeyPath(key.fingerprint);
+  if (!store.get(path)) await store.commit([], [{ path, text: formatKeyFile(key) }], { author });
+}
 
 const secrets = Object.keys(documents) as StorageSecret[];
 

@@ -12,8 +12,6 @@ const copyConcurrency = 4;
 export interface CopyOptions {
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
-  /** Called for each encrypted disk or stream that the target stores without encryption. */
-  readonly onDecrypted?: (() => void) | undefined;
   /**
    * Returns a cache from source digests to the digests under the target's key, which the copy extends. Without it,
    * a copy between different keys reads every chunk.
@@ -102,11 +100,10 @@ async function copyChunks(
   sink: NewIndex,
   entry: ManifestEntry,
   chunks: readonly { readonly digest: Buffer }[],
-  { signal, onProgress, onDecrypted, digestCache, retained }: IndexOptions,
+  { signal, onProgress, digestCache, retained }: IndexOptions,
 ): Promise<CopiedChunks> {
   const sourceKey = entry['crypt-mode'] === 'encrypt' ? source.key : undefined;
   const sameKey = sourceKey?.fingerprint === sink.key?.fingerprint;
-  if (entry['crypt-mode'] === 'encrypt' && !sink.key) onDecrypted?.();
   const digests = [...new Set(chunks.map(({ digest }) => digest.toString('hex')))];
   const names = new Map<string, Buffer>();
   const cache = sameKey ? undefined : await digestCache?.(sourceKey, sink.key);

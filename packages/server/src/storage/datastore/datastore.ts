@@ -86,6 +86,8 @@ export interface NewBackupRequest {
   readonly time: number;
   /** Set for a copy. Its time only moves ahead if its name is taken, or if the server insists. */
   readonly keepsTime?: boolean;
+  /** Encrypts the backup if the storage has no key of its own. Readers find it among the retained keys. */
+  readonly fallbackKey?: DataKey | undefined;
   /** Tests whether this very guest has made an earlier backup. A backup server always builds on the newest. */
   readonly isOwn?: (name: string) => Promise<boolean>;
   /** Wraps the writes of a datastore in a directory. */
@@ -191,6 +193,10 @@ export interface StoredBackup extends ChunkLocation {
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;
 }
+
+/** Returns the key of a backup whose data is encrypted, and not only signed. */
+export const encryptionKeyOf = ({ files, key }: Pick<StoredBackup, 'files' | 'key'>): DataKey | undefined =>
+  files.some((entry) => entry['crypt-mode'] === 'encrypt') ? key : undefined;
 
 interface ChunkLocation {
   /** Returns true if the chunks are on a disk of this node. */

@@ -104,7 +104,7 @@ export class FolderDatastore implements Datastore {
     const base = group.find(({ name }) => name === baseName);
     const taken = new Set(await snapshotFolders(root, vmid));
     for (;;) {
-      const store = new ChunkStore(root, this.keys.key, async (bytes, write) => {
+      const store = new ChunkStore(root, this.keys.key ?? request.fallbackKey, async (bytes, write) => {
         await this.assertMounted?.();
         return guard ? guard(bytes, write) : write();
       });

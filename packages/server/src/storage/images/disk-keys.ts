@@ -3,7 +3,8 @@
  * so that every node can open a guest's disks. Deleting a guest does not delete its key, because the disks
  * may remain or be restored from a backup of the storage.
  */
-import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
+
+import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,6 +12,7 @@ import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type ConfigStore, update, type Write } from '../../config-store/store.ts';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import type { KeyFile } from '../core/driver.ts';
+import { DataKey } from '../datastore/data-key.ts';
 
 const clusterKeyPath = catalog.diskMasterKey.path();
 const pathOf = (vmid: number): string => catalog.diskKey.path(vmid);
@@ -27,6 +29,17 @@ export async function diskKey(context: DiskKeyContext, vmid: number): Promise<st
   const clusterKey = await readOrCreate(context, clusterKeyPath, () => randomBytes(32));
   const sealed = await readOrCreate(context, pathOf(vmid), () => seal(clusterKey, randomBytes(32), vmid));
   return unseal(clusterKey, sealed, vmid).toString('base64');
+}
+
+/**
+ * Returns the key for the backups of encrypted disks on a storage without a key, or undefined if no disk was ever
+ * encrypted. Each storage has its own, because a second site gets the keys of the storages that are shared with it.
+ */
+export function automaticBackupKey(store: Pick<ConfigStore, 'get'>, storage: string): DataKey | undefined {
+  const clusterKey = store.get(clusterKeyPath)?.text;
+  if (clusterKey === undefined) return undefined;
+  const hmac = createHmac('sha256', Buffer.from(clusterKey, 'base64'));
+  return new DataKey(hmac.update(`backups on ${storage}`).digest());
 }
 
 /** Returns the ID of the key in QEMU. */

@@ -6,8 +6,8 @@ import { msg } from '@ryokan/api/text.ts';
 /** Returns the VMID of the guest that owns the image. */
 export const ownerOf = (volid: string): number => parseVolumeName(parseVolumeId(volid).name).vmid ?? 0;
 
-export const isEncrypted = (volid: string): boolean =>
-  parseVolumeName(parseVolumeId(volid).name).format === 'luks';
+/** Also accepts the ID of any other volume, and a path. */
+export const isEncrypted = (volid: string): boolean => !volid.startsWith('/') && volid.endsWith('.luks');
 
 /**
  * Runs `make`, which creates a volume and returns its name. `notify` is called exactly once with the volume

@@ -127,11 +127,11 @@ export const backups = {
   'backup.noFilesBody': 'This folder is empty.',
   'backup.live': 'Start immediately',
   'backup.liveHelp': 'The VM runs while its disks are restored.',
-  'coverage.noRecoveryKey': 'The configuration of the nodes is not backed up yet.',
+  'coverage.noRecoveryKey': 'The node recovery key has not been stored yet.',
   'recoveryKey.about':
-    'With a node recovery key, backup jobs also save the configuration and all keys of the nodes, encrypted. This key is required to rebuild a lost node.',
-  'recoveryKey.create': 'Create node recovery key',
-  'recoveryKey.created': 'Node recovery key created on {{date}}',
+    'Backups include the configuration and all keys of the nodes, encrypted. This key is required to rebuild a lost node. It is shown only once.',
+  'recoveryKey.create': 'Show node recovery key',
+  'recoveryKey.created': 'Node recovery key shown on {{date}}',
   'recoveryKey.name': 'Node recovery key',
   'recoveryKey.renew': 'Replace node recovery key',
   'recoveryKey.renewAbout':

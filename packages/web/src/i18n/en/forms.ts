@@ -5,6 +5,8 @@ export const forms = {
   'form.checkFailed': 'The effects of this action could not be checked: {{reason}}',
   'form.choose': 'Select…',
   'form.mismatch': 'The text does not match.',
+  'form.storeRecoveryKey':
+    'Store the node recovery key first, at Protection → Protection status. It recovers the encryption keys after the loss of the node.',
   'form.noChoices': 'None available',
   'form.notANumber': 'Enter a number.',
   'form.notOffered': '{{value}} (not available)',

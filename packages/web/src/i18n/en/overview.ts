@@ -6,7 +6,7 @@ export const overview = {
   'checklist.done': 'Done',
   'checklist.hide': 'Hide',
   'checklist.key': 'Node recovery key',
-  'checklist.keyAbout': 'Needed to back up the configuration of the nodes.',
+  'checklist.keyAbout': 'Needed to rebuild a lost node from its backups.',
   'checklist.keyAction': 'Set up the key',
   'checklist.network': 'Network',
   'checklist.networkAbout': 'Guests need a bridge to reach the network.',

@@ -5,6 +5,8 @@ export const forms = {
   'form.checkFailed': 'この操作の影響を確認できませんでした: {{reason}}',
   'form.choose': '選択してください',
   'form.mismatch': '入力内容が一致しません。',
+  'form.storeRecoveryKey':
+    '先に「保護 → 保護の状況」でノードのリカバリキーを保管してください。ノードを失ったときに、暗号化鍵の復元に使います。',
   'form.noChoices': '選択肢がありません',
   'form.notANumber': '数値を入力してください。',
   'form.notOffered': '{{value}} (利用不可)',

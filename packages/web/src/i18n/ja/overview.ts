@@ -6,7 +6,7 @@ export const overview = {
   'checklist.done': '完了',
   'checklist.hide': '非表示',
   'checklist.key': 'ノードのリカバリキー',
-  'checklist.keyAbout': 'ノードの設定をバックアップするために必要です。',
+  'checklist.keyAbout': '失ったノードをバックアップから再構築するために必要です。',
   'checklist.keyAction': 'キーを設定',
   'checklist.network': 'ネットワーク',
   'checklist.networkAbout': 'ゲストをネットワークに接続するには、ブリッジが必要です。',

@@ -78,7 +78,7 @@ export default function ProtectionPage() {
   );
 }
 
-/** Shows whether a recovery key exists. Without a recovery key, the node's own config is not backed up. */
+/** Shows whether the recovery key has been fetched. Until then, the backups of the nodes' config would be lost with it. */
 function RecoveryKey({ created }: { created: number | undefined }) {
   const t = useT();
   const format = useFormat();

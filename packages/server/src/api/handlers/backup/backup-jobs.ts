@@ -39,9 +39,10 @@ import { jobSectionType, selectionIn, selectionOf } from '../../../backup/core/j
 import { assertFoldersExist } from '../../../backup/core/options.ts';
 import { planRun } from '../../../backup/core/run-plan.ts';
 import { BackupInventory } from '../../../backup/keep/backup-inventory.ts';
-import { createRecoveryKey, knownKey } from '../../../backup/keep/node-config/node-copy.ts';
+import { claimedKey, claimRecoveryKey } from '../../../backup/keep/node-config/recovery-key.ts';
 import { approveBackupScript } from '../../../backup/take/hook-script.ts';
 import { createGuestJob, type JobSettings, updateGuestJob } from '../../../backup/take/job-changes.ts';
+import { assertJobCanEncrypt } from '../../../backup/take/job-runs/encryption.ts';
 import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { startJobEverywhere, startJobHere } from '../../../backup/take/job-runs/run-now.ts';
 import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
@@ -67,11 +68,12 @@ const objectOptions = {
 
 export function backupJobHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store } = services;
+  const check = (job: Section, before?: Section) => assertJobCanEncrypt(services, job, before);
   table.on(backupJobs, () => jobs(store, jobSectionType).map(formatJob));
   table.on(backupJob, ({ id }) => formatJob(requireJob(store, jobSectionType, id)));
   table.on(backupJobCreate, async ({ id = `backup-${randomUUID()}`, ...settings }, call) => {
     await authorizeJob(services, call, settings);
-    await createGuestJob(services, { type: jobSectionType, id, author: call.user }, settings);
+    await createGuestJob(services, { type: jobSectionType, id, author: call.user, check }, settings);
     return null;
   });
   table.on(backupJobUpdate, async ({ id, delete: removed = '', ...settings }, call) => {
@@ -81,7 +83,7 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     await authorizeJob(services, call, { ...settings, storage });
     await updateGuestJob(
       store,
-      { type: jobSectionType, id, author: call.user },
+      { type: jobSectionType, id, author: call.user, check },
       settings,
       splitList(removed),
     );
@@ -92,10 +94,12 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     return null;
   });
   table.on(recoveryKeyInfo, () => {
-    const key = knownKey(store);
+    const key = claimedKey(store);
     return key ? { created: key.created } : {};
   });
-  table.on(recoveryKeyCreate, async (_params, call) => ({ key: await createRecoveryKey(store, call.user) }));
+  table.on(recoveryKeyCreate, async ({ replace }, call) => ({
+    key: await claimRecoveryKey(store, call.user, replace),
+  }));
   runHandlers(table, services);
   coverageHandlers(table, services);
 }

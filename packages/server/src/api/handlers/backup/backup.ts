@@ -125,20 +125,20 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       await assertBackupsCopyable(services, { from, to: target });
     },
     plan: ({ storage: from, target }) => void skipInDryRun(`copies backups from '${from}' to '${target}'`),
-    run: ({ storage: from, target, vmid }, task) =>
+    run: ({ storage: from, target, vmid, decrypt }, task) =>
       copyBackups(
         services,
-        { from, to: target, vmids: vmid === undefined ? undefined : new Set([vmid]) },
+        { from, to: target, decrypt, vmids: vmid === undefined ? undefined : new Set([vmid]) },
         task,
       ),
   });
   table.onTask(backupFetch, {
     check: ({ storage: to }) => storage.assertContentAllowed(to, 'backup'),
-    run: ({ storage: to, from, vmids, ...address }, task) =>
+    run: ({ storage: to, from, vmids, decrypt, ...address }, task) =>
       fetchBackups(
         services,
         address,
-        { from, to, vmids: vmids === undefined ? undefined : vmidsIn(vmids) },
+        { from, to, decrypt, vmids: vmids === undefined ? undefined : vmidsIn(vmids) },
         task,
       ),
   });

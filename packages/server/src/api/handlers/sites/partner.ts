@@ -38,6 +38,7 @@ import { planRelease, releasedGuests } from '../../../sites/release.ts';
 import { needsReport, receiveReport } from '../../../sites/reports.ts';
 import {
   authorizeSharedStorage,
+  currentKeyOf,
   listSharedBackups,
   SharedBackupReader,
   sharedKeys,
@@ -135,7 +136,7 @@ function statusFor(services: DaemonServices, site: string, reportHash: string | 
     authority: ownAuthority(services),
     endpoints: nodes.map((node) => ({ address: joinHostPort(node), fingerprint: node.fingerprint })),
     storages: storages.map((storage) => {
-      const key = storageConfigOf(services, storage)?.properties['encryption-key'];
+      const key = currentKeyOf(services, storage);
       return { storage, ...(key?.length === 95 && { key }) };
     }),
     'needs-report': canStoreReport && needsReport(store, site, reportHash) ? 1 : 0,

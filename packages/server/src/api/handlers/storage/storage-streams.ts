@@ -20,12 +20,18 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
   const { storage: manager } = services;
 
   table.onTask(volumeExport, {
-    async check({ volume, format, filename, snapshot, base, 'with-snapshots': withSnapshots }) {
+    async check({ volume, format, filename, snapshot, base, decrypt, 'with-snapshots': withSnapshots }) {
       assertNotDescriptorPath(filename);
       const info = await manager.info(volume);
       assertNotDeduplicated(volume);
       const state = { snapshot, base, withSnapshots } as Parameters<typeof sendFormats>[2];
       const possible = await sendFormats(services, info, state);
+      // Only the native stream of a backend contains the disk as it is stored.
+      if (info.format === 'luks' && format === 'raw+size' && !decrypt)
+        throw new RyokanError(
+          'parameter',
+          msg`[storage.exportDecrypts] '${volume}' is encrypted, and the export would not be. Set 'decrypt' to export it anyway, or back up its VM`,
+        );
       if (possible.includes(format)) return;
       throw new RyokanError(
         'unsupported',

@@ -3,6 +3,7 @@
  *
  * @module-tag safety
  */
+
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,8 +14,9 @@ import { testServices, testTask } from '../../../node/testing/services.ts';
 import { savedMountPoints } from '../../../storage/core/activation/declared-mounts.ts';
 import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
 import type { ObjectStore } from '../../../storage/datastore/s3/client.ts';
-import { createRecoveryKey, storeNodeCopy } from './node-copy.ts';
-import { newerCopies, restoreNodeCopy } from './restore-copy.ts';
+import { storeNodeCopy } from './node-copy.ts';
+import { claimRecoveryKey } from './recovery-key.ts';
+import { copyForKey, newerCopies, restoreNodeCopy } from './restore-copy.ts';
 import { unsealFile } from './sealed-file.ts';
 
 // Each copy syncs several files, which is slow on a busy disk.
@@ -23,6 +25,7 @@ vi.setConfig({ testTimeout: 60_000 });
 const drivers = {
   folder: (folder: string) => ({
     capabilities: { localPath: true, content: ['backup'] as const },
+    stagingFolder: async () => folder,
     path: (name: string) => join(folder, name.replace('backup/', '')),
   }),
   bucket(folder: string) {
@@ -53,7 +56,7 @@ test.each(['folder', 'bucket'] as const)(
         paths: { root, configDb: join(root, 'config.db') },
         storage: { driver: async () => drivers[kind](folder) },
       });
-      const key = await createRecoveryKey(store, 'test');
+      const key = await claimRecoveryKey(store, 'test');
       return { key, backUp: () => storeNodeCopy(services, 'backup', task) };
     };
     const [lost, reinstalled] = [await install(), await install()];
@@ -69,6 +72,8 @@ test.each(['folder', 'bucket'] as const)(
     await unsealFile(join(folder, names[1] ?? ''), join(root, 'reinstalled'), reinstalled.key);
 
     const original = join(folder, 'ryokan-node-pve1.sealed');
+    expect(copyForKey(original, lost.key)).toBe(join(folder, names[0] ?? ''));
+    expect(copyForKey(original, reinstalled.key)).toBe(original);
     const before = await readFile(original);
     await markNodeRestored(root);
     await reinstalled.backUp();

@@ -1,6 +1,6 @@
 /**
  * Stores the node's config and all its keys next to its backups, so that a single backup target is enough to
- * rebuild the node. The copy can only be decrypted with the recovery key, which the node does not have.
+ * rebuild the node. The copy can only be decrypted with the recovery key.
  */
 
 import { access, copyFile, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -8,9 +8,6 @@ import { dirname, join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { nodeRestoredAt } from '../../../config-store/backup-files.ts';
-import { catalog } from '../../../config-store/catalog/catalog.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
-import { update } from '../../../config-store/store.ts';
 import { syncFolder, writeFileAtomic } from '../../../host/files.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -23,15 +20,10 @@ import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { newRecoveryKey, recoveryKeyIdOf, sealFile } from './sealed-file.ts';
+import { isRecoveryKeyClaimed, sealingKey } from './recovery-key.ts';
+import { recoveryKeyIdOf, sealFile } from './sealed-file.ts';
 
 type NodeCopyServices = Pick<BackupServices, 'store' | 'storage' | 'settings' | 'paths'>;
-
-export const knownKey = catalog.recoveryKey.read;
-
-/** Also true for a damaged record, which `storeNodeCopy` reports. */
-export const hasRecoveryKey = (store: Pick<ConfigStore, 'get'>): boolean =>
-  store.get(catalog.recoveryKey.path()) !== undefined;
 
 /** A restored node has a name of its own, because it may be a drill while the original still writes its copies. */
 export function copyName(node: string, restoredAtMs?: number): string {
@@ -55,29 +47,38 @@ export async function storeNodeCopy(
   task: TaskContext,
 ): Promise<void> {
   try {
-    const key = knownKey(services.store);
-    if (!key) {
-      task.log(
-        msg`[backup.noRecoveryKey] INFO: the node's own configuration is not backed up: there is no node recovery key. Create one as root on the node: vzdump recovery-key`,
-      );
-      return;
-    }
-    const driver = await services.storage.driver(storage);
-    const folder = backupFolder(driver);
-    const name = copyName(services.settings.node, nodeRestoredAt(services.paths.root));
-    if (folder !== undefined) await writeCopy(services, join(folder, name), key.publicKey, task);
-    else if (driver.datastore?.keepFile)
-      await sendCopy(services, driver.datastore, name, key.publicKey, task);
-    else return;
-    task.log(
-      msg`[backup.nodeCopied] INFO: stored the encrypted configuration of node '${services.settings.node}'`,
-    );
+    await writeNodeCopy(services, storage, task);
   } catch (error) {
     task.signal.throwIfAborted();
     task.warn(
       msg`[backup.nodeNotCopied] the node's own configuration could not be backed up: ${textOf(error)}`,
     );
   }
+}
+
+/** Stores the copy next to the storage's backups. Returns false if the storage has no place for it. */
+export async function writeNodeCopy(
+  services: NodeCopyServices,
+  storage: string,
+  task: TaskContext,
+): Promise<boolean> {
+  const publicKey = await sealingKey(services.store);
+  const driver = await services.storage.driver(storage);
+  const folder = backupFolder(driver);
+  // Throws if the disk has been unmounted since the last backup, as by a hook script.
+  if (folder !== undefined) await driver.stagingFolder('backup');
+  const name = copyName(services.settings.node, nodeRestoredAt(services.paths.root));
+  if (folder !== undefined) await writeCopy(services, join(folder, name), publicKey, task);
+  else if (driver.datastore?.keepFile) await sendCopy(services, driver.datastore, name, publicKey, task);
+  else return false;
+  task.log(
+    msg`[backup.nodeCopied] INFO: stored the encrypted configuration of node '${services.settings.node}'`,
+  );
+  if (!isRecoveryKeyClaimed(services.store))
+    task.log(
+      msg`[backup.recoveryKeyUnclaimed] INFO: only the node recovery key opens it, and that key is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`,
+    );
+  return true;
 }
 
 /** Stages the copy on this node and uploads it to a backup server or bucket. */
@@ -132,8 +133,7 @@ async function writeCopy(
       '--gzip',
       `--file=${archive}`,
       ...own,
-      `--directory=${paths.root}`,
-      ...present,
+      ...present.flatMap((part) => [`--directory=${paths.root}`, part]),
     ]);
     await sealFile(archive, staged, publicKey);
     const read = (file: string) => readFile(file).catch(ignoreMissing);
@@ -166,11 +166,3 @@ const exists = (path: string): Promise<boolean> =>
     () => true,
     () => false,
   );
-
-/** Creates a recovery key and returns it. Only its public part is stored. */
-export async function createRecoveryKey(store: ConfigStore, author: string): Promise<string> {
-  const { text, publicKey } = newRecoveryKey();
-  const known = { publicKey, created: Math.floor(Date.now() / 1000) };
-  await update(store, catalog.recoveryKey.path(), () => catalog.recoveryKey.format(known), { author });
-  return text;
-}

@@ -13,7 +13,7 @@ import { readMounts } from '../../../host/mount-table.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { run } from '../../../host/process/exec.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
-import { unsealFile } from './sealed-file.ts';
+import { idOfRecoveryKey, recoveryKeyIdOf, unsealFile } from './sealed-file.ts';
 
 const replacedFolder = 'before-restore';
 /** Volumes, installed drivers, and the files of processes that outlive the daemon stay in place. */
@@ -37,6 +37,13 @@ export function newerCopies(copy: string): string[] {
   return readDirOrEmpty(dirname(copy)).filter(
     (name) => name.startsWith(prefix) && name.endsWith('.sealed') && timeOf(name) > timeOf(basename(copy)),
   );
+}
+
+/** Returns the file that `key` opens. The first backup run of a reinstalled node renames the copy of its predecessor. */
+export function copyForKey(copy: string, key: string): string {
+  const id = idOfRecoveryKey(key);
+  const preserved = copy.replace(/\.sealed$/, `.${id}.sealed`);
+  return existsSync(preserved) && recoveryKeyIdOf(readFileSync(copy)) !== id ? preserved : copy;
 }
 
 /**

@@ -59,11 +59,18 @@ export const recoveryKeyIdOf = (sealed: Buffer): string =>
     .digest('hex')
     .slice(0, 8);
 
+const ivFor = (publicKey: string): Buffer =>
+  createHash('sha256').update(publicKey).digest().subarray(0, ivSize);
+
+/** Returns the `recoveryKeyIdOf` of the files that this recovery key opens. */
+export const idOfRecoveryKey = (text: string): string =>
+  recoveryKeyIdOf(Buffer.concat([Buffer.alloc(headSize - ivSize), ivFor(publicKeyOf(text))]));
+
 export async function sealFile(source: string, target: string, publicKey: string): Promise<void> {
   const ephemeralKeys = generateKeyPairSync('x25519');
   const ephemeralPublicKey = rawOf(ephemeralKeys.publicKey);
   // The same IV is safe for many files, because each file has its own content key.
-  const iv = createHash('sha256').update(publicKey).digest().subarray(0, ivSize);
+  const iv = ivFor(publicKey);
   const shared = diffieHellman({
     privateKey: ephemeralKeys.privateKey,
     publicKey: publicKeyObject(Buffer.from(publicKey, 'hex')),

@@ -19,6 +19,7 @@ import { notesFrom } from '../../core/notes.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
 import type { BackupServices } from '../../core/services.ts';
+import { backsUpEncryptedDisk, FallbackKeys, plainArchiveText } from '../../keep/encryption.ts';
 import { assertNoInheritedDamage, knownDamage } from '../../keep/known-damage.ts';
 import { storeNodeCopy } from '../../keep/node-config/node-copy.ts';
 import { pruneBackups } from '../../keep/prune.ts';
@@ -40,10 +41,17 @@ export function storageDestination(
 ): Destination {
   const { storage: storages, store } = services;
   const config = storages.config(id);
-  const targetDatastore = async () => {
+  const keys = new FallbackKeys(services, id);
+  const mustEncrypt = (vmid: number) => !settings.decrypts && backsUpEncryptedDisk(store, vmid);
+  // An archive cannot be encrypted, so such a guest gets a deduplicated backup on any storage.
+  const targetDatastore = async (vmid: number) => {
     const { datastore } = await storages.driver(id);
-    return datastore?.isTarget ? datastore : undefined;
+    if (!mustEncrypt(vmid)) return datastore?.isTarget ? datastore : undefined;
+    if (datastore) return datastore;
+    throw new RyokanError('unsupported', plainArchiveText(vmid));
   };
+  const fallbackKey = async (vmid: number, task: TaskContext) =>
+    mustEncrypt(vmid) ? keys.forDisks(vmid, task) : undefined;
   const quotaRequest = (vmid: number, { user }: TaskContext) => ({ user, storage: id, vmid, isBackup: true });
   let releaseMount: (() => Promise<void>) | undefined;
   return {
@@ -61,7 +69,7 @@ export function storageDestination(
         : assertBelowRetentionLimit(services, id, guest, settings, signal),
 
     async plan(guest, begin) {
-      const isDeduplicated = (await targetDatastore()) !== undefined;
+      const isDeduplicated = (await targetDatastore(guest.vmid)) !== undefined;
       const target = isDeduplicated
         ? `${backupStrategies[guest.type].writer.datastoreType}/${guest.vmid}/${begin.toISOString().slice(0, 19)}Z`
         : await archivePath(await archiveFolder(services, id), guest, settings, begin);
@@ -69,20 +77,27 @@ export function storageDestination(
     },
 
     async prepare({ vmid }, task) {
-      const datastore = await targetDatastore();
+      const datastore = await targetDatastore(vmid);
       await assertMayStore(services, quotaRequest(vmid, task), datastore && guestDiskBytes(store, vmid));
       if (datastore) await prepareBackupKeys(store, storages.config(id));
       else warnOfIgnoredOptions(services, id, task);
+      await fallbackKey(vmid, task);
     },
 
     async write(request, task) {
-      const datastore = await targetDatastore();
+      const { vmid } = request.guest;
+      const datastore = await targetDatastore(vmid);
       // An archive is charged with its size when the storage adopts it.
       if (!datastore) return writeArchive(services, await archiveFolder(services, id), request, task);
       // Shared chunks belong to no single backup, and stay when the backup that wrote them is removed.
-      const { vmid } = request.guest;
-      return withCharge(services, quotaRequest(vmid, task), guestDiskBytes(store, vmid), () =>
-        writeSnapshot(services, id, datastore, request, task),
+      return withCharge(services, quotaRequest(vmid, task), guestDiskBytes(store, vmid), async () =>
+        writeSnapshot(
+          services,
+          id,
+          datastore,
+          { ...request, fallbackKey: await fallbackKey(vmid, task) },
+          task,
+        ),
       );
     },
 

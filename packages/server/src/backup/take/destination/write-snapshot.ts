@@ -5,7 +5,7 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { currentIdentity, isSameGuest } from '../../../guests/core/identity.ts';
 import { reuseFreedMemory } from '../../../host/native/allocator.ts';
 import { withDiskPriority } from '../../../host/process/ionice.ts';
-import type { Datastore } from '../../../storage/datastore/datastore.ts';
+import type { Datastore, NewBackupRequest } from '../../../storage/datastore/datastore.ts';
 import { checkAfterLoss } from '../../../storage/datastore/integrity/report.ts';
 import { isServerFull } from '../../../storage/datastore/pbs/api.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -20,7 +20,7 @@ export async function writeSnapshot(
   services: GuestServices,
   storage: string,
   datastore: Datastore,
-  request: WriteRequest,
+  { fallbackKey, ...request }: WriteRequest & Pick<NewBackupRequest, 'fallbackKey'>,
   task: TaskContext,
 ): Promise<string> {
   const { vmid, driver } = request.guest;
@@ -40,7 +40,7 @@ export async function writeSnapshot(
     services,
     storage,
     datastore,
-    { type: writer.datastoreType, vmid, time, isOwn },
+    { type: writer.datastoreType, vmid, time, isOwn, fallbackKey },
     task,
   );
   try {

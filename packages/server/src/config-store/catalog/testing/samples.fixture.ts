@@ -15,6 +15,7 @@ const samples = (node: string): Partial<Record<DocumentName, string>> => ({
   datacenterOptions: 'keyboard: ja\n',
   usedGuestIds: '100\n',
   backupState: '{"later":1,"replaced":[{"volume":"local:100/vm-100-disk-0.raw","until":9999999999}]}\n',
+  unclaimedRecoveryKey: `{"key":"${'AAAA-'.repeat(12)}AAAA"}\n`,
   haManagerStatus: '{"master_node":"","timestamp":1,"node_status":{},"service_status":{}}\n',
   haCommands: '',
   cephConf: '[global]\n',

@@ -7,6 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { guestFirewall } from '../../../network/firewall/documents.ts';
+import { isEncrypted } from '../../../storage/images/volume-ids.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withoutTakenAddresses } from '../../network/clone-addresses.ts';
@@ -140,7 +141,9 @@ async function planVolumes(
   }
   const copies: CopyPlan[] = [];
   for (const disk of disks) {
-    copies.push(await planCopy(services, driver, disk, { storage, format, snapshot: snapname }));
+    // `format` applies to all disks, so it does not say that an encrypted one should be decrypted.
+    const request = { storage, format: isEncrypted(disk.volid) ? undefined : format, snapshot: snapname };
+    copies.push(await planCopy(services, driver, disk, request));
   }
   await assertSpaceForCopies(services, copies);
   return { properties, template, full, disks, copies };

@@ -1,11 +1,14 @@
 /** Provides the places to which QEMU copies the blocks that a guest overwrites: an image, or else a buffer in memory. */
+
 import { stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
+import { volumeSizeFor } from '../../../storage/images/luks.ts';
 import { NbdServer } from '../../../storage/images/nbd/server.ts';
+import { isEncrypted } from '../../../storage/images/volume-ids.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { GuestDisk } from '../../core/driver.ts';
@@ -37,6 +40,8 @@ export interface FleecingPlaces {
 export interface FleecingTarget {
   /** Options for `blockdev-add`. */
   readonly source: JsonObject;
+  /** The image, whose key QEMU needs if it is encrypted. */
+  readonly volid?: string;
   /** Maximum time that a guest write waits for the old data to be copied. After that, the backup fails. */
   readonly timeoutSeconds: number;
 }
@@ -138,13 +143,20 @@ export class FleecingTargets {
     const driver = await storage.driver(storageId);
     const { capabilities } = driver;
     const grows = capabilities.thin && capabilities.localPath;
-    const allocated = await this.allocate(storageId, 'raw', grows ? Math.min(size, initialImageBytes) : size);
+    // The image holds the disk's data as the guest sees it.
+    const format = isEncrypted(volid) ? 'luks' : 'raw';
+    const allocated = await this.allocate(
+      storageId,
+      format,
+      grows ? Math.min(size, initialImageBytes) : size,
+    );
     const path = grows ? await storage.path(allocated) : undefined;
     if (path !== undefined && (await stat(path)).isFile()) {
       try {
-        await truncate(path, size);
+        await truncate(path, volumeSizeFor(format, size));
       } catch (error) {
-        if (errorCode(error) !== 'EFBIG' || !capabilities.imageFormats.includes('qcow2')) throw error;
+        const canUseQcow2 = format === 'raw' && capabilities.imageFormats.includes('qcow2');
+        if (errorCode(error) !== 'EFBIG' || !canUseQcow2) throw error;
         return this.addQcow2Image(storageId, size);
       }
       this.fileChecks.push([storageId, fileSpaceCheck(path, size)]);
@@ -154,8 +166,9 @@ export class FleecingTargets {
       check.imageBytes += size;
       this.poolChecks.set(storageId, check);
     }
-    const { source } = await storage.imageSource(allocated);
-    return { source: { ...source }, timeoutSeconds: imageTimeoutSeconds };
+    const { source, key } = await storage.imageSource(allocated);
+    const node = key ? { driver: 'luks', 'key-secret': key.id, file: { ...source } } : { ...source };
+    return { source: node, volid: allocated, timeoutSeconds: imageTimeoutSeconds };
   }
 
   /** For a disk that exceeds the maximum file size, which is just below 16 TiB on ext4. */
@@ -169,7 +182,7 @@ export class FleecingTargets {
     return { source: { driver: 'qcow2', file: { ...source } }, timeoutSeconds: imageTimeoutSeconds };
   }
 
-  private async allocate(storageId: string, format: 'raw' | 'qcow2', size: number): Promise<string> {
+  private async allocate(storageId: string, format: 'raw' | 'qcow2' | 'luks', size: number): Promise<string> {
     const { task } = this;
     const volid = await this.services.storage.allocate(storageId, {
       vmid: this.vmid,

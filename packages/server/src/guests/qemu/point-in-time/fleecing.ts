@@ -13,6 +13,7 @@
  *
  * The undo finds these nodes by name, so it needs no state from the task that created them.
  */
+
 import { rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
@@ -30,6 +31,7 @@ import { driveNodes } from '../command-line/devices/block.ts';
 import { ovmfFiles } from '../command-line/devices/machine.ts';
 import { configuredDrives } from '../command-line/drive-options.ts';
 import { requireQemuConfig } from '../config.ts';
+import { addDiskKey } from '../disk-key.ts';
 import { endProcess, withQmp } from '../lifecycle/power.ts';
 import { isRunning, vmProcess } from '../lifecycle/process.ts';
 import { resolveVolume } from '../lifecycle/start-host.ts';
@@ -244,10 +246,11 @@ async function addFilter(
   vmid: number,
   qmp: QmpClient,
   key: string,
-  { source, timeoutSeconds }: FleecingTarget,
+  { source, volid, timeoutSeconds }: FleecingTarget,
 ): Promise<JsonObject> {
   const image = await imageNode(qmp, key);
   const target = `scratch-${key}`;
+  if (volid !== undefined) await addDiskKey(services, qmp, volid);
   await qmp.execute('blockdev-add', { ...source, 'node-name': target, discard: 'unmap' });
   await qmp.execute('blockdev-add', {
     driver: 'copy-before-write',

@@ -72,7 +72,7 @@ export async function loadState(
   const signal = AbortSignal.any([context.signal, ended.signal]);
   try {
     // If the volume cannot be opened, QEMU never gets a connection and would wait forever.
-    await Promise.all([sendState(path, socket, signal), waitForStateLoaded(qmp, signal)]);
+    await Promise.all([sendState(services, path, socket, signal), waitForStateLoaded(qmp, signal)]);
   } catch (cause) {
     throw new RyokanError(
       'failed',

@@ -2,6 +2,7 @@
  * Saves the memory and device state of a running VM by migrating it into a volume. The VM keeps running until
  * only the last dirty pages remain, and is then paused. See "Migration" in the QMP reference.
  */
+
 import { rm } from 'node:fs/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
@@ -28,6 +29,7 @@ import {
   waitForMigrationStatus,
 } from '../qmp/migration-job.ts';
 import { qemuRunPaths } from '../run-paths.ts';
+import { newStateCipher } from './cipher.ts';
 import { StateReceiver } from './stream.ts';
 
 /** Interval between progress lines in the task log. */
@@ -121,7 +123,14 @@ export async function saveState(
 ): Promise<SavedState> {
   const socket = qemuRunPaths(services.paths, vmid).state;
   const { size } = await services.storage.info(volid);
-  const receiver = await StateReceiver.open(socket, guestAccount(), await services.storage.path(volid), size);
+  const path = await services.storage.path(volid);
+  const receiver = await StateReceiver.open(
+    socket,
+    guestAccount(),
+    path,
+    size,
+    await newStateCipher(services, vmid),
+  );
   try {
     await prepare(qmp);
     await pauseIfEmulated(qmp, task);

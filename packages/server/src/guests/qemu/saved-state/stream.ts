@@ -2,13 +2,16 @@
  * Copies QEMU's state stream between a socket and a volume. The task does the copying for two reasons: QEMU
  * may open only the VM's own disks, and QEMU cannot migrate to a file before version 8.2.
  */
+
 import { chown, type FileHandle, open, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
 import { readableSize } from '../../../util/readable-size.ts';
+import type { GuestServices } from '../../core/guest-services.ts';
 import { connectUnix } from '../qmp/json-socket.ts';
+import { type StateCipher, stateCipherOf, stateHeaderBytes } from './cipher.ts';
 
 /** Size of each read from the volume. */
 const chunkBytes = 1024 * 1024;
@@ -21,10 +24,16 @@ export class StateReceiver {
   #bytes = 0;
   #socket: Socket | undefined;
 
-  private constructor(server: Server, path: string, file: FileHandle, capacityBytes: number) {
+  private constructor(
+    server: Server,
+    path: string,
+    file: FileHandle,
+    capacityBytes: number,
+    cipher?: StateCipher,
+  ) {
     this.#server = server;
     this.#path = path;
-    this.#done = this.#receive(file, capacityBytes);
+    this.#done = this.#receive(file, capacityBytes, cipher);
     // Avoid an unhandled rejection if QEMU fails before anything awaits `done`. Callers still receive the
     // error.
     this.#done.catch(() => {});
@@ -36,6 +45,7 @@ export class StateReceiver {
     user: Owner,
     volumePath: string,
     capacityBytes: number,
+    cipher?: StateCipher,
   ): Promise<StateReceiver> {
     await rm(socketPath, { force: true });
     const file = await open(volumePath, 'r+');
@@ -50,7 +60,7 @@ export class StateReceiver {
       await file.close();
       throw error;
     }
-    return new StateReceiver(server, socketPath, file, capacityBytes);
+    return new StateReceiver(server, socketPath, file, capacityBytes, cipher);
   }
 
   /** Number of bytes written so far. */
@@ -71,12 +81,14 @@ export class StateReceiver {
     await rm(this.#path, { force: true });
   }
 
-  async #receive(file: FileHandle, capacityBytes: number): Promise<void> {
+  async #receive(file: FileHandle, capacityBytes: number, cipher?: StateCipher): Promise<void> {
     try {
       const socket = await this.#connection();
+      const start = cipher?.header.length ?? 0;
+      if (cipher) await file.write(cipher.header, 0, start, 0);
       for await (const chunk of socket as AsyncIterable<Buffer>) {
-        if (this.#bytes + chunk.length > capacityBytes) throw tooLarge(capacityBytes);
-        await file.write(chunk, 0, chunk.length, this.#bytes);
+        if (start + this.#bytes + chunk.length > capacityBytes) throw tooLarge(capacityBytes);
+        await file.write(cipher?.apply(chunk) ?? chunk, 0, chunk.length, start + this.#bytes);
         this.#bytes += chunk.length;
       }
       await file.datasync();
@@ -125,12 +137,19 @@ function writeError(error: unknown): unknown {
  * Sends a saved state to a QEMU that listens on `socketPath`. Resolves when QEMU has read all the data it
  * needs.
  */
-export async function sendState(volumePath: string, socketPath: string, signal: AbortSignal): Promise<void> {
+export async function sendState(
+  services: Pick<GuestServices, 'storage'>,
+  volumePath: string,
+  socketPath: string,
+  signal: AbortSignal,
+): Promise<void> {
   const file = await open(volumePath, 'r');
   try {
+    const { buffer: header } = await file.read(Buffer.alloc(stateHeaderBytes), 0, stateHeaderBytes, 0);
+    const cipher = await stateCipherOf(services, header);
     const socket = await connectUnix(socketPath, { timeout: 10_000, waitForSocket: true, signal });
     try {
-      await pump(file, socket, signal);
+      await pump(file, socket, signal, cipher);
     } finally {
       socket.destroy();
     }
@@ -143,7 +162,13 @@ export async function sendState(volumePath: string, socketPath: string, signal: 
  * Streams the volume to the socket. The volume is larger than the state, so QEMU closes the socket when it
  * reaches the end of the state.
  */
-async function pump(file: FileHandle, socket: Socket, signal: AbortSignal): Promise<void> {
+async function pump(
+  file: FileHandle,
+  socket: Socket,
+  signal: AbortSignal,
+  cipher?: StateCipher,
+): Promise<void> {
+  const start = cipher?.header.length ?? 0;
   let closed = false;
   const ended = new Promise<void>((resolve) => socket.once('close', () => resolve()));
   void ended.then(() => {
@@ -154,10 +179,11 @@ async function pump(file: FileHandle, socket: Socket, signal: AbortSignal): Prom
   for (let number = 0; !closed; number++) {
     signal.throwIfAborted();
     const buffer = buffers[number % 2] as Buffer;
-    const { bytesRead } = await file.read(buffer, 0, chunkBytes, number * chunkBytes);
+    const { bytesRead } = await file.read(buffer, 0, chunkBytes, start + number * chunkBytes);
     if (bytesRead === 0) return;
+    const data = buffer.subarray(0, bytesRead);
     const written = new Promise<void>((resolve) =>
-      socket.write(buffer.subarray(0, bytesRead), () => resolve()),
+      socket.write(cipher?.apply(data) ?? data, () => resolve()),
     );
     await Promise.race([written, ended]);
   }

@@ -73,7 +73,7 @@ export class ServerDatastore implements Datastore {
       ...snapshotQuery(adjusted),
     }).catch((error: unknown) => this.explain(error));
     const failed = group.filter(({ verified }) => verified === 'failed').map(({ name }) => name);
-    return new NewServerBackup(session, adjusted, this.options.key, last?.name, {
+    return new NewServerBackup(session, adjusted, this.options.key ?? request.fallbackKey, last?.name, {
       names: [...new Set([...failed, ...(request.damaged ?? [])])],
       // A damaged backup that cannot be read may have used any chunk.
       chunksOf: (names) => this.chunksOf(names).catch(() => ({ has: () => true })),

@@ -137,7 +137,8 @@ export class BucketDatastore implements Datastore {
     const time = request.keepsTime
       ? request.time
       : Math.max(request.time, (last ? (parseSnapshotName(last)?.time ?? 0) : 0) + 1);
-    return new NewBucketBackup(this, withFreeName({ ...request, time }, names), finished, this.options);
+    const options = { ...this.options, key: this.options.key ?? request.fallbackKey };
+    return new NewBucketBackup(this, withFreeName({ ...request, time }, names), finished, options);
   }
 
   /** Writes the manifest of a running backup, unless garbage collection has discarded the backup as abandoned. */

@@ -3,6 +3,7 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
+import { useRecoveryKeyWarning } from '../../core/recovery-key-warning.ts';
 import { bindingsOf } from '../../core/use-fields.ts';
 import { newDiskFormats, offeredFormat } from '../../disk-formats.ts';
 import { CheckField, NumberField, SelectField } from '../../fields.tsx';
@@ -53,6 +54,7 @@ function DiskFields(props: {
   const { draft, problems } = useWizard();
   const { storages } = useWizardStorages(draft.node, 'images');
   const { name, disk } = props;
+  const keyWarning = useRecoveryKeyWarning(disk.format === 'luks');
   const set = (part: Partial<DiskDraft>) => props.onChange({ ...disk, ...part });
   const storage = storages.find((candidate) => candidate.storage === disk.storage);
   const tooLarge = storage?.avail !== undefined && Number(disk.size) * GiB > storage.avail;
@@ -90,6 +92,7 @@ function DiskFields(props: {
           {...bind('format', `${name}-format`)}
           label={t('column.format')}
           choices={newDiskFormats(t, storage?.formats)}
+          warning={keyWarning}
         />
       </div>
       <div className="ry-form-checks">

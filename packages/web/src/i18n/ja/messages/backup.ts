@@ -1,5 +1,7 @@
 /** Japanese messages about backups and restores. */
 export const backup = {
+  'backup.archiveNotEncrypted':
+    'VM {0} には暗号化されたディスクがありますが、この保存先には暗号化されないアーカイブしか保存できません。ストレージにバックアップするか、暗号化せずに書き出す場合は「decrypt」を設定してください。',
   'backup.archiveSize': 'アーカイブのサイズ: {0}',
   'backup.archiveStarts': 'vzdump アーカイブ「{0}」を作成しています',
   'backup.attributesLost':
@@ -29,19 +31,26 @@ export const backup = {
   'backup.copied': '「{0}」をストレージ「{1}」にコピーしました (新規データ {2})',
   'backup.copiesFirst':
     'I/O スレッドを使うディスクがあるため、先にすべてのディスクをストレージ「{0}」にコピーします',
-  'backup.copyDecrypted':
-    'ストレージ「{1}」に鍵がないため、暗号化されたバックアップ「{0}」のコピーは暗号化されていません。今後のコピーを暗号化するには、このストレージに「encryption-key」を設定してください',
   'backup.copyFailed':
     '{0} 件のバックアップを「{1}」にコピーできませんでした。理由はログを確認してください。',
+  'backup.diskKeysMissing': '暗号化されたディスクの鍵がありません。設定をコピーからリストアしてください。',
   'backup.hookLeftProcess':
     'フックスクリプトがフェーズ {0} でバックグラウンドプロセスを残しました。バックアップはこのプロセスの終了を待ちません。スクリプトに「wait」を追加するか、プロセスの出力をリダイレクトしてください',
+  'backup.keyNotSaved':
+    'バックアップの鍵をストレージ「{0}」に保存できませんでした: {1}。ストレージを修復するか、ストレージに「encryption-key」を設定してください。',
   'backup.namedStorageFull':
     'バックアップストレージ「{0}」に空き容量がありません。古いバックアップを削除するか、別のストレージを選択してください。',
   'backup.namespaceWithoutChunks':
     '「{0}」は名前空間ですが、上位にデータストアの「.chunks」ディレクトリがありません。データストア全体をマウントするかコピーしてください。',
+  'backup.needsRecoveryKey':
+    'VM {0} には暗号化されたディスクがあり、このノードを失うと、ストレージ「{1}」のバックアップを復号できなくなります。root として「vzdump recovery-key」を実行してキーを別の場所に保管するか、暗号化せずに保存する場合は「decrypt」を設定してください。',
+  'backup.noEncryptedVolumes':
+    'ディスク「{0}」は暗号化されていますが、ストレージ「{1}」には暗号化されたディスクを保存できません。別のストレージを選択してください。',
   'backup.nothingToCopy': 'ストレージ「{0}」には、選択したゲストの重複排除バックアップがありません',
   'backup.pruneNotAllowed':
     'ストレージ「{0}」のユーザーにはサーバ上のバックアップを削除する権限がないため、保持ポリシーは適用されませんでした。保持ポリシーを解除して削除をサーバに任せるか、ユーザーに DatastorePowerUser ロールを付与してください',
+  'backup.recoveryKeyUnclaimed':
+    'INFO: この設定を開くにはノードのリカバリキーが必要ですが、キーはまだノード上にしかありません。root として「vzdump recovery-key」を実行し、キーを別の場所に保管してください',
   'backup.runsUnreadable':
     '「{1}」が破損しているため、ノード「{0}」の実行結果を読み取れません。そのノードのバックアップタスクを確認してください。このファイルは次回の実行時に置き換えられます。',
   'backup.markerIgnored': 'マーカーは VM にのみ適用されます。コンテナの確認にはスクリプトを使用してください',
@@ -293,8 +302,6 @@ export const backup = {
   'backup.noSchedule': 'ジョブにはスケジュールが必要です。例: 「daily」',
   'backup.nodesOmitted':
     'INFO: 選択されたゲストのうち、ほかのノードにあるもの ({1} の {0} 台) は、この実行の対象外です。各ノードで、またはすべてのノードを対象とするジョブでバックアップしてください',
-  'backup.noRecoveryKey':
-    'ノードのリカバリキーがないため、ノードの設定はバックアップされません。ノードで root として「vzdump recovery-key」を実行して作成してください。',
   'backup.noRoomToUnpack':
     'ディスクをノードのデータフォルダに展開できません。空き容量は {0} です。空き容量を増やすか、「vzdump restore-disk」でディスクをリストアしてください。',
   'backup.notBootTested':
@@ -459,6 +466,8 @@ export const backup = {
   'backup.waitsForTask': 'ゲストの別のタスクの完了を待っています ({0})',
   'backup.waitsForOther': 'このノードで実行中の別のバックアップの完了を待っています ({0})',
   'backup.usedData': '使用中',
+  'recovery.keyClaimed':
+    'ノードのリカバリキーは表示済みのため、もう一度表示することはできません。紛失または漏えいした場合は、「vzdump recovery-key --replace 1」で新しいキーを作成してください。',
   'backup.maybeNeeded':
     '未完了のライブリストアが使用している可能性があるため、バックアップ「{0}」は削除できません。先に、ヘルスチェックに表示される /etc/pve/backup-state の破損したファイルを修正するか削除してください。',
 };

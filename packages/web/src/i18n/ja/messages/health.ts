@@ -1,5 +1,7 @@
 /** Japanese messages of the health checks. */
 export const health = {
+  'health.jobCannotEncrypt':
+    'バックアップジョブ「{0}」は、暗号化されたディスクを持つ次の VM をバックアップできません: {1}。',
   'health.noSuchFinding': '検出項目「{0}」はありません。現在の検出項目は ryokan doctor で確認できます。',
   'health.downgraded': '警告は解除されましたが、次の推奨事項が残っています: {0}',
   'health.deviceMissing': '障害のあるデバイスが認識されなくなりました。直前の状態: {0}',
@@ -26,6 +28,10 @@ export const health = {
     'Ryokan の停止中にコンテナが再起動しようとして、停止したままになっています。もう一度起動してください。',
   'health.rebootFailed':
     '再起動したコンテナが起動しませんでした ({0})。原因を取り除いてから起動してください。',
+  'health.recoveryKeyRemedy':
+    'root として「vzdump recovery-key」を実行し、キーをクラスタの外に保管してください。',
+  'health.recoveryKeyUnclaimed':
+    '暗号化されたディスクまたはバックアップがありますが、ノードのリカバリキーがまだ保管されていません。設定を失うと、それらの鍵も失われます。',
   'health.volumeReadOnly': 'CT {1} のボリューム {0} に書き込めません。',
   'health.volumeReadOnlyRemedy':
     'ストレージを確認してください。その後、コンテナを停止して pct fsck {0} --device {1} を実行してください。',

@@ -104,6 +104,7 @@ export const qemu = {
   'qemu.snapshotsDiffer':
     '「{0}」のスナップショットが、実行中の仮想マシンとストレージで一致しません。仮想マシンをシャットダウンしてから、再試行してください。',
   'qemu.startTemplate': 'テンプレートは起動できません。VM {0} をクローンして、それを起動してください。',
+  'qemu.stateForeignKey': 'このクラスタにない鍵で暗号化されています。',
   'qemu.stateNotSavable':
     'VM ステートは保存できません ({0})。メモリなしでスナップショットを取得するか、デバイスを削除してください。',
   'qemu.stateStorageFull':

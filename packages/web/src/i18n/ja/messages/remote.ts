@@ -10,6 +10,8 @@ export const remote = {
   'remote.incomplete': 'ゲストを別のクラスタから最後まで受信できませんでした。',
   'remote.invalidTicket': 'トンネルのチケットが無効です。',
   'remote.moved': '{0} {1} は、移動先のクラスタの {2} になりました',
+  'remote.noEncryption':
+    'ディスク「{0}」は暗号化されていますが、移行先のクラスタは暗号化に対応していません。暗号化せずにマイグレーションするには、先にディスクを形式「raw」に移動してください。',
   'remote.uidTaken':
     '移動先のクラスタのゲスト {0} が uid「{1}」をすでに使用しています。新しい uid でマイグレーションするには、--allow-new-uid 1 を指定してください。',
   'remote.noStorage': 'target-storage に、ストレージ「{0}」の移動先がありません。',

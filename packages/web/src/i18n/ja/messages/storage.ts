@@ -2,6 +2,8 @@
 export const storage = {
   'storage.backupServerNamespace':
     'バックアップサーバ {2} のデータストア「{1}」に名前空間「{0}」がありません。サーバで作成するか、オプション「namespace」を修正してください。',
+  'storage.exportDecrypts':
+    '「{0}」は暗号化されていますが、エクスポートしたデータは暗号化されません。それでもエクスポートする場合は「decrypt」を設定してください。または、VM をバックアップしてください。',
   'storage.noSuchStorage': 'このストレージは存在しません。',
   'storage.baseImage': '「{0}」はベースイメージなので変更できません。',
   'storage.baseInUse': 'ベースボリューム「{0}」は、リンククローン「{1}」が使用中です。',

@@ -8,7 +8,7 @@ import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { KeyDialog } from '../access/key-dialog.tsx';
 
-/** Creates the recovery key that decrypts node config backups and displays it once. */
+/** Displays the recovery key that decrypts node config backups, once, or replaces it. */
 export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean; onClose: () => void }) {
   const t = useT();
   const [key, setKey] = useState<string>();
@@ -23,9 +23,9 @@ export default function RecoveryKeyDialog({ renews, onClose }: { renews: boolean
       submit={action}
       returnsSecret
       onClose={onClose}
-      request={requestOf(recoveryKeyCreate, {})}
+      request={requestOf(recoveryKeyCreate, renews ? { replace: true } : {})}
       onSubmit={async (send) => {
-        // The call replaces an existing key, which its holder expects to open future backups.
+        // Someone else may have fetched the key since the page was loaded.
         if (!renews && (await api.call(recoveryKeyInfo, {})).created !== undefined) {
           await invalidate(recoveryKeyInfo);
           throw digestMismatch();

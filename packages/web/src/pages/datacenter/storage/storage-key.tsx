@@ -1,5 +1,7 @@
 /** Storage form field for the backup encryption key. */
+
 import { useState } from 'react';
+import { useRecoveryKeyWarning } from '../../../forms/core/recovery-key-warning.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 
@@ -19,6 +21,7 @@ export function EncryptionField(props: {
     value === undefined ? 'off' : value === 'autogen' ? 'new' : value === present ? 'present' : 'own';
   const [text, setText] = useState(choice === 'own' ? (value ?? '') : '');
   const values = { off: undefined, new: 'autogen', present, own: text } as const;
+  const keyWarning = useRecoveryKeyWarning(choice === 'new' || choice === 'own');
   return (
     <>
       <SelectField
@@ -26,6 +29,7 @@ export function EncryptionField(props: {
         label={t('storageKey.label')}
         help={t(present !== undefined && value !== present ? 'storageKey.changeHelp' : 'storageKey.help')}
         value={choice}
+        warning={keyWarning}
         onChange={(next) => onChange(values[next as keyof typeof values])}
         choices={[
           { value: 'off', label: t('storageKey.off') },

@@ -1,6 +1,7 @@
 import type { QemuDrive } from '@ryokan/api/schema/qemu-drive.ts';
 import { useState } from 'react';
 import { useStorages } from '../../../../api/volumes.ts';
+import { useRecoveryKeyWarning } from '../../../../forms/core/recovery-key-warning.ts';
 import { useChoice } from '../../../../forms/core/shown-state.ts';
 import { useFields } from '../../../../forms/core/use-fields.ts';
 import { newDiskFormats } from '../../../../forms/disk-formats.ts';
@@ -33,6 +34,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
   const chosen = storages.find((candidate) => candidate.storage === storage);
   const formats = newDiskFormats(t, chosen?.formats);
   const [format, setFormat] = useChoice(formats.map(({ value }) => value));
+  const keyWarning = useRecoveryKeyWarning(format === 'luks');
   const free = chosen?.avail ?? Number.POSITIVE_INFINITY;
   const size = enteredSize ?? fittingDiskSize('32', free);
   const key = freeKey(bus, new Set(entries.keys()));
@@ -73,6 +75,7 @@ export function AddDiskDialog({ target, entries, row, onClose }: DeviceDialogPro
               value={format}
               onChange={setFormat}
               choices={formats}
+              warning={keyWarning}
             />
           </>
         )}
