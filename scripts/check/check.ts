@@ -1,8 +1,10 @@
 /**
  * Implements `./ryokan check`, which concurrently runs all checks that must pass before a change is merged.
  */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { checkFeatureFlags } from './feature-flags.ts';
 import '@ryokan/api/methods/index.ts';
 import { printLine } from '@ryokan/admin/terminal.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
@@ -34,6 +36,7 @@ const checks: Readonly<Record<string, Check>> = {
     existsSync(inProject('packages/web/src')) ? types('packages/web/tsconfig.json', 'types-web') : undefined,
   'lint and format': () => tool('biome', ['check', '--error-on-warnings', '--max-diagnostics=50']),
   structure: structureProblems,
+  'feature flags': checkFeatureFlags,
   messages: checkMessages,
   'terms of the glossary': checkGlossaryTerms,
   'links and translation of the manual': checkManual,

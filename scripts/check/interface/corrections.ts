@@ -4,6 +4,8 @@
  * dangerous, or if it differed from Proxmox VE. Empty the list when the snapshot is replaced.
  */
 export const corrections: Readonly<Record<string, string>> = {
+  'GET /nodes/{node}/resources is gone':
+    'Nodes called it only for peers of a release that is no longer supported.',
   ...Object.fromEntries(
     ['POST /nodes/{node}/lxc', 'PUT /nodes/{node}/lxc/{vmid}/config'].map((operation) => [
       `${operation}: mp[n].backup has the default true now, not undefined`,

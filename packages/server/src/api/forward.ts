@@ -4,12 +4,14 @@
  * (cluster/rpc/forwarding-token.ts). The gateway normally relays the request and response
  * (gateway/node-relay.ts). Only calls from the local CLI are relayed by the daemon.
  */
+
 import type { Duplex } from 'node:stream';
 import type { Method } from '@ryokan/api/method.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ForwardedCaller, ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { nodeConnectTimeoutMs, requestNode } from '../cluster/rpc/node-request.ts';
 import { openNodeWebSocket } from '../cluster/rpc/node-websocket.ts';
+import { assertSupported } from '../cluster/supported-release.ts';
 import { type Destination, forwardingTokenHeader, type NodeIdentity } from '../host/net/peer-https-agent.ts';
 import type { HttpReply } from './reply.ts';
 import type { RequestHead } from './request.ts';
@@ -43,6 +45,7 @@ export class Forwarder {
   destination(target: string, holder: ForwardedCaller, head: RequestHead): Destination {
     const node = this.parts.membership.members?.nodes[target];
     if (!node) throw new Error(`${target} is not a node of the cluster`);
+    assertSupported(target, node);
     return {
       address: node.address,
       address1: node.address1,

@@ -1,6 +1,6 @@
 /** Admits a node or a witness to the cluster. */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg, type Text } from '@ryokan/api/text.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { EtcdClient } from '../config-store/etcd/client.ts';
 import { prefix } from '../config-store/etcd-connection.ts';
 import { generationKey } from '../config-store/generation.ts';
@@ -48,7 +48,6 @@ export async function admitMember(
   members: Members,
   { name, isWitness, ...applicant }: Applicant,
 ): Promise<Admission> {
-  assertAllMembersHaveCa(members);
   const present = allMembers(members).get(name);
   if (present && present.authority !== applicant.authority && hasReported(store, name))
     throw new RyokanError(
@@ -87,15 +86,3 @@ export async function waitForTrust(paths: DataPaths, endpoints: readonly string[
     client.close();
   }
 }
-
-/**
- * Throws if any member lacks its own CA. Such a member runs an earlier version and would not trust the new
- * node.
- */
-function assertAllMembersHaveCa(members: Members): void {
-  const old = [...allMembers(members)].filter(([, { authority }]) => authority === undefined);
-  if (old.length > 0) throw new RyokanError('unsupported', upgradeFirst(old.map(([name]) => name)));
-}
-
-export const upgradeFirst = (names: readonly string[]): Text =>
-  msg`[cluster.upgradeFirst] upgrade Ryokan on these nodes before another one joins: ${names.join(', ')}`;

@@ -16,7 +16,7 @@ let close: () => void;
 /** Path and form data of each request from the joining node. */
 let calls: (readonly [path: string, form: Readonly<Record<string, string>>])[] = [];
 let secondFactor: string | undefined;
-let isOld = false;
+const isOld = false;
 
 /** Simulates a cluster member on which root@pam has the password `right` and optionally a second factor. */
 function respond(path: string, form: Readonly<Record<string, string>>): object | undefined {
@@ -97,10 +97,4 @@ it('sends no further request after a wrong password or a fingerprint mismatch', 
   await expect(JoinClient.open(wrongFingerprint)).rejects.toThrow();
   // The password was not sent.
   expect(calls).toHaveLength(1);
-});
-
-it('asks for an upgrade when the cluster runs the first release with cluster support', async () => {
-  const client = await JoinClient.open({ ...target, token: 'made' });
-  isOld = true;
-  await expect(client.preview(['10.0.0.2'], 8006)).rejects.toThrow('Upgrade its nodes first');
 });

@@ -14,8 +14,8 @@ import type { clusterPreview } from '@ryokan/api/methods/cluster/cluster-join.ts
 import { msg } from '@ryokan/api/text.ts';
 import { type NodeAddress, unreachableText } from '../host/net/peer-https-agent.ts';
 import type { Admission, Applicant } from './admission.ts';
-import { applicantApiVersion } from './features.ts';
 import { nodeConnectTimeoutMs, requestNode } from './rpc/node-request.ts';
+import { applicantApiVersion } from './supported-release.ts';
 
 export interface JoinTarget {
   /** Host name or address, with `:PORT` unless the port is 8006. */
@@ -151,13 +151,6 @@ async function post<Answer>(
   const body: { data?: Answer } & Partial<ErrorBody> =
     text === '' ? {} : (JSON.parse(text) as { data?: Answer } & Partial<ErrorBody>);
   if (response.status === 200 && body.data) return body.data;
-  // The first release with cluster support lacks this endpoint. It responds with 401 instead of 501 to an
-  // unauthenticated request.
-  if (response.status === 501 || (response.status === 401 && response.reason === 'No ticket'))
-    throw new RyokanError(
-      'unsupported',
-      msg`[cluster.olderCluster] the cluster runs an older release of Ryokan that cannot admit this node. Upgrade its nodes first, one at a time, then join`,
-    );
   const reason = textsOfBody(body).message ?? response.reason;
   throw new RyokanError('failed', msg`[cluster.joinRefused] the cluster refused this node: ${reason}`);
 }

@@ -41,7 +41,7 @@ export interface Member {
   readonly leaving?: 'removed' | 'left';
   /** VMIDs that the cluster had under this name at the admission, from a removed node. A failed join keeps them. */
   readonly earlierGuests?: readonly number[];
-  /** Supported features (see features.ts). Absent for nodes running the first release. */
+  /** Supported features (see features.ts). Absent for a witness, and until a new node has published them. */
   readonly features?: readonly string[];
 }
 

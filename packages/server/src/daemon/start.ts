@@ -88,6 +88,7 @@ import { superviseRestarts } from './container-restarts.ts';
 import { createDispatcher, gatewayServices, markReady, printLoginHelp, socketServices } from './endpoints.ts';
 import { provideHostInterface } from './host-interface.ts';
 import { startHousekeeping } from './housekeeping.ts';
+import { assertPeersSupported } from './peer-releases.ts';
 import { releaseUnusedClaims, sweepDataFolder, sweepSpool } from './recovery.ts';
 
 /** Starts the node and returns a function that stops it. */
@@ -106,6 +107,7 @@ export async function startNode(dataDir: string): Promise<() => Promise<void>> {
   await prepareConfigDb(paths, buildName(), createLogger('daemon'));
   const upgradeRecord = await openRecord(paths, upgradeSteps, createLogger('daemon'));
   await detachRestored(paths);
+  await assertPeersSupported(paths, readSettings(paths).node);
   await correctRestoredOwners(paths, readSettings(paths).node, createLogger('daemon'));
   await keepReplacedKeys(paths, createLogger('daemon'));
   await reviseRestoredDocuments(paths, createLogger('daemon'));

@@ -5,8 +5,6 @@
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { hasFeature } from '../cluster/features.ts';
-import { readMembers } from '../cluster/members-document.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
 import type { ConfigStore, Write } from '../config-store/store.ts';
 import {
@@ -137,15 +135,11 @@ function mayBeInUse(services: GuestServices, volid: string): boolean {
     fences.some(({ wasShared }) => !wasShared) &&
     currentUsers(services, volid).some(({ node }) => node === settings.node);
   const mayHaveOpen = ({ node, vmid }: VolumeUser) =>
-    node === settings.node ? isGuestRunning(paths, vmid) : !isGated || !hasGate(store, node);
+    node === settings.node ? isGuestRunning(paths, vmid) : !isGated;
   return (
     fences.some(({ vmid }) => runsWithoutConfig(vmid)) || guestsWithVolume(services, volid).some(mayHaveOpen)
   );
 }
-
-/** The gate came with the same release as the feature `krbd-fence`. */
-const hasGate = (store: ConfigStore, node: string): boolean =>
-  hasFeature(readMembers(store)?.nodes[node] ?? {}, 'krbd-fence');
 
 /**
  * Throws if only another node can blocklist the clients of a Ceph image, because its guest may have started without

@@ -2,7 +2,6 @@
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { limits } from '../cluster/fencing/keys.ts';
 import { type Members, readMembers, votersOf } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
@@ -10,12 +9,7 @@ import { isLabNode, type NodeSettings } from '../host/node-settings.ts';
 import { usesReservations } from '../storage/hardware/san/reservations.ts';
 import type { HaServices } from './cluster-state.ts';
 import { vmidOf } from './configuration.ts';
-import {
-  fenceMethod,
-  readKernelClients,
-  resetDeadlineSeconds,
-  ridesOutOutages,
-} from './runtime/fence-method.ts';
+import { fenceMethod, readKernelClients, resetDeadlineSeconds } from './runtime/fence-method.ts';
 import { singleLinkAdvice } from './single-link.ts';
 
 export async function adviceFor(
@@ -26,7 +20,7 @@ export async function adviceFor(
   const members = readMembers(services.store);
   if (!members)
     return [msg`[ha.adviceNoCluster] This node is not in a cluster, so no other node can start the guest`];
-  const seconds = ridesOutOutages(services.store) ? resetDeadlineSeconds(services.store) : limits.deadline;
+  const seconds = resetDeadlineSeconds(services.store);
   // The node covers these volumes once the guest runs under HA.
   const coveredVolumes = {
     has: (volid: string) => usesReservations(services.storage.config(parseVolumeId(volid).storage)),

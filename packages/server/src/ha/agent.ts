@@ -288,7 +288,7 @@ export class Agent {
    */
   private confirmStop(sid: string, status: ServiceStatus, order: Order, outcome: Outcome | undefined): void {
     const { env } = this;
-    // The manager of an earlier release sets only `unstarted_epoch`, which the first attempt removes.
+    // `unstarted_epoch` alone is not enough, because the first attempt removes it.
     const isTakenOver = status.unfenced || status.unstarted_epoch !== undefined || order.isFence;
     if (!isTakenOver || !env.reliesOnStorageFence?.(sid) || (order.isFence && outcome === 'done'))
       return this.finish(sid, status, exit.done);

@@ -6,12 +6,8 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { revokeOlderTerms } from '../cluster/fencing/terms.ts';
-import type { Membership } from '../cluster/membership.ts';
-import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { assertPoweredOff } from '../cluster/powered-off.ts';
 import { confirmNodes } from '../cluster/unconfirmed-nodes.ts';
-import { EtcdClient } from '../config-store/etcd/client.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../guests/core/guest-services.ts';
 import {
@@ -55,19 +51,6 @@ export async function assertRecoverable(
   if (guestsOf(services, source).length === 0)
     throw new RyokanError('not-found', msg`[cluster.recoverNoGuests] node '${source}' has no guests`);
   await assertPoweredOff(store, source, isAddressReused === true);
-}
-
-/** Keeps a node of release 0.2.0, which does not check the owners of its frozen guests, from thawing them. */
-export async function forbidThaw(
-  {
-    membership,
-    paths,
-  }: Pick<GuestServices, 'paths'> & { readonly membership: Pick<Membership, 'link' | 'members'> },
-  node: string,
-): Promise<void> {
-  if (!membership.members?.nodes[node]) return;
-  const client = new EtcdClient(membership.link.endpoints, clusterTls(paths));
-  await revokeOlderTerms(client, node).finally(() => client.close());
 }
 
 /**

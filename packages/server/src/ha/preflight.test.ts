@@ -42,7 +42,7 @@ async function reasonFor(
 }
 
 describe('preflight', () => {
-  it('accepts a ready node, and a node of an earlier release that reports nothing', async () => {
+  it('accepts a ready node, and a node that has reported nothing yet', async () => {
     expect(await reasonFor('')).toBeUndefined();
     expect(await reasonFor('', { readiness: undefined })).toBeUndefined();
   });

@@ -23,7 +23,7 @@ type PreflightServices = Pick<GuestServices, 'store' | 'storage' | 'paths'>;
 export interface Target {
   readonly node: string;
   readonly isAgentDown: boolean;
-  /** Undefined if the node has not reported yet or runs an earlier release. */
+  /** Undefined if the node has not reported yet. */
   readonly readiness: NodeReadiness | undefined;
 }
 

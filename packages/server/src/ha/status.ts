@@ -149,7 +149,7 @@ export interface AgentStatus {
   readonly timestamp: number;
   /** Results by the `uid` of the order. An `exit_code` of 0 means success. */
   readonly results: Readonly<Record<string, AgentResult>>;
-  /** Ryokan extension. Agents of earlier releases do not report it. */
+  /** Ryokan extension. */
   readonly readiness?: NodeReadiness;
   /** Ryokan extension. Set if the node goes down together with the whole cluster. */
   readonly cluster_shutdown?: 1;
@@ -160,7 +160,7 @@ export interface NodeReadiness {
   /** Reason why the node cannot run any HA guest, such as an untested watchdog. */
   readonly problem?: string;
   readonly texts?: TextsByProperty;
-  /** The running HA guests that cannot be frozen, by VMID. Absent on earlier releases, which freeze none. */
+  /** The running HA guests that cannot be frozen, by VMID. */
   readonly unfreezable?: Readonly<Record<string, FenceMethod>>;
   /** Set if a running HA guest has the method `hold`. The node resets if it has to give that guest up. */
   readonly hasGuestsOnNfs?: true;
@@ -171,7 +171,7 @@ export interface NodeReadiness {
   readonly bridges: readonly string[];
   /** Inactive storages, missing snippets and missing container devices, among those that HA guests use. */
   readonly unavailable: readonly string[];
-  /** Failed checks of placement/start-checks.ts by name. Absent if there are none, and on earlier releases. */
+  /** Failed checks of placement/start-checks.ts by name. Absent if there are none. */
   readonly refusals?: Readonly<Record<string, { readonly reason: string; readonly texts?: TextsByProperty }>>;
 }
 

@@ -1,5 +1,7 @@
 /** The checks that compare the nodes with each other: whether they answer, their clocks and their versions. */
+
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { oldestRelease } from '../cluster/supported-release.ts';
 import { type Finding, finding } from '../host/health-check.ts';
 import type { CheckResult, NodeReport } from './results.ts';
 
@@ -10,8 +12,8 @@ export interface NodeAnswer {
   readonly clockOffsetMs?: number;
   /** Why there is no report. */
   readonly failure?: AnyText;
-  /** The node runs a release without health checks. */
-  readonly isOlder?: boolean;
+  /** The node is online, but was not asked because its release is not supported. */
+  readonly isUnsupported?: boolean;
   /** The node refuses requests because the clocks differ too much. */
   readonly hasWrongClock?: boolean;
 }
@@ -44,19 +46,17 @@ export function compareNodes(
   ];
 }
 
-function silentNode({ node, report, failure, isOlder }: NodeAnswer): Finding[] {
+function silentNode({ node, report, failure, isUnsupported }: NodeAnswer): Finding[] {
   if (report) return [];
+  const subject = `node/${node}` as const;
+  if (isUnsupported) {
+    const text = msg`[health.nodeUnsupported] Node '${node}' runs a release before ${oldestRelease}, which the other nodes cannot work with.`;
+    const remedy = msg`[health.nodeUnsupportedRemedy] Upgrade Ryokan on that node now, or power it off.`;
+    return [finding(`node-${node}`, 'danger', text, { remedy, subject })];
+  }
   const text = msg`[health.nodeUnknown] The health of node '${node}' is unknown.`;
-  const details = isOlder
-    ? {
-        evidence: msg`[health.nodeOlder] Its release of Ryokan has no health checks.`,
-        remedy: msg`[health.nodeOlderRemedy] Update the node.`,
-      }
-    : {
-        evidence: failure,
-        remedy: msg`[health.nodeSilentRemedy] Start the node, or repair its network connection. If it is gone for good, run 'pvecm delnode ${node}'.`,
-      };
-  return [finding(`node-${node}`, 'unknown', text, { ...details, subject: `node/${node}` })];
+  const remedy = msg`[health.nodeSilentRemedy] Start the node, or repair its network connection. If it is gone for good, run 'pvecm delnode ${node}'.`;
+  return [finding(`node-${node}`, 'unknown', text, { evidence: failure, remedy, subject })];
 }
 
 /** A finding of its own, because a mute of the silent node must not hide that the backups of all guests are unchecked. */
@@ -91,8 +91,8 @@ function clockFindings(answers: readonly NodeAnswer[]): Finding[] {
 function versionFindings(answers: readonly NodeAnswer[]): Finding[] {
   const programs = new Set(answers.flatMap(({ report }) => Object.keys(report?.versions ?? {})));
   return [...programs].flatMap((program) => {
-    const versions = answers.flatMap(({ node, report, isOlder }) => {
-      const version = isOlder && program === 'ryokan' ? '?' : report?.versions[program];
+    const versions = answers.flatMap(({ node, report }) => {
+      const version = report?.versions[program];
       return version === undefined ? [] : { node, version };
     });
     if (new Set(versions.map(({ version }) => version)).size < 2) return [];

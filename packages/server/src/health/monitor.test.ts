@@ -70,7 +70,7 @@ test('reports a slow new coordinator as unknown if its last report lacks the che
   const { store, state, list } = await cluster();
   state.found = { cluster: [danger('backup')] };
   expect(await list('c')).toEqual(['danger backup']);
-  const nodes = { b: { id: 1, features: ['health'] }, c: { id: 2, features: ['health'] } };
+  const nodes = { b: { id: 1 }, c: { id: 2 } };
   await store.commit([], [{ path: membersPath, text: JSON.stringify({ nodes }) }]);
   state.slow.add('b');
   expect(await list('c')).toEqual(['unknown node-b', 'unknown cluster-unchecked']);
@@ -167,22 +167,12 @@ test('sends a notification later if the outbox refuses it, and survives damaged 
   expect(await on('a').history()).toHaveLength(1);
 });
 
-test('compares clocks and versions, and reports a node of an older release as unknown', async () => {
+test('compares clocks, and reports a running node of an unsupported release as a danger', async () => {
   const { state, list, on } = await cluster(['old', 'a', 'b', 'c'], ['old']);
   state.found = { cluster: [warning('backup')] };
   state.clocksAheadMs = { c: 12_000 };
-  expect(await list('b')).toEqual([
-    'danger clocks',
-    'warning version-ryokan',
-    'warning backup',
-    'unknown node-old',
-  ]);
-  expect(
-    on('b')
-      .findings()
-      .map(({ evidence }) => evidence)
-      .slice(0, 2),
-  ).toEqual(['a: +0.0 s, b: +0.0 s, c: +12.0 s', 'old: ?, a: 1, b: 1, c: 1']);
+  expect(await list('b')).toEqual(['danger node-old', 'danger clocks', 'warning backup']);
+  expect(on('b').findings()[1]?.evidence).toBe('a: +0.0 s, b: +0.0 s, c: +12.0 s');
 });
 
 test('sends one summary per cluster and week', async () => {

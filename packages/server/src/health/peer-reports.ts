@@ -3,10 +3,10 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import { nodeHealth, nodeHealthHistory } from '@ryokan/api/methods/cluster/health.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { hasFeature } from '../cluster/features.ts';
 import { noQuorumId } from '../cluster/health.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { ClusterClient } from '../cluster/rpc/cluster-client.ts';
+import { isUnsupported } from '../cluster/supported-release.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { dataFolderReadOnlyId } from '../host/health.ts';
 import type { FindingEvent, HistoryFilter } from '../host/health-reader.ts';
@@ -50,7 +50,7 @@ export class PeerReports {
   coordinator(): string {
     const { node: self, isOnline } = this.access;
     const candidates = this.nodes().filter(
-      (node) => node === self || (isOnline(node) && !this.isOlder(node)),
+      (node) => node === self || (isOnline(node) && !this.isUnsupported(node)),
     );
     // Without quorum or a writable disk, a node has an outdated configuration and cannot record an announcement.
     return (
@@ -67,7 +67,7 @@ export class PeerReports {
       const failure = msg`[health.nodeOffline] The node does not answer.`;
       return { node, failure, hasWrongClock: hasWrongClock(node) };
     }
-    if (this.isOlder(node)) return { node, isOlder: true };
+    if (this.isUnsupported(node)) return { node, isUnsupported: true };
     try {
       const sent = Date.now();
       const cached = this.last.get(node)?.answer.report?.results ?? [];
@@ -105,7 +105,7 @@ export class PeerReports {
       ...(until === undefined ? {} : { until: Math.floor(until) }),
       ...(subject === undefined ? {} : { subject }),
     };
-    const peers = this.nodes().filter((node) => node !== self && isOnline(node) && !this.isOlder(node));
+    const peers = this.nodes().filter((node) => node !== self && isOnline(node) && !this.isUnsupported(node));
     const read = (node: string) =>
       client(historyTimeoutMs)
         .getOnce(node, nodeHealthHistory, { ...query, node })
@@ -123,8 +123,7 @@ export class PeerReports {
     return results.some(({ findings }) => findings.some(({ id }) => id === findingId));
   }
 
-  private isOlder(node: string): boolean {
-    const member = readMembers(this.access.store)?.nodes[node];
-    return member !== undefined && !hasFeature(member, 'health');
+  private isUnsupported(node: string): boolean {
+    return isUnsupported(readMembers(this.access.store)?.nodes[node]);
   }
 }

@@ -7,7 +7,6 @@ import { Type } from '@ryokan/api/schema/types.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
@@ -63,12 +62,7 @@ export async function checkMigration(
   const guest = loadLocalGuest(services, type, vmid);
   assertGuestUnlocked(guest.config.properties, type);
   if (!request.skipConfigCheck && guest.isRunning())
-    assertTargetReadsConfig(
-      type,
-      guest.config.properties,
-      target,
-      readMembers(services.store)?.nodes[target],
-    );
+    assertTargetReadsConfig(type, guest.config.properties, target);
   const replica = await planReplica(services, strategy, guest, target);
   const { volumes } = await strategy.plan({ services, guest, request, replica });
   await assertTargetCompatible(services, guest, target);

@@ -40,19 +40,7 @@ it.each([
   ['qemu', 'virtio,later=1'],
   ['lxc', 'name=eth0,later=1'],
 ] as const)('names the options that the target node cannot read (%s)', (type, net0) => {
-  const upgraded = { features: ['later-members'] };
   const properties = { net0, cores: 'many', later: '1' };
-  expect(() => assertTargetReadsConfig(type, { net0, later: '1' }, 'pve2', upgraded)).not.toThrow();
-  expect(() => assertTargetReadsConfig(type, properties, 'pve2', upgraded)).toThrow('options: cores.');
-  expect(() => assertTargetReadsConfig(type, properties, 'pve2', {})).toThrow('options: net0, cores.');
-});
-
-it.each([
-  ['interface-names', 'net0=ens192'],
-  ['ci-instance', `${'a'.repeat(40)}:${'b'.repeat(40)}`],
-])('refuses a target that would ignore the option %s', (key, value) => {
-  const check = (features: string[]) => () =>
-    assertTargetReadsConfig('qemu', { [key]: value }, 'pve2', { features });
-  expect(check(['later-members'])).toThrow(`options: ${key}.`);
-  expect(check([key])).not.toThrow();
+  expect(() => assertTargetReadsConfig(type, { net0, later: '1' }, 'pve2')).not.toThrow();
+  expect(() => assertTargetReadsConfig(type, properties, 'pve2')).toThrow('options: cores.');
 });

@@ -2,8 +2,7 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { hasFeature } from '../cluster/features.ts';
-import { type Member, readMembers } from '../cluster/members-document.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
@@ -65,16 +64,8 @@ export function missingIn(verdict: Verdict) {
  * Throws 'state' if the target node would refuse to start a guest with this config. A running container would be shut
  * down before that is noticed.
  */
-export function assertTargetReadsConfig(
-  type: GuestType,
-  properties: ConfigProperties,
-  target: string,
-  member: Pick<Member, 'features'> = {},
-): void {
-  const keys = guestDrivers[type].config.invalidKeys(properties, !hasFeature(member, 'later-members'));
-  // An older node would ignore these options, and the guest would lose its network or its SSH host keys.
-  for (const key of ['interface-names', 'ci-instance'] as const)
-    if (key in properties && !hasFeature(member, key)) keys.push(key);
+export function assertTargetReadsConfig(type: GuestType, properties: ConfigProperties, target: string): void {
+  const keys = guestDrivers[type].config.invalidKeys(properties, false);
   if (keys.length === 0) return;
   throw new RyokanError(
     'state',

@@ -29,7 +29,7 @@ test.each([
   'warns of a lost quorum only if it applies: %s',
   (_title, names, offline, node, how, expected) => {
     const nodes = Object.fromEntries(
-      [...names].map((name, index) => [name, partial<Member>({ id: index + 1, features: ['vote-order'] })]),
+      [...names].map((name, index) => [name, partial<Member>({ id: index + 1 })]),
     );
     const warning = quorumWarning(partial<Members>({ nodes }), node, how, (name) => !offline.includes(name));
     expect(warning?.text).toEqual(expected && expect.stringContaining(expected));

@@ -1,9 +1,7 @@
 /** Creates, changes and removes notification targets and matchers. */
-import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { forbidden, ParameterError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { rootUser } from '../access/user-config.ts';
-import { type Feature, hasFeature } from '../cluster/features.ts';
-import { readMembers } from '../cluster/members-document.ts';
 import {
   type Section,
   sectionValue,
@@ -50,7 +48,6 @@ export async function createSection(
     );
     if (isTaken) throw new ParameterError({ name: msg`[notification.exists] '${name}' already exists` });
     assertTargetsExist(sections, empty, values);
-    if (isHttpTarget(empty)) assertClusterSupport(store);
     const { section, secrets } = applyValues(store, empty, empty, values, editor.reach);
     const matchers = sections
       .filter((other) => editor.subscribe && other.type === 'matcher' && other.id === defaultMatcher)
@@ -165,7 +162,6 @@ function applyValues(
     ...part(true),
   });
   assertOAuthUsable(store, section, secrets);
-  if (values.expression !== undefined) assertClusterSupport(store);
   const flatKey = flatRuleKeys.find((key) => sectionValue(section, key) !== undefined);
   if (flatKey !== undefined && sectionValue(section, 'expression') !== undefined) {
     throw new ParameterError({
@@ -187,33 +183,12 @@ function applyValues(
   };
 }
 
-const nodesWithout = (store: ConfigStore, feature: Feature): string[] =>
-  Object.entries(readMembers(store)?.nodes ?? {})
-    .filter(([, member]) => !hasFeature(member, feature))
-    .map(([name]) => name);
-
 function assertOAuthUsable(store: ConfigStore, target: Section, secrets: Section): void {
   const client = oauthClientOf(store, target, secrets);
   if (!client) return;
   const missing = missingOption(client);
   if (missing)
     throw new ParameterError({ [missing]: msg`[notification.oauthRequired] OAuth 2 requires this option` });
-  const older = nodesWithout(store, 'smtp-oauth2');
-  if (older.length === 0) return;
-  throw new RyokanError(
-    'state',
-    msg`[notification.oauthOlderNodes] OAuth 2 needs a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
-  );
-}
-
-/** An older node would fail to deliver to an HTTP target, and would treat an expression as matching everything. */
-function assertClusterSupport(store: ConfigStore): void {
-  const older = nodesWithout(store, 'http-notifications');
-  if (older.length === 0) return;
-  throw new RyokanError(
-    'state',
-    msg`[notification.olderNodes] webhooks, Gotify and matcher expressions need a newer version of Ryokan. Update these nodes first: ${older.join(', ')}`,
-  );
 }
 
 /** Converts values to config lines. An array produces one line per element. */

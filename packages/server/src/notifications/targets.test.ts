@@ -1,7 +1,6 @@
 /** Tests the configuration and the requests of webhook and Gotify targets, and the presets. */
 import { webhookPresets } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { expect, test } from 'vitest';
-import { membersPath } from '../cluster/members-document.ts';
 import { notificationSections, originOf } from './config.ts';
 import { createSection, removeSection, subscriptionNotes, updateSection } from './edit.ts';
 import { formatPair } from './http-request.ts';
@@ -145,17 +144,6 @@ test('rejects an expression next to other rules', async () => {
     errors: { expression: expect.stringContaining("'mode'") },
   });
   await bed.change('matcher', 'default-matcher', values, ['mode']);
-});
-
-test('waits with new kinds of targets and rules until every node supports them', async () => {
-  const [bed, server] = await setUp();
-  const nodes = { updated: { features: ['http-notifications'] }, old: {} };
-  await bed.store.commit([], [{ path: membersPath, text: JSON.stringify({ nodes }) }]);
-  await expect(bed.add('gotify', 'phone', { server: server.url, token: 'a' })).rejects.toThrow('first: old');
-  await expect(bed.add('matcher', 'nested', { expression: '{"constant":true}' })).rejects.toThrow(
-    'first: old',
-  );
-  await bed.add('sendmail', 'local', { mailto: ['root'] });
 });
 
 test('restores the defaults when a modified built-in target is deleted', async () => {

@@ -91,7 +91,7 @@ async function prepareGuest(services: GuestServices, guest: LockedGuest, task: T
   const present = guest.config.properties;
   assertGuestUnlocked(present, guest.driver.type);
   // A guest from an earlier release gets its uid here, in time for the replica to carry it.
-  const properties = withUid(services.store, present);
+  const properties = withUid(present);
   if (identityOf(properties).uid !== identityOf(present).uid)
     await updateGuestConfigFile(services, guest.vmid, 'replication', (file) => ({ ...file, properties }));
 }

@@ -2,8 +2,6 @@
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { everyNodeHas } from '../cluster/features.ts';
-import { readMembers } from '../cluster/members-document.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { DocumentKind } from '../config-store/catalog/define.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -83,13 +81,3 @@ export const vmidsByUid = (store: ConfigStore): Map<string, number> =>
 /** Returns the VMIDs of those guests that exist here, in ascending order. */
 export const vmidsOf = (byUid: ReadonlyMap<string, number>, uids: readonly string[]): number[] =>
   [...new Set(uids)].flatMap((uid) => byUid.get(uid) ?? []).sort((a, b) => a - b);
-
-/** An older node would start a guest that has failed over, and cannot read a storage of the type `site`. */
-export function assertAllNodesSupportSites(store: ConfigStore): void {
-  const members = readMembers(store);
-  if (!members || everyNodeHas(members, 'sites')) return;
-  throw new RyokanError(
-    'unsupported',
-    msg`[site.olderNodes] a node of this cluster runs a version that cannot pair sites. Update all nodes first`,
-  );
-}

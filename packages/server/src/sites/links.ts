@@ -15,7 +15,7 @@ import {
 import { readStorageConfig } from '../storage/core/config/relative-paths.ts';
 import { SiteClient, type SiteLink } from '../storage/datastore/site/client.ts';
 import { unusedName } from '../util/text/unused-name.ts';
-import { assertAllNodesSupportSites, linkNames, requireLink, sha256Hex } from './documents.ts';
+import { linkNames, requireLink, sha256Hex } from './documents.ts';
 import { decodePairingCode } from './pairing-code.ts';
 import { newSecret } from './partners.ts';
 import { clientOf, fetchKeys, learnFrom } from './poll.ts';
@@ -69,7 +69,6 @@ export async function pairSite(context: DefinitionContext, request: PairRequest)
     token,
     keys: [],
   };
-  assertAllNodesSupportSites(store);
   await assertNewSite(store, site, invited);
   if (skipInDryRun(`pairs with the site at ${addresses.join(', ')}, and adds its storages`)) return [];
   // The code works only once, so make sure first that the token can be stored.

@@ -12,7 +12,6 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { BackupServices } from '../backup/core/services.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
-import { everyNodeHas } from '../cluster/features.ts';
 import { configDigest } from '../config-store/digest.ts';
 import { type Section, withValues } from '../config-store/documents/section-document.ts';
 import { changeJob, createJob, removeJob } from '../tasks/jobs/jobs.ts';
@@ -48,12 +47,6 @@ export async function createStandbyJob(
   { id, node = services.settings.node, ...settings }: ParamsOf<typeof standbyJobCreate>,
   author: Author,
 ): Promise<void> {
-  const { members } = services.membership;
-  if (members && !everyNodeHas(members, 'standby'))
-    throw new RyokanError(
-      'state',
-      msg`[standby.olderNodes] a node with an older version could start a standby. Update all nodes first`,
-    );
   const section = withSettings({ type: standbySection, id, lines: [] }, { ...settings, node });
   await assertValid(services, section, { ...settings, node }, author);
   await createJob(services.store, section, author.user);

@@ -35,7 +35,7 @@ beforeEach(() => {
 });
 
 /** Starts the API of another node. Removing a response from `streams` silences it without closing its connection. */
-async function startPeer({ handshakeMs = 0, responseMs = 0, features = ['news'] } = {}) {
+async function startPeer({ handshakeMs = 0, responseMs = 0 } = {}) {
   const streams = new Set<ServerResponse>();
   const api = createServer(identity, async (request, response) => {
     await sleep(responseMs);
@@ -59,7 +59,7 @@ async function startPeer({ handshakeMs = 0, responseMs = 0, features = ['news'] 
   });
   const { port } = front.address() as AddressInfo;
   const fingerprint = new X509Certificate(identity.cert).fingerprint256;
-  return { member: { address: '127.0.0.1', port, fingerprint, features }, streams, connected };
+  return { member: { address: '127.0.0.1', port, fingerprint }, streams, connected };
 }
 
 /** Resolves as soon as the peer is online. */
@@ -85,7 +85,6 @@ async function follow({ member }: Awaited<ReturnType<typeof startPeer>>) {
 test.each([
   ['a slow TLS handshake', { handshakeMs: 5200 }],
   ['a slow first response', { responseMs: 4000 }],
-  ['a slow response and an earlier release', { responseMs: 3000, features: [] }],
 ])('connects at the first attempt to a peer with %s', async (_, options) => {
   const peer = await startPeer(options);
   await follow(peer);

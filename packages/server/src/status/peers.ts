@@ -6,7 +6,6 @@
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { rootUser } from '../access/user-config.ts';
-import { hasFeature } from '../cluster/features.ts';
 import type { Membership } from '../cluster/membership.ts';
 import type { ForwardedCaller, ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
 import { type OnMessage, readNodeStream } from '../cluster/rpc/node-stream.ts';
@@ -19,7 +18,6 @@ import { deadline } from '../util/deadline.ts';
 import { type EventHub, taskEvent } from './events.ts';
 import type { PeerUpdate } from './node-feed.ts';
 import { type OfflineReason, offlineReason } from './offline-reason.ts';
-import { olderNodeUrl, pollOlderNode } from './older-node.ts';
 import type { ResourceTable } from './resources.ts';
 
 /**
@@ -165,9 +163,7 @@ export class Peers {
   private async follow(node: string, peer: Peer): Promise<void> {
     const { signal } = peer.end;
     while (!signal.aborted) {
-      const reason = await (this.isOlder(node) ? this.poll(node, peer) : this.readUpdates(node, peer)).catch(
-        (error: unknown) => error,
-      );
+      const reason = await this.readUpdates(node, peer).catch((error: unknown) => error);
       if (signal.aborted) return;
       const next = offlineReason(reason);
       if (peer.state === 'offline' && next !== peer.reason) this.parts.resources.setOffline(node, next);
@@ -185,25 +181,6 @@ export class Peers {
       peer.stream = stream;
       this.applyUpdate(node, peer, JSON.parse(data) as PeerUpdate);
     }).finally(() => peer.end.signal.removeEventListener('abort', abort));
-  }
-
-  private isOlder(node: string): boolean {
-    const member = this.parts.membership.members?.nodes[node];
-    return member !== undefined && !hasFeature(member, 'news');
-  }
-
-  private async poll(node: string, peer: Peer): Promise<void> {
-    const { membership, forwardingTokens: tokens, identity } = this.parts;
-    const member = membership.members?.nodes[node];
-    if (!member) return;
-    const url = olderNodeUrl(node);
-    await pollOlderNode(
-      member,
-      { url, identity, timeout: responseTimeout.ms(), signal: peer.end.signal },
-      () => ({ [forwardingTokenHeader]: tokens.issue(node, thisNode, 'GET', url) }),
-      () => this.isOlder(node),
-      (update) => this.applyUpdate(node, peer, update),
-    );
   }
 
   private applyUpdate(node: string, peer: Peer, { all, rows, removed, tasks }: PeerUpdate): void {

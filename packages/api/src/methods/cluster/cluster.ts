@@ -69,19 +69,6 @@ export const nodePeerUpdates = defineMethod({
   transport: 'events',
 });
 
-export const nodeResources = defineMethod({
-  id: 'nodes.resources',
-  verb: 'GET',
-  path: '/nodes/{node}/resources',
-  description:
-    'The rows of /cluster/resources that belong to this node. For nodes of an older release during an upgrade.',
-  params: Type.Object({ node: Node() }),
-  returns: Type.Array(Resource),
-  permission: { user: 'all' },
-  proxyTo: 'node',
-  extension: true,
-});
-
 export const clusterTasks = defineMethod({
   id: 'cluster.tasks',
   verb: 'GET',

@@ -2,8 +2,6 @@
 
 import { chown, mkdir, readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { everyNodeHas } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
@@ -32,11 +30,9 @@ export function containerDocuments(
   const kept = Object.entries(properties).filter(
     ([key]) => !omittedConfigKeys.has(key) && !key.startsWith('unused'),
   );
-  const members = readMembers(services.store);
-  const isPortable = members === undefined || everyNodeHas(members, 'hardware-comment');
   const added = includedByDefault(properties).flatMap(({ key }) => (omitted.includes(key) ? [] : key));
   const saved = withBackupFlag(Object.fromEntries(kept), added, true);
-  const text = withAddedFlagsRecord(containerConfigText(saved, isPortable), added);
+  const text = withAddedFlagsRecord(containerConfigText(saved), added);
   const firewall = services.store.get(guestFirewall(vmid))?.text;
   return [
     { name: 'pct.conf', text: withOrigin(text, 'lxc', origin) },

@@ -1,6 +1,6 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
-import { parseConfigFile } from '../../guests/core/config/config-file.ts';
+import { newConfigFile, parseConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { configTextIn } from '../../standby/trusted-view.ts';
@@ -17,22 +17,18 @@ const backupOf = (text: string) => partial<StoredBackup>({ blob: async () => Buf
 
 test('backs up meta as the description of a snapshot, which Proxmox VE discards', async () => {
   const services = testServices();
-  const config = containerConfigText(properties, false);
+  const config = serializeConfigFile(newConfigFile(properties), 'lxc');
   await registerGuest(services.store, 'lxc', services.settings.node, 100, config, 'root@pam');
   const file = parse(containerDocuments(services, 100)[0]?.text);
   expect(file.properties).toEqual(others);
   expect(file.snapshots).toEqual({ 'ryokan-backup': { description: `meta: ${meta}` } });
 });
 
-test('keeps meta as an option for older nodes', () => {
-  expect(parse(containerConfigText(properties, false)).properties).toEqual(properties);
+test.each([
+  ['a comment', containerConfigText(properties)],
+  ['an option', serializeConfigFile(newConfigFile(properties), 'lxc')],
+])('restores and standby jobs read the whole config if meta is %s', async (_title, stored) => {
+  const backup = backupOf(stored);
+  for (const text of [await readContainerConfig(backup, 'pct.conf'), await configTextIn(backup, 'lxc')])
+    expect([parse(text).properties, parse(text).snapshots]).toEqual([properties, {}]);
 });
-
-test.each([true, false])(
-  'restores and standby jobs read the whole config (portable: %s)',
-  async (isPortable) => {
-    const backup = backupOf(containerConfigText(properties, isPortable));
-    for (const text of [await readContainerConfig(backup, 'pct.conf'), await configTextIn(backup, 'lxc')])
-      expect([parse(text).properties, parse(text).snapshots]).toEqual([properties, {}]);
-  },
-);

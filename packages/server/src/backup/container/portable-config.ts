@@ -18,10 +18,10 @@ import { formatVolume, readVolume } from '../../guests/lxc/volumes/volume-value.
 
 const metaPrefix = '\n[ryokan-backup]\n#meta: ';
 
-/** Returns the text of `pct.conf`. A node needs the feature `hardware-comment` to read the `meta` of a portable one. */
-export function containerConfigText(properties: ConfigProperties, isPortable: boolean): string {
+/** Returns the text of `pct.conf`, with `meta` hidden in a comment. */
+export function containerConfigText(properties: ConfigProperties): string {
   const { meta, ...others } = properties;
-  if (!isPortable || !meta) return serializeConfigFile(newConfigFile(properties), 'lxc');
+  if (!meta) return serializeConfigFile(newConfigFile(properties), 'lxc');
   return `${serializeConfigFile(newConfigFile(others), 'lxc')}${metaPrefix}${meta}\n`;
 }
 

@@ -137,7 +137,7 @@ export async function takeOverGuest(store: ConfigStore, vmid: number, restoredAt
   const guest = readGuest(store, owner.type, owner.node, vmid);
   const original = identityOf(guest.file.properties);
   if (instanceOf(original) >= restoredAtMs) return;
-  const properties = withNewInstance(store, guest.file.properties);
+  const properties = withNewInstance(guest.file.properties);
   const { rtime } = identityOf(properties);
   if (rtime === undefined) return;
   const lineage = { rtime, own: [], origins: ancestryOf(store, vmid) };

@@ -190,7 +190,7 @@ test('the preview of a run names the backups that the run removes', async () => 
 
 test.each([
   ['qemu', 'meta: uid=a\n'],
-  ['lxc', containerConfigText({ meta: 'uid=a', memory: '64' }, true)],
+  ['lxc', containerConfigText({ meta: 'uid=a', memory: '64' })],
 ] as const)('the origin of a backup is not part of the restored config: %s', (type, plain) => {
   const { parseConfig } = backupStrategies[type].restorer;
   const text = revealMeta(withOrigin(plain, type, { job: 'weekly' }));

@@ -128,7 +128,7 @@ export async function restoreDifferentiallyWithLock(
   // A guest that is partly restored already has nothing to lose by an attempt.
   if (!earlier) await assertChangesFit(services, prepared.changes, snapshot !== undefined);
   const properties = request.adaptConfig?.(prepared.properties) ?? prepared.properties;
-  const restored = restoredConfig(services, guest, properties);
+  const restored = restoredConfig(guest, properties);
   task.signal.throwIfAborted();
   const restoringFrom = restoreRecords(store, vmid).restoringFrom ?? [];
   await updateBackupState(store, vmid, { restoringFrom: [...new Set([...restoringFrom, request.archive])] });
@@ -228,14 +228,10 @@ async function takeSafetySnapshot(
 }
 
 /** Returns the config of the restored guest. It keeps its identity, its snapshots and all of its volumes. */
-function restoredConfig(
-  { store }: GuestServices,
-  { vmid, driver, config }: Guest,
-  restored: ConfigProperties,
-): GuestConfigFile {
+function restoredConfig({ vmid, driver, config }: Guest, restored: ConfigProperties): GuestConfigFile {
   const isKept = (key: string) => key === 'parent' || driver.config.unusedKeys.includes(key);
   const { template: _template, ...saved } = withoutUnfinishedRestore(restored);
-  const properties = withIdentityOf(store, config.properties, {
+  const properties = withIdentityOf(config.properties, {
     ...Object.fromEntries(Object.entries(saved).filter(([key]) => !isKept(key))),
     ...Object.fromEntries(Object.entries(config.properties).filter(([key]) => isKept(key))),
   });

@@ -37,7 +37,6 @@ export async function restoreConfig(
   await updateGuestConfigFile(services, vmid, task.user, (file) => ({
     ...file,
     properties: withIdentityOf(
-      services.store,
       file.properties,
       withIdmapOf(file.properties, { ...only(backup, false), ...only(file.properties, true) }),
     ),

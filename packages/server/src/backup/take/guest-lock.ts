@@ -42,7 +42,7 @@ export async function whileLocked<T>(
     await updateGuestConfigFile(services, vmid, task.user, (present) => {
       assertGuestUnlocked(present.properties, type);
       // A guest from an earlier release gets its uid here, in time for the backup to contain it.
-      return { ...present, properties: { ...withUid(services.store, present.properties), lock: 'backup' } };
+      return { ...present, properties: { ...withUid(present.properties), lock: 'backup' } };
     });
     try {
       return await work(guest);

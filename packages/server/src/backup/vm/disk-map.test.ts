@@ -33,13 +33,13 @@ it('parses a config from another node and reports its invalid lines', () => {
   });
 });
 
-it.each([
-  [true, '#qmdump#hardware-version: 2'],
-  [false, 'hardware-version: 2'],
-])('restores the hardware version (as a comment: %s)', (isPortable, line) => {
+it('restores the hardware version from a comment or an option', () => {
   const properties = { description: 'web', 'hardware-version': '2', memory: '512' };
-  const text = configForBackup(properties, disks, { isPortable });
-  expect(text.split('\n').filter((candidate) => candidate.includes('hardware'))).toEqual([line]);
+  const text = configForBackup(properties, disks);
+  expect(text.split('\n').filter((candidate) => candidate.includes('hardware'))).toEqual([
+    '#qmdump#hardware-version: 2',
+  ]);
+  expect(configFromBackup(text.replace('#qmdump#hardware', 'hardware')).properties).toEqual(properties);
   expect(configFromBackup(text)).toEqual({ properties, disks, problems: [] });
 });
 
@@ -58,8 +58,7 @@ it.each([
   ['rtime=6,uid=a', []],
   ['ctime=5', ['meta: ctime=5']],
 ])('shows Proxmox VE 9.2 only the members of meta that it knows, and restores all of %s', (meta, visible) => {
-  const text = configForBackup({ meta }, [], { isPortable: true });
+  const text = configForBackup({ meta }, []);
   expect(text.split('\n').filter((line) => line && !line.startsWith('#qmdump#'))).toEqual(visible);
   expect(configFromBackup(text)).toEqual({ properties: { meta }, disks: [], problems: [] });
-  expect(configForBackup({ meta }, [])).toBe(`meta: ${meta}\n`);
 });

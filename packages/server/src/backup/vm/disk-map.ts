@@ -28,11 +28,10 @@ const omittedKeys: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * These options can be stored as `#qmdump#KEY: VALUE`. Proxmox VE would warn about them and ignore them, whereas it
- * drops such a comment silently, as earlier releases do.
+ * These options are stored as `#qmdump#KEY: VALUE`. Proxmox VE would warn about them and ignore them, whereas it
+ * drops such a comment silently.
  */
-const alwaysCommentKeys = ['interface-names', 'ci-instance'];
-const commentKeys = [hardwareKey, 'meta', ...alwaysCommentKeys];
+const commentKeys = [hardwareKey, 'meta', 'interface-names', 'ci-instance'];
 const commentPrefix = (key: string): string => `#qmdump#${key}: `;
 
 /** Proxmox VE 9.2 ignores the whole option if it has another member. See PVE/QemuServer/MetaInfo.pm. */
@@ -46,15 +45,10 @@ const portableMeta = (meta: string): string =>
 export const deviceOf = (key: string): string =>
   key === 'tpmstate0' ? 'drive-tpmstate0-backup' : `drive-${key}`;
 
-/** `isPortable` also moves the hardware version and `meta` to comments. This needs the feature `hardware-comment`. */
-export function configForBackup(
-  properties: ConfigProperties,
-  disks: readonly MappedDisk[],
-  { isPortable = false } = {},
-): string {
+export function configForBackup(properties: ConfigProperties, disks: readonly MappedDisk[]): string {
   const kept = Object.fromEntries(Object.entries(properties).filter(([key]) => !omittedKeys.has(key)));
   const comments: string[] = [];
-  for (const key of isPortable ? commentKeys : alwaysCommentKeys) {
+  for (const key of commentKeys) {
     const value = kept[key];
     const visible = key === 'meta' ? portableMeta(value ?? '') : '';
     if (!value || value === visible) continue;

@@ -36,10 +36,8 @@ test.each([
   },
 );
 
-test.skipIf(!hasFuse()).each([
-  ['qcow2', ['tpm-qcow2']],
-  ['raw', []],
-])('restores and clones a TPM state as %s if a node has the features %j', async (format, features) => {
+test.skipIf(!hasFuse())('restores and clones a TPM state as qcow2', async () => {
+  const format = 'qcow2';
   const { capabilities } = createDirDriver({
     storage: 'target',
     type: 'dir',
@@ -52,16 +50,10 @@ test.skipIf(!hasFuse()).each([
       allocate: (_name: string, request: object) => Promise.reject(request),
     },
   });
-  await services.store.commit(
-    [],
-    [{ path: 'cluster.json', text: JSON.stringify({ nodes: { pve2: { features } } }) }],
-  );
   const disk = { key: 'tpmstate0', device: 'tpm', storage: 'target', format: 'qcow2' };
   const source = { sizes: new Map([['tpm', 1024]]) };
   await expect(
     fillDisks(services, 100, partial(source), [partial(disk)], partial({}), partial({})),
   ).rejects.toMatchObject({ format });
-  expect(
-    qemuDriver.volumes.copyFormat({ ...disk, format: 'raw' }, capabilities, 'qcow2', services.store),
-  ).toBe(format);
+  expect(qemuDriver.volumes.copyFormat({ ...disk, format: 'raw' }, capabilities, 'qcow2')).toBe(format);
 });

@@ -20,7 +20,7 @@ import {
 } from '../../guests/qemu/drive-value.ts';
 import { qemuDriver } from '../../guests/qemu/driver.ts';
 import { withMac, withNewMac } from '../../guests/qemu/lifecycle/create.ts';
-import { supportsQcow2Tpm } from '../../guests/qemu/tpm-volume.ts';
+import { hasFuse } from '../../guests/qemu/tpm-volume.ts';
 import type { VolumeFormat } from '../../storage/core/driver.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
 import { readsAsZeros } from '../../storage/images/new-image.ts';
@@ -222,10 +222,7 @@ async function planDisk(
     );
   const format: VolumeFormat =
     disk.key === 'tpmstate0'
-      ? preferredFormat(
-          capabilities,
-          disk.format === 'qcow2' && supportsQcow2Tpm(services.store) ? 'qcow2' : 'raw',
-        )
+      ? preferredFormat(capabilities, disk.format === 'qcow2' && hasFuse() ? 'qcow2' : 'raw')
       : layOver
         ? 'qcow2'
         : preferredFormat(capabilities, disk.format);

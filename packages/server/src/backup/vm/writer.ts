@@ -3,8 +3,6 @@
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { everyNodeHas } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -162,14 +160,10 @@ async function configFiles(
     map.push({ key, device: deviceOf(key), storage: parseVolumeId(volid).storage, format });
   }
   const firewall = services.store.get(guestFirewall(vmid))?.text;
-  const members = readMembers(services.store);
-  const isPortable = members === undefined || everyNodeHas(members, 'hardware-comment');
   return [
     {
       name: 'qemu-server.conf',
-      data: Buffer.from(
-        withOrigin(configForBackup(config.properties, map, { isPortable }), 'qemu', settings.origin),
-      ),
+      data: Buffer.from(withOrigin(configForBackup(config.properties, map), 'qemu', settings.origin)),
     },
     ...(firewall === undefined ? [] : [{ name: 'qemu-server.fw', data: Buffer.from(firewall) }]),
   ];

@@ -3,9 +3,6 @@ import { randomUUID } from 'node:crypto';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { formatIp, parseNetwork } from '@ryokan/api/ip-address.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
 import { readTextIfPresent } from '../../host/files.ts';
 import { managesMachine } from '../../host/process/systemd.ts';
 import type { CephServices } from '../ceph-services.ts';
@@ -55,21 +52,6 @@ type Documents = Record<string, string>;
 /** A request waits for the lock, so the wait is shorter than the timeout of calls between nodes. */
 const lockTimeoutMs = 20_000;
 
-/** An older node would neither copy ceph.conf nor ask Ceph before it reboots. */
-export function nodesWithoutCephSupport(store: Pick<ConfigStore, 'get'>): string[] {
-  const nodes = Object.entries(readMembers(store)?.nodes ?? {});
-  return nodes.flatMap(([name, member]) => (hasFeature(member, 'ceph') ? [] : name));
-}
-
-export function assertNodesSupportCeph(store: Pick<ConfigStore, 'get'>): void {
-  const older = nodesWithoutCephSupport(store);
-  if (older.length === 0) return;
-  throw new RyokanError(
-    'state',
-    msg`[ceph.olderNodes] these nodes run a version of Ryokan that cannot manage Ceph: ${older.join(', ')}. Upgrade them first`,
-  );
-}
-
 /** Idempotent: a further call keeps the fsid, the keys and the defaults, and changes only the given networks. */
 export async function initCeph(services: CephServices, options: InitOptions, author: string): Promise<void> {
   const { store } = services;
@@ -77,7 +59,6 @@ export async function initCeph(services: CephServices, options: InitOptions, aut
     throw new ParameterError({ network: msg`[ceph.networkRequired] is required with 'cluster-network'` });
   assertCephInstalled();
   assertOwnsCephFolders(services);
-  assertNodesSupportCeph(store);
   const initialize = async () => {
     const conditions = Object.values(cephDocuments).map((path) => ({
       path,

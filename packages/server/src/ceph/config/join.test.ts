@@ -3,7 +3,6 @@ import { identifyDocument } from '../../config-store/catalog/catalog.ts';
 import { setupRecordPath } from '../setup/record.ts';
 import { CephConf } from './ceph-conf.ts';
 import { cephDocuments, purgedPath } from './documents.ts';
-import { assertNodesSupportCeph } from './init.ts';
 import { bringsCeph, cephJoinBlockers, cephPreview } from './join.ts';
 import * as localFiles from './local-files.ts';
 
@@ -17,9 +16,6 @@ const withCeph = (fsid: string) =>
     'ceph.conf': `[global]\nfsid = ${fsid}\nmon_host = 10.0.0.1\n[mon.a]\nhost = pve1\n`,
     'priv/ceph.client.admin.keyring': 'key',
   });
-const older = storeOf({
-  'cluster.json': JSON.stringify({ nodes: { old: {}, new: { features: ['ceph'] } } }),
-});
 
 test('gives the Ceph of a joining node to a cluster without Ceph, if the node has a monitor', () => {
   const parts = { node: 'pve1', own: withCeph('a'), cluster: storeOf({}) };
@@ -37,11 +33,6 @@ test('blocks a join into a cluster with another Ceph', () => {
   expect(cephJoinBlockers({ node: 'pve1', own: withCeph('a'), cluster: withCeph('b') }).join()).toContain(
     'cannot be merged',
   );
-});
-
-test('refuses Ceph in a cluster with an older node', () => {
-  expect(cephJoinBlockers({ node: 'pve1', own: withCeph('a'), cluster: older }).join()).toContain(': old.');
-  expect(() => assertNodesSupportCeph(older)).toThrow(': old.');
 });
 
 test('reaches the same verdict from the preview of the cluster', () => {

@@ -5,7 +5,6 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { parseStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { recordedIds, recordedNode } from '../daemons/inventory.ts';
 import { cephDocuments, fsidOf, hasMonitors, isCephManaged, readCephConf } from './documents.ts';
-import { nodesWithoutCephSupport } from './init.ts';
 import { readLocalCopy } from './local-files.ts';
 
 interface JoinParts {
@@ -44,13 +43,8 @@ export function cephJoinBlockers(parts: JoinParts): Text[] {
       msg`[ceph.joinOtherCluster] This node and the cluster each have their own Ceph, and the two cannot be merged. Move the data to another storage and run 'pveceph purge' on this node first`,
     ];
   const storages = redirectedStorages(parts);
-  if (storages.length > 0)
-    return [
-      msg`[ceph.joinFormerStorages] These storages use the Ceph of this node's former cluster, and would point to another Ceph after the join: ${storages.join(', ')}. Move their data to another storage and remove them first`,
-    ];
-  const older = bringsCeph(parts) ? nodesWithoutCephSupport(parts.cluster) : [];
-  if (older.length === 0) return [];
+  if (storages.length === 0) return [];
   return [
-    msg`[ceph.joinOlderNodes] This node runs Ceph, which the version of Ryokan on these nodes cannot manage: ${older.join(', ')}. Upgrade them first`,
+    msg`[ceph.joinFormerStorages] These storages use the Ceph of this node's former cluster, and would point to another Ceph after the join: ${storages.join(', ')}. Move their data to another storage and remove them first`,
   ];
 }

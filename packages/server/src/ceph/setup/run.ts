@@ -11,8 +11,6 @@ import {
 import { taskList } from '@ryokan/api/methods/node/tasks.ts';
 import { joinTexts, msg, withTexts } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import { listDefinitions } from '../../storage/core/config/definitions.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { CephServices } from '../ceph-services.ts';
@@ -37,16 +35,8 @@ function isConfigured({ store }: CephServices): boolean {
   return conf !== undefined && isCephManaged(store) && hasMonitors(conf);
 }
 
-async function survey(services: CephServices, client: NodeClient): Promise<Survey> {
-  const members = readMembers(services.store)?.nodes ?? {};
-  const older = Object.entries(members).flatMap(([node, member]) => (hasFeature(member, 'ceph') ? [] : node));
-  const { nodes, failures } = await surveyNodes(
-    client,
-    clusterNodes(services).filter((node) => !older.includes(node)),
-  );
-  const error = msg`[ceph.setupOlderNode] Its release of Ryokan cannot manage Ceph. Update the node first`;
-  return { nodes, failures: [...failures, ...older.map((node) => ({ node, error }))] };
-}
+const survey = (services: CephServices, client: NodeClient): Promise<Survey> =>
+  surveyNodes(client, clusterNodes(services));
 
 /** The nodes are surveyed only if there is something to choose. */
 export async function readSetupState(

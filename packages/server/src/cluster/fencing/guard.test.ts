@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { dataPaths } from '../../host/paths.ts';
 import { isGuardOutdated } from './guard.ts';
 
-test.each([undefined, '1'])('treats a guard of revision %s as outdated', (revision) => {
+test.each([undefined, '4'])('treats a guard of revision %s as outdated', (revision) => {
   const paths = dataPaths(mkdtempSync(join(tmpdir(), 'ryokan-guard-')));
   onTestFinished(() => rmSync(paths.root, { recursive: true }));
   mkdirSync(paths.run, { recursive: true });

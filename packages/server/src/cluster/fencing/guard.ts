@@ -25,13 +25,13 @@ const endTimeoutMs = 8000;
 
 export const guardSocket = (paths: DataPaths): string => join(paths.run, 'guard.sock');
 const pidFile = (paths: DataPaths): string => join(paths.run, 'guard.pid');
-/** Records the revision of the running guard. A guard of the first cluster release has none. */
+/** Records the revision of the running guard. */
 const revisionFile = (paths: DataPaths): string => join(paths.run, 'guard.revision');
 /**
  * Raise this if the daemon cannot work with an earlier guard or heartbeat process, or if a fix to them cannot wait for
  * the next reboot. The upgrade then replaces the guard, which leaves the guests unprotected for a moment.
  */
-const guardRevision = '4';
+const guardRevision = '5';
 
 /** What the guard does to a guest at the deadline. See docs/decisions/0022-riding-out-outages.md. */
 export type FenceMethod = 'freeze' | 'hold' | 'kill' | 'reset';
@@ -52,11 +52,11 @@ export interface GuardStatus {
   readonly resetLastTime: boolean;
   readonly realtime: boolean;
   readonly locked: boolean;
-  /** Beginning and end of the last freeze in ms since boot, or 0. Absent from the guards of earlier releases. */
-  readonly frozenAt?: number;
-  readonly frozenUntil?: number;
-  /** Whether the node's NFS traffic is blocked. Absent in earlier releases. */
-  readonly holdsNfs?: boolean;
+  /** Beginning and end of the last freeze in ms since boot, or 0. */
+  readonly frozenAt: number;
+  readonly frozenUntil: number;
+  /** Whether the node's NFS traffic is blocked. */
+  readonly holdsNfs: boolean;
 }
 
 export const isGuardRunning = (paths: DataPaths): boolean => readPidFile(pidFile(paths)) !== undefined;
@@ -133,7 +133,7 @@ export async function setGuardedGuests(
 
 /** Changes the method of one guest ahead of the daemon's next list. Throws 'state' if the guard may use the old one. */
 export async function announceMethod(paths: DataPaths, vmid: number, method: FenceMethod): Promise<void> {
-  // A guard that starts later gets a current list. A guard of an earlier release responds with "unknown request".
+  // A guard that starts later gets a current list.
   const response = await waitUntil(
     async () =>
       isGuardRunning(paths) ? sendGuardRequest(paths, `announce ${vmid}${methodSuffixes[method]}`) : 'ok',
@@ -156,10 +156,7 @@ export async function abandonFrozenGuests(paths: DataPaths): Promise<void> {
  * self-contained ones continue without a network, and the others are killed.
  */
 export async function setGuardShutdown(paths: DataPaths, isOn: boolean): Promise<void> {
-  if (!isGuardRunning(paths)) return;
-  const response = await sendGuardRequest(paths, `shutdown ${isOn ? 'on' : 'off'}`);
-  // A guard of an earlier release can only kill them.
-  if (isOn && response === 'unknown request') await abandonFrozenGuests(paths);
+  if (isGuardRunning(paths)) await sendGuardRequest(paths, `shutdown ${isOn ? 'on' : 'off'}`);
 }
 
 /** Contains the ID of the boot in which an administrator has fenced this node. */

@@ -139,7 +139,6 @@ export async function runHeartbeatProcess(paths: DataPaths): Promise<void> {
       },
       acknowledged: (at, deadlineMs) => sendToGuard(`acknowledged ${at} ${deadlineMs}`),
       limit: (at, deadlineMs) => sendToGuard(`limit ${at} ${deadlineMs}`),
-      abandon: () => sendToGuard('abandon'),
       kill: (guests) => sendToGuard(['kill', ...guests].join(' ')),
       fenced: (guests) => sendToGuard(['fenced', ...guests].join(' ')),
       release: (revision, guests) => sendToGuard(['release', revision, ...guests].join(' ')),

@@ -53,8 +53,6 @@ export interface GuardMessages {
   acknowledged(at: bigint, deadlineMs: number): void;
   /** Shortens the running deadline, if it would end later than this one. */
   limit(at: bigint, deadlineMs: number): void;
-  /** Makes a guard of release 0.2.0 kill its frozen guests. It starts this build's heartbeat if an upgrade is interrupted. */
-  abandon?(): void;
   /** Kills guests that are no longer on the guard's list. */
   kill(guests: readonly number[]): void;
   /**
@@ -421,7 +419,6 @@ export class Heartbeat {
       this.#ranAt = this.#parts.liveness.beats.get(this.#parts.node)?.beat.ranAt ?? 0;
     if (stored || before.revision === 0) return;
     // A restore may have replaced the database, with its fences and its revisions.
-    this.#parts.guard.abandon?.();
     this.#ranAt = 0;
     this.#reported = 0;
     this.#acknowledger = this.#newAcknowledger();

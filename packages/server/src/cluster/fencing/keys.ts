@@ -54,9 +54,9 @@ export interface Beat {
   readonly pings?: PingTerms;
   /** The nodes that the sender has given up, each with the revision of its last heartbeat. */
   readonly gaveUp?: Readonly<Record<string, number>>;
-  /** Remaining grace period of the sender, in seconds. Absent in releases that acknowledge no pings. */
+  /** Remaining grace period of the sender, in seconds. */
   readonly grace?: number;
-  /** Revision of the last heartbeat under which the sender's guests ran. Absent in releases that thaw without a proof. */
+  /** Revision of the last heartbeat under which the sender's guests ran. */
   readonly ranAt?: number;
   /** Revision of the sender's first heartbeat after its last outage. */
   readonly returnedAt?: number;
@@ -125,7 +125,7 @@ export interface Fence {
   readonly taken?: readonly number[] | undefined;
 }
 
-/** Returns undefined if any guest may have been taken, because a release that keeps no list has used the fence. */
+/** Returns undefined if any guest may have been taken, because the fence was rewritten without a list. */
 export function takenGuests({
   value,
   create_revision,

@@ -12,7 +12,6 @@ import { keys, limits, put, remove } from './keys.ts';
 import { MemoryEtcd } from './memory-etcd.ts';
 import { claimKey, configKey } from './ownership-proof.ts';
 import { PeerLiveness } from './peer-liveness.ts';
-import { revokeOlderTerms } from './terms.ts';
 
 const own = (node: string, vmid = 100) => put(claimKey(vmid), `qemu ${node}\n`);
 const config = (node: string, text: string) => put(configKey('qemu', node, 100), text);
@@ -127,13 +126,6 @@ test('retries while the history cannot be read, and kills the guest if it was co
   expect(await node.returns()).toEqual(['thaw 101']);
 });
 
-test('revokes the terms only of a node that thaws without a proof', async () => {
-  const node = await FrozenNode.create();
-  node.write(put(keys.beat('old'), JSON.stringify(limits)), put(keys.terms('old'), 'id'));
-  for (const name of ['a', 'old']) await revokeOlderTerms(node, name);
-  expect(['a', 'old'].map((name) => node.etcd.data.has(keys.terms(name)))).toEqual([true, false]);
-});
-
 /** Fences node `a`. The manager's view of the fence is never updated. */
 async function fencedNode() {
   const node = await FrozenNode.create();
@@ -158,7 +150,7 @@ test('gives up a guest whose takeover has begun, although its owner has not chan
   expect(await confirm(101)).toMatch(/a fence has changed/);
 });
 
-test('gives up all guests once a manager of an earlier release has used the fence', async () => {
+test('gives up all guests if the fence was rewritten without the list of taken guests', async () => {
   const { node, confirm } = await fencedNode();
   node.write(put(keys.fence('a'), '{"by":"b","time":1}'));
   expect(await confirm(102)).toBeUndefined();

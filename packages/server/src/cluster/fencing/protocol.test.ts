@@ -263,7 +263,7 @@ test('has no grace after outages of single nodes', async () => {
   }
 });
 
-test('hides the deadline from older releases only while pings count', async () => {
+test('hides the deadline only while pings count', async () => {
   const cluster = await start();
   const deadline = () => cluster.node('a').liveness.beats.get('c')?.beat.deadline;
   expect(deadline()).toBeGreaterThan(1e8);

@@ -9,7 +9,7 @@ import type { Beat } from './keys.ts';
 export interface HeartbeatRules {
   /** The timeouts to announce. */
   readonly beat: Beat;
-  /** The voters of etcd. Undefined while a node runs an older release, which turns off pings and the grace. */
+  /** The voters of etcd. Undefined on a node that has left its cluster, which turns off pings and the grace. */
   readonly voters?: readonly string[] | undefined;
 }
 

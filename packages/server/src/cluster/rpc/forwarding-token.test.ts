@@ -1,4 +1,4 @@
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, sign } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -21,7 +21,7 @@ const { privateKey, publicKey } = generateKeyPairSync('ec', {
 mkdirSync(dirname(clusterFiles(paths).key), { recursive: true });
 writeFileSync(clusterFiles(paths).key, privateKey);
 const member = { id: 1, address: '10.0.0.1', port: 8006, fingerprint: 'AA:BB', publicKey };
-const older = { ...member, id: 2 };
+const older = { ...member, id: 2, features: ['news'] };
 const text = membersText({
   name: 'c',
   version: 1,
@@ -59,11 +59,16 @@ test('a forwarding token identifies the caller and is valid for a single request
   expect(() => receiver.accept(presented(pass))).toThrow('not authorized');
 });
 
-test('accepts a token without a client certificate if the sender runs the first release with clustering', () => {
-  const other = new ForwardingTokens(store, paths, 'older');
-  const pass = other.issue('two', holder, 'GET', url);
-  expect(() => receiver.accept(presented(pass, { certificate: 'CC:DD' }))).toThrow('not authorized');
-  expect(receiver.accept(presented(pass, { certificate: undefined }))).toEqual(holder);
+test('refuses the token of an unsupported release, but not that of an upgraded node with outdated flags', () => {
+  const pass = new ForwardingTokens(store, paths, 'older').issue('two', holder, 'GET', url);
+  const { release: _, ...claim } = JSON.parse(Buffer.from(pass.split('.')[0] ?? '', 'base64url').toString());
+  const withoutRelease = (node: string) => {
+    const signed = Buffer.from(JSON.stringify({ ...claim, node, nonce: node })).toString('base64url');
+    return presented(`${signed}.${sign('sha256', Buffer.from(signed), privateKey).toString('base64url')}`);
+  };
+  expect(() => receiver.accept(withoutRelease('older'))).toThrow('before 0.3.0: older');
+  expect(receiver.accept(withoutRelease('one'))).toEqual(holder);
+  expect(receiver.accept(presented(pass))).toEqual(holder);
 });
 
 test('rejects an expired token but lets an upload complete hours later', () => {

@@ -16,10 +16,11 @@ import {
 import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { productVersion } from '@ryokan/api/version.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { clusterFiles, type DataPaths } from '../../host/paths.ts';
-import { hasFeature } from '../features.ts';
 import { readMembers } from '../members-document.ts';
+import { assertSupported } from '../supported-release.ts';
 
 /** Token lifetime, which is also the maximum tolerated clock skew between nodes. */
 const tokenLifetimeMs = 30_000;
@@ -43,6 +44,8 @@ interface Claim extends ForwardedCaller {
   readonly url: string;
   readonly nonce: string;
   readonly time: number;
+  /** Shows that an upgraded node is supported before it has had the quorum to publish its flags. Absent from 0.3.0. */
+  readonly release?: string;
 }
 
 export interface PresentedForwardingToken {
@@ -79,6 +82,7 @@ export class ForwardingTokens {
       url: urlOrDigest(url),
       nonce,
       time: Date.now(),
+      release: productVersion,
     };
     const text = Buffer.from(JSON.stringify(claim)).toString('base64url');
     const key = parsedKey(readFileSync(clusterFiles(this.paths).key, 'utf8'), createPrivateKey);
@@ -87,7 +91,7 @@ export class ForwardingTokens {
 
   /**
    * Verifies a token and returns the caller. Throws 'unauthenticated' unless the token is valid for exactly
-   * this request, and 'unavailable' if only its time is wrong.
+   * this request, and 'unavailable' if only its time is wrong or its sender's release is unsupported.
    */
   accept(presented: PresentedForwardingToken): ForwardedCaller {
     const [text = '', signature = ''] = presented.pass.split('.');
@@ -102,12 +106,11 @@ export class ForwardingTokens {
         parsedKey(caller.publicKey, createPublicKey),
         Buffer.from(signature, 'base64url'),
       ) &&
-      // Older nodes do not present a client certificate.
-      (presented.certificate ?? (hasFeature(caller, 'news') ? '' : caller.fingerprint)).toUpperCase() ===
-        caller.fingerprint.toUpperCase() &&
+      presented.certificate?.toUpperCase() === caller.fingerprint.toUpperCase() &&
       claim.target === this.node &&
       claim.method === presented.method &&
       claim.url === urlOrDigest(presented.url);
+    if (isValid && claim.release === undefined) assertSupported(claim.node, caller);
     if (isValid && presented.upload !== 'commit') this.assertTimely(claim);
     if (!isValid || !this.consumeNonce(claim, presented.upload))
       throw new RyokanError(

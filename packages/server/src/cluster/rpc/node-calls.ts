@@ -1,4 +1,5 @@
 /** The transport of `ClusterClient` to another node. */
+
 import type { Params } from '@ryokan/api/client.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,6 +13,7 @@ import {
 import type { DataPaths } from '../../host/paths.ts';
 import { readMembers } from '../members-document.ts';
 import { readServedCertificate } from '../pki/served-certificate.ts';
+import { assertSupported } from '../supported-release.ts';
 import { ForwardingTokens } from './forwarding-token.ts';
 import { dataOf } from './node-refusal.ts';
 import { nodeConnectTimeoutMs, requestNode } from './node-request.ts';
@@ -65,6 +67,7 @@ export async function callNode(
 ): Promise<unknown> {
   const member = readMembers(store)?.nodes[node];
   if (!member) throw new RyokanError('not-found', msg`[cluster.noSuchNode] no such node '${node}'`);
+  assertSupported(node, member);
   const url = `/api2/json${path}`;
   const identity = readServedCertificate(paths.pki);
   const response = await requestNode(member, {

@@ -4,11 +4,9 @@ import { membersPath, readMembers, requireMembers, votersOf } from '../members-d
 import { checksUntilDead, checksUntilStable, VoteMoves } from './moves.ts';
 
 /** The nodes are named after their IDs, and etcd follows cluster.json at once. */
-async function cluster(size: number, down = '', features = ['vote-order']) {
+async function cluster(size: number, down = '') {
   const store = new MemoryStore();
-  const nodes = Object.fromEntries(
-    Array.from({ length: size }, (_, at) => [at + 1, { id: at + 1, features }]),
-  );
+  const nodes = Object.fromEntries(Array.from({ length: size }, (_, at) => [at + 1, { id: at + 1 }]));
   await store.commit([], [{ path: membersPath, text: JSON.stringify({ version: 1, nodes }) }]);
   const members = () => requireMembers(readMembers(store));
   const state = { isQuorumLost: false };
@@ -45,12 +43,6 @@ test.each([
     expect(voters()).toBe(expected);
   },
 );
-
-test('moves no vote while a node runs an earlier release', async () => {
-  const { start, voters } = await cluster(2, '', []);
-  await start('1').announceShutdown('reboot', 60_000);
-  expect(voters()).toBe('1');
-});
 
 test('moves no vote when both nodes shut down at once', async () => {
   const { start, voters } = await cluster(2);

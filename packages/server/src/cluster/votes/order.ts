@@ -1,11 +1,9 @@
-/** Pure functions on the order in which nodes get votes. */
-import { everyNodeHas } from '../features.ts';
 import { type Members, voteCandidates, votersOf } from '../members-document.ts';
 
-/** Returns the nodes without a vote, or none while a node is being removed or would ignore `voteOrder`. */
+/** Returns the nodes without a vote, or none while a node is being removed. */
 export function spareNodes(members: Members): string[] {
   const isShrinking = [...Object.values(members.nodes), members.witness].some((member) => member?.leaving);
-  if (isShrinking || !everyNodeHas(members, 'vote-order')) return [];
+  if (isShrinking) return [];
   const voters = votersOf(members);
   return voteCandidates(members).filter((name) => !voters.includes(name));
 }

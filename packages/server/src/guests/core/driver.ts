@@ -1,7 +1,6 @@
 /** The interface that hides the differences between VMs and containers. Implemented in qemu/ and lxc/. */
 
 import type { Caller } from '../../access/caller.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -97,8 +96,6 @@ export interface VolumeOperations {
     disk: { readonly key: string; readonly format: VolumeFormat },
     capabilities: StorageCapabilities,
     wanted: string | undefined,
-    /** Limits `wanted` to what every node of the cluster supports. */
-    store?: ConfigStore,
   ): VolumeFormat | undefined;
   /**
    * Returns the image size in bytes that is needed for the contents of a directory volume without a size

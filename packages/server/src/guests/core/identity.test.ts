@@ -1,6 +1,5 @@
 /** Tests when a guest gets, keeps and changes its uid. */
 import { expect, test } from 'vitest';
-import { ownFeatures } from '../../cluster/features.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { newConfigFile } from './config/config-file.ts';
 import { registerGuest } from './guest-store.ts';
@@ -10,25 +9,16 @@ import { rolledBack } from './snapshots/section.ts';
 const saved = { meta: 'creation-qemu=7.2.0,ctime=1,rtime=2,uid=saved' };
 
 test('a clone gets a new uid, and an older guest gets one without changing its fingerprint', () => {
-  const store = new MemoryStore();
-  expect(withNewIdentity(store, saved).meta).toMatch(
+  expect(withNewIdentity(saved).meta).toMatch(
     /^creation-qemu=7.2.0,ctime=\d{10},rtime=\d{13},uid=[a-z2-7]{20}$/,
   );
   const older = { hostname: 'web' };
-  expect(identityOf(withUid(store, older))).toEqual({
+  expect(identityOf(withUid(older))).toEqual({
     ...identityOf(older),
     uid: expect.any(String),
     rtime: expect.any(Number),
   });
-  expect(withUid(store, saved)).toEqual(saved);
-});
-
-test('no uid is written while a node of the cluster does not support it', async () => {
-  const store = new MemoryStore();
-  const nodes = { upgraded: { features: ownFeatures }, older: { features: ['news'] } };
-  await store.commit([], [{ path: 'cluster.json', text: JSON.stringify({ nodes }) }]);
-  expect([withNewIdentity(store, {}), withUid(store, {})]).toEqual([{}, {}]);
-  expect(withRestoredIdentity(store, {}, saved)).toEqual({ meta: 'creation-qemu=7.2.0,ctime=1' });
+  expect(withUid(saved)).toEqual(saved);
 });
 
 test("a restore takes the backup's uid unless another guest has it", async () => {

@@ -4,8 +4,6 @@
  */
 
 import { type CreationDefault, creationDefaults } from '@ryokan/api/methods/guests/creation-defaults.ts';
-import { everyNodeHas } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { randomId } from '../../util/random-id.ts';
 import type { ConfigProperties } from './config/config-file.ts';
@@ -67,67 +65,45 @@ function withMeta(
 export const withoutUid = (properties: ConfigProperties): ConfigProperties =>
   withMeta(properties, { rtime: undefined, uid: undefined });
 
-/** Returns the config without the members of `meta` that the first releases and Proxmox VE may reject. */
+/** Returns the config without the members of `meta` that Proxmox VE may reject. */
 export const withPortableMeta = (properties: ConfigProperties): ConfigProperties =>
   withMeta(withoutUid(properties), Object.fromEntries(creationDefaults.map((name) => [name, undefined])));
 
-/** Adds a default to the values of a new guest. Returns false if a node of the cluster would reject it. */
-export function recordCreationDefault(
-  store: ConfigStore,
-  values: Record<string, string>,
-  name: CreationDefault,
-): boolean {
-  if (!supportsUids(store)) return false;
+/** Adds a default to the values of a new guest. */
+export function recordCreationDefault(values: Record<string, string>, name: CreationDefault): void {
   Object.assign(values, withMeta(values, { [name]: '1' }));
-  return true;
 }
 
 /** Returns a config that replaces `current`, such as that of a snapshot, with the uid of `current`. */
 export const withUidOf = (current: ConfigProperties, properties: ConfigProperties): ConfigProperties =>
   withMeta(properties, { rtime: memberOf(current.meta, 'rtime'), uid: uidOf(current) });
 
-/** Nodes without the feature refuse to start a VM whose `meta` has a uid or another unknown member. */
-function supportsUids(store: ConfigStore): boolean {
-  const members = readMembers(store);
-  return members === undefined || everyNodeHas(members, 'guest-uid');
-}
-
-const assignUid = (store: ConfigStore, properties: ConfigProperties, uid = randomId()): ConfigProperties =>
-  supportsUids(store)
-    ? withMeta(properties, { rtime: String(Date.now()), uid })
-    : withPortableMeta(properties);
+const assignUid = (properties: ConfigProperties, uid = randomId()): ConfigProperties =>
+  withMeta(properties, { rtime: String(Date.now()), uid });
 
 /** Returns the config for a new guest or a clone. Its creation time keeps it from matching an older fingerprint. */
-export function withNewIdentity(store: ConfigStore, properties: ConfigProperties): ConfigProperties {
-  if (!supportsUids(store)) return withPortableMeta(properties);
-  return assignUid(store, withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) }));
-}
+export const withNewIdentity = (properties: ConfigProperties): ConfigProperties =>
+  assignUid(withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) }));
 
 /**
  * Returns the config from a backup for a guest that keeps its identity. The fingerprint of another guest is not
  * taken over, because that guest's backups without a uid would then be pruned, and be readable by this guest's users.
  */
-export function withIdentityOf(
-  store: ConfigStore,
-  current: ConfigProperties,
-  backup: ConfigProperties,
-): ConfigProperties {
+export function withIdentityOf(current: ConfigProperties, backup: ConfigProperties): ConfigProperties {
   const properties = withUidOf(current, backup);
   if (isSameGuest(identityOf(current), identityOf(backup))) return properties;
   const ctime = memberOf(current.meta, 'ctime');
   if (ctime !== memberOf(backup.meta, 'ctime')) return withMeta(properties, { ctime });
-  // Older nodes may reject `meta` in a config that has none.
-  if (ctime === undefined && !supportsUids(store)) return properties;
   return withMeta(properties, { ctime: String(Math.floor(Date.now() / 1000)) });
 }
 
 /** Adds a uid to the config of an existing guest that has none. Its fingerprint stays the same. */
-export const withUid = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
-  uidOf(properties) === undefined ? assignUid(store, properties) : properties;
+export const withUid = (properties: ConfigProperties): ConfigProperties =>
+  uidOf(properties) === undefined ? assignUid(properties) : properties;
 
 /** Returns the config for a new instance of the same guest, whose original may live on at another site. */
-export const withNewInstance = (store: ConfigStore, properties: ConfigProperties): ConfigProperties =>
-  assignUid(store, properties, uidOf(properties));
+export const withNewInstance = (properties: ConfigProperties): ConfigProperties =>
+  assignUid(properties, uidOf(properties));
 
 /**
  * Returns the config of a restored guest. A guest that is replaced by its own backup keeps its uid, as does any
@@ -144,7 +120,7 @@ export function withRestoredIdentity(
   const backup = identityOf(restored);
   const { uid } = backup;
   if (present.uid !== undefined && (keepsUid || isSameGuest(present, backup)))
-    return withIdentityOf(store, current, restored);
+    return withIdentityOf(current, restored);
   return withAdoptedUid(store, restored, uid);
 }
 
@@ -157,7 +133,7 @@ export const withAdoptedUid = (
   properties: ConfigProperties,
   uid: string | undefined,
 ): ConfigProperties =>
-  assignUid(store, properties, uid !== undefined && vmidWithUid(store, uid) === undefined ? uid : undefined);
+  assignUid(properties, uid !== undefined && vmidWithUid(store, uid) === undefined ? uid : undefined);
 
 /** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */
 export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity | undefined {
@@ -171,7 +147,3 @@ export function uidTime(store: ConfigStore, vmid: number): number {
   const meta = owner && salvageGuest(store, owner.type, owner.node, vmid).file.properties.meta;
   return Number(memberOf(meta, 'rtime')) || 0;
 }
-
-/** Returns true if any guest in the cluster has a uid. */
-export const anyGuestHasUid = (store: ConfigStore): boolean =>
-  [...usedVmids(store)].some((vmid) => currentIdentity(store, vmid)?.uid !== undefined);

@@ -102,9 +102,7 @@ async function createVolume(
   const inherited = isEncrypted(drive['import-from'] ?? '') ? 'luks' : undefined;
   const format = (drive.format ??
     inherited ??
-    (key === 'tpmstate0'
-      ? defaultTpmFormat(services.store, capabilities)
-      : capabilities.imageFormats[0])) as VolumeFormat;
+    (key === 'tpmstate0' ? defaultTpmFormat(capabilities) : capabilities.imageFormats[0])) as VolumeFormat;
   const onPlaced = (volid: string) => {
     context.undo('volume.remove', { volid });
     context.log(msg`[storage.volumeCreated] created volume '${volid}'`);

@@ -1,12 +1,11 @@
 import { expect, test, vi } from 'vitest';
-import { ownFeatures } from '../../cluster/features.ts';
 import { runDryRun, withDryRunSupport } from '../../config-store/dry-run.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { fenceNode } from './fence-node.ts';
 
 /** Returns three nodes as pve1 sees them. pve3 obeys the second order. */
-function cluster(overrides: object = {}, features: readonly string[] = ownFeatures) {
+function cluster(overrides: object = {}) {
   const names = ['pve1', 'pve2', 'pve3'];
   const fences = { orderFence: vi.fn(), cancelFenceOrder: vi.fn() };
   const env = {
@@ -22,7 +21,7 @@ function cluster(overrides: object = {}, features: readonly string[] = ownFeatur
     load: () => ({}),
     ...overrides,
   };
-  const members = { nodes: Object.fromEntries(names.map((name) => [name, { features }])) };
+  const members = { nodes: Object.fromEntries(names.map((name) => [name, {}])) };
   return { fences, services: testServices({ ha: { env }, membership: { members } }) };
 }
 
@@ -59,7 +58,6 @@ test.each([
   ['no quorum without this node', withoutPve2({ hasGuestsOnNfs: true })],
   ['no quorum', cluster({ hasQuorum: () => false })],
   ['no other node', cluster({ nodes: () => [{ name: 'pve3', online: true }] })],
-  ['earlier release', cluster({}, ['ha-freeze'])],
   ['disarmed', cluster({ managerStatus: () => ({ value: { disarm: {} } }) })],
   ['sends no heartbeats', cluster({ beatOf: () => undefined })],
 ])('stops no guest, and says why: %s', async (reason, { services, fences }) => {

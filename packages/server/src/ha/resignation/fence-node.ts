@@ -1,7 +1,6 @@
 /** Implements `ha-manager fence`: makes a node that still sends heartbeats stop its HA guests and release them. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { everyNodeHas } from '../../cluster/features.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { currentHaState, type HaServices } from '../cluster-state.ts';
@@ -22,8 +21,6 @@ function obstacle(services: HaServices, node: string): AnyText | undefined {
   if (!env.hasQuorum()) return msg`[ha.noQuorum] this node has no quorum`;
   if (!members || others.every(({ hasResigned, isAgentDown }) => hasResigned || isAgentDown))
     return msg`[ha.fenceNoOthers] no other node could take over its guests`;
-  if (!everyNodeHas(members, 'ha-resign'))
-    return msg`[ha.fenceNeedsUpgrade] some nodes run an earlier release. Power the node off instead`;
   if (env.managerStatus()?.value.disarm) return armFirst;
   if (!env.beatOf(node) || !nodes.some(({ name, online }) => name === node && online))
     return msg`[ha.fenceNoHeartbeats] it sends no heartbeats, so it has no protected guests, or HA fences it by itself. 'ha-manager status' shows what its guests wait for`;

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ownFeatures } from '../../cluster/features.ts';
 import { ConfigTree } from '../../config-files/config-tree.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { moveVolume } from '../../guests/core/copy/move.ts';
@@ -228,8 +227,6 @@ describe('a volume whose fence is due', () => {
 });
 
 describe('a disk that guests on two nodes have attached', () => {
-  const setFeatures = (features: readonly string[]) =>
-    write('cluster.json', JSON.stringify({ nodes: { pve1: { features: ownFeatures }, pve2: { features } } }));
   const attach = async (node: string, vmid: number, text = `scsi0: ${volid}\n`) => {
     await write(`vmlist/${vmid}`, `qemu ${node}\n`);
     await write(configOn(node, vmid), text);
@@ -239,7 +236,9 @@ describe('a disk that guests on two nodes have attached', () => {
     await attach('pve2', 100);
     await takeOver();
   };
-  beforeEach(async () => void (await setFeatures(ownFeatures)));
+  beforeEach(
+    async () => void (await write('cluster.json', JSON.stringify({ nodes: { pve1: {}, pve2: {} } }))),
+  );
 
   test.each([
     ['starts', `scsi0: ${volid}\n`],
@@ -299,18 +298,6 @@ describe('a disk that guests on two nodes have attached', () => {
     await attach('pve1', local);
     await attach('pve2', remote);
     await takeOver();
-    await uses.open();
-    await retryDueFences(services);
-    expect(events).toEqual(['open']);
-  });
-
-  test.each([
-    ['the guest that was taken over', takeOverOnOtherNode, 'pve1'],
-    ['the rescue VM', takeOver, 'pve2'],
-  ])('opens without a fence if %s is on a node of release 0.2.0', async (_title, fail, rescueNode) => {
-    await setFeatures(['ha-freeze']);
-    await fail();
-    await attach(rescueNode, 101);
     await uses.open();
     await retryDueFences(services);
     expect(events).toEqual(['open']);

@@ -2,7 +2,6 @@
 import { closeSync, constants, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { ownFeatures } from '../../cluster/features.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import { dataPaths } from '../../host/paths.ts';
@@ -70,14 +69,11 @@ test.each([
   ['lvmthin', '', '', '[PENDING]\nhostpci0: 0000:01:00.0', 'freeze'],
   ['lvm', 'shared', '', '', 'reset'],
   ['lvm', 'shared covered', '', '', 'freeze'],
-  ['lvm', 'shared covered older-node', '', '', 'reset'],
   ['lvm', 'shared covered', '', 'scsi1: nas:vm-100-disk-1', 'reset'],
   ['rbd', '', '', '', 'freeze'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0', 'reset'],
   ['rbd', '', '', 'scsi1: nas:vm-101-disk-0,ro=1', 'freeze'],
-  ['rbd', 'older-node', '', '', 'freeze'],
   ['rbd', 'krbd', '', '', 'freeze'],
-  ['rbd', 'krbd older-node', '', '', 'reset'],
   ['rbd', 'krbd', '', 'scsi1: nas:base-1-disk-0/vm-100-shared-client', 'reset'],
   ['rbd', '', '', 'scsi1: nas:vm-100-shared-client', 'reset'],
   ['cifs', '', 'cifs hard', '', 'reset'],
@@ -100,7 +96,6 @@ test.each([
       port: 8006,
       fingerprint: '',
       publicKey: '',
-      features: flag.includes('older-node') ? ['ha-freeze'] : ownFeatures,
     };
     const store = new MemoryStore();
     await store.commit(

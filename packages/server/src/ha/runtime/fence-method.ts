@@ -5,7 +5,6 @@
  */
 import { posix } from 'node:path';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import { everyNodeHas, type Feature } from '../../cluster/features.ts';
 import { announceMethod, type FenceMethod } from '../../cluster/fencing/guard.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
@@ -19,7 +18,7 @@ import { type Guest, loadGuest } from '../../guests/guest.ts';
 import { type Mount, readMounts } from '../../host/mount-table.ts';
 import { isLabNode, type NodeSettings } from '../../host/node-settings.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import { isOn, isShared, mountPointOf } from '../../storage/core/config/storage-config.ts';
+import { isShared, mountPointOf } from '../../storage/core/config/storage-config.ts';
 import { nfsPortsOf } from '../../storage/tools/nfs/server-ports.ts';
 import { unfenceableImages } from '../../storage/tools/rbd-sysfs.ts';
 import { coveredVolumes } from './reservation-keeper.ts';
@@ -44,14 +43,6 @@ const independentDevice = /^(?:hostpci|virtiofs)\d+$/;
 /** The only TCP port that the guard blocks. */
 const heldPort = 2049;
 const defaultResetDeadlineSeconds = 60;
-
-function clusterHas(store: Pick<ConfigStore, 'get'>, feature: Feature): boolean {
-  const members = readMembers(store);
-  return members !== undefined && everyNodeHas(members, feature);
-}
-
-/** Returns false while a node runs a release that kills its guests and knows no pings. */
-export const ridesOutOutages = (store: Pick<ConfigStore, 'get'>): boolean => clusterHas(store, 'ha-freeze');
 
 export const readKernelClients = async (paths: DataPaths): Promise<KernelClients> => ({
   mounts: await readMounts(),
@@ -92,13 +83,13 @@ export function fenceMethod(
     const shared = [...guest.disks(), ...pending, ...(moved ? [moved] : [])].filter((disk) =>
       isShared(storageOf(services, disk)),
     );
-    if (!ridesOutOutages(services.store))
+    // A standalone node has no cluster to wait for.
+    if (!readMembers(services.store))
       return shared.some((disk) => isCached(services, guest, disk)) ? 'reset' : 'kill';
     const methods = shared.map((disk): FenceMethod => {
-      if (kernel.coveredVolumes.has(disk.volid))
-        return clusterHas(services.store, 'san-reservations') ? 'freeze' : 'reset';
+      if (kernel.coveredVolumes.has(disk.volid)) return 'freeze';
       if (storageOf(services, disk).type !== 'rbd') return diskMethod(services, guest, disk, kernel.mounts);
-      if (!canBlocklist(services, guest, disk, kernel)) return 'reset';
+      if (!canBlocklist(services, disk, kernel)) return 'reset';
       const isReadOnly = readOnlyOption.test(guest.config.properties[disk.key] ?? '');
       // Fencing a disk that two guests use would lock out the other guest too.
       return !isReadOnly && isAttachedElsewhere(vmid, disk.volid) ? 'reset' : 'freeze';
@@ -128,12 +119,11 @@ export function hasFencedStorage(services: Services, vmid: number): boolean {
 const storageOf = ({ storage }: Services, { volid }: Disk) => storage.config(parseVolumeId(volid).storage);
 
 /** Returns whether the node that takes a guest over finds the client of its Ceph image, and may blocklist it. */
-function canBlocklist(services: Services, guest: Guest, disk: Disk, kernel: KernelClients): boolean {
-  const { pool = 'rbd', namespace = '', krbd } = storageOf(services, disk).properties;
+function canBlocklist(services: Services, disk: Disk, kernel: KernelClients): boolean {
+  const { pool = 'rbd', namespace = '' } = storageOf(services, disk).properties;
   // The name of a linked clone begins with its base.
   const image = posix.join(pool, namespace, posix.basename(parseVolumeId(disk.volid).name));
-  if (kernel.unfenceableImages.has(image)) return false;
-  return (guest.driver.type === 'qemu' && !isOn(krbd)) || clusterHas(services.store, 'krbd-fence');
+  return !kernel.unfenceableImages.has(image);
 }
 
 function diskMethod(services: Services, guest: Guest, disk: Disk, mounts: readonly Mount[]): FenceMethod {

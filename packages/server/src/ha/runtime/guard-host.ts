@@ -24,7 +24,7 @@ import { readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { requireWatchdog } from '../../host/hardware/watchdog.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import { acceptSingleLink, assertSecondLink, hasOneLink } from '../single-link.ts';
-import { fenceMethod, readKernelClients, resetDeadlineSeconds, ridesOutOutages } from './fence-method.ts';
+import { fenceMethod, readKernelClients, resetDeadlineSeconds } from './fence-method.ts';
 import { abortHeldMounts } from './held-mounts.ts';
 import type { GuardHost } from './protection.ts';
 import { isSelfContained } from './self-contained.ts';
@@ -114,7 +114,7 @@ export class LocalGuardHost implements GuardHost {
     const { store, paths } = this.services;
     const members = readMembers(store);
     const beat = { deadline: limits.deadline, watchdog: watchdogSeconds(paths) };
-    if (!members || !ridesOutOutages(store)) return { beat };
+    if (!members) return { beat };
     const needsReset = Object.values(this.unfreezable).includes('reset');
     return {
       beat: needsReset ? { ...beat, deadline: resetDeadlineSeconds(store) } : beat,

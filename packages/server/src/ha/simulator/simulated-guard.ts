@@ -92,6 +92,9 @@ export class SimulatedGuard {
       resetLastTime: false,
       realtime: true,
       locked: true,
+      frozenAt: 0,
+      frozenUntil: 0,
+      holdsNfs: false,
     };
   }
 

@@ -1,8 +1,10 @@
 /** A cluster of health monitors for unit tests. Requires fake timers. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished, vi } from 'vitest';
+import { ownFeatures } from '../../cluster/features.ts';
 import { membersPath } from '../../cluster/members-document.ts';
 import { ClusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { MemoryStore } from '../../config-store/memory-store.ts';
@@ -16,7 +18,7 @@ export async function cluster(names = ['a', 'b', 'c'], older: readonly string[] 
   const root = mkdtempSync(join(tmpdir(), 'ryokan-health-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const store = new MemoryStore();
-  const nodes = names.map((name, id) => [name, { id, features: older.includes(name) ? [] : ['health'] }]);
+  const nodes = names.map((name, id) => [name, { id, features: older.includes(name) ? [] : ownFeatures }]);
   const members = JSON.stringify({ nodes: Object.fromEntries(nodes) });
   if (names.length > 1) await store.commit([], [{ path: membersPath, text: members }]);
   const state = {

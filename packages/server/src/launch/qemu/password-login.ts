@@ -14,7 +14,7 @@ export function allowVmPasswordLogin(
   return guestLock(services, 'qemu', vmid, task, () =>
     updateGuestConfigFile(services, vmid, task.user, (file) => {
       const properties = { ...file.properties };
-      recordCreationDefault(services.store, properties, 'pwauth');
+      recordCreationDefault(properties, 'pwauth');
       return { ...file, properties };
     }),
   );

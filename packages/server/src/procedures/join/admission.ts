@@ -6,13 +6,12 @@ import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { clusterAdmit, clusterPreview } from '@ryokan/api/methods/cluster/cluster-join.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { cephPreview } from '../../ceph/config/join.ts';
-import { applicantApiVersion } from '../../cluster/features.ts';
 import { nodeResponds } from '../../cluster/former-member.ts';
 import { guestsOfNode } from '../../cluster/member-changes.ts';
 import { membersPath, peerPort, requireMembers } from '../../cluster/members-document.ts';
 import { assertReplacedMachineOff } from '../../cluster/powered-off.ts';
+import { assertApplicantSupported } from '../../cluster/supported-release.ts';
 import { documentsWhere } from '../../config-store/catalog/catalog.ts';
-import { anyGuestHasUid } from '../../guests/core/identity.ts';
 import { endMaintenance } from '../../ha/documents.ts';
 import { probePort } from '../../host/net/port-probe.ts';
 import { apiVersion as productVersion } from '../../host/version.ts';
@@ -86,11 +85,8 @@ export async function admit(
       'unsupported',
       msg`[cluster.foreignNode] only nodes that run the same version of Ryokan can join. Run 'pvecm add' on the new node`,
     );
-  if (!witness && (params.apiversion ?? 0) < applicantApiVersion && anyGuestHasUid(store))
-    throw new RyokanError(
-      'unsupported',
-      msg`[cluster.applicantTooOld] node '${name}' runs an older version that cannot start the guests of this cluster. Upgrade it, then join again`,
-    );
+  if (!witness)
+    await assertApplicantSupported(name, { address, address1, port, fingerprint }, params.apiversion);
   // Do not wait for the other members to apply the removal. That way they restart only once, for both the
   // removal and the new node.
   if (force && membership.hasConflictingMember(name, authority)) {

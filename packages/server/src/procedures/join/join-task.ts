@@ -69,7 +69,7 @@ export async function prepareJoin(
     cluster: documentsOf([...preview.documents, ...withoutContent]),
   };
   const plan = planJoin({ ...parts, isRunning: (vmid) => isGuestRunning(paths, vmid) });
-  return { client, plan, preview, review: reviewJoin(parts, plan.renames, preview.paths !== undefined) };
+  return { client, plan, preview, review: reviewJoin(parts, plan.renames) };
 }
 
 export function documentsOf(documents: readonly { path: string; text: string }[]): Documents {
@@ -191,7 +191,7 @@ function assertPlanHolds(parts: Omit<PlanParts, 'isRunning'>, planned: Renames):
   if (conflictsOf(renames) === conflictsOf(planned) && ![...planned.vmids.values()].some(isTaken)) return;
   throw new RyokanError(
     'conflict',
-    msg`[join.planOutdated] the guests or storages of this node and the cluster conflict in a way that the checks did not show. Join again. If the cluster runs an older release, upgrade it first`,
+    msg`[join.planOutdated] the guests or storages of this node and the cluster conflict in a way that the checks did not show. Join again`,
   );
 }
 

@@ -8,7 +8,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { type Applicant, upgradeFirst } from '../../cluster/admission.ts';
+import type { Applicant } from '../../cluster/admission.ts';
 import type { JoinClient, Preview } from '../../cluster/join-client.ts';
 import {
   addressesOf,
@@ -18,6 +18,7 @@ import {
   peerPort,
   votersOf,
 } from '../../cluster/members-document.ts';
+import { unsupportedNodes, unsupportedText } from '../../cluster/supported-release.ts';
 import { probePort } from '../../host/net/port-probe.ts';
 import { apiVersion } from '../../host/version.ts';
 
@@ -101,8 +102,8 @@ export async function checkCluster(
   const received = Date.now();
   const members = JSON.parse(preview.members) as Members;
   report(checkVersion(preview));
-  const older = [...allMembers(members)].filter(([, { authority }]) => authority === undefined);
-  if (older.length > 0) report(check('error', upgradeFirst(older.map(([name]) => name))));
+  const unsupported = unsupportedNodes(members).filter((name) => name !== own);
+  if (unsupported.length > 0) report(check('error', unsupportedText(unsupported)));
   report(checkClock(preview.time, sent, received));
   report(
     preview.unreachable.length === 0

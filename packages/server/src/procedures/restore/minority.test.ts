@@ -73,10 +73,9 @@ test('does not wait for an unreachable minority', async () => {
 
 test('waits for the second of two nodes, which may have received the vote since the backup', async () => {
   const { store, start } = await restoreAlone();
-  const features = ['vote-order'];
   const text = JSON.stringify({
     version: 1,
-    nodes: { pve1: { id: 1, features }, pve2: { id: 2, features } },
+    nodes: { pve1: { id: 1 }, pve2: { id: 2 } },
   });
   await store.commit([], [{ path: 'cluster.json', text }]);
   await recordUnconfirmedNodes(store, ['pve1']);

@@ -1,8 +1,6 @@
 /** Tests that an array locks a node out of a storage's LUN, and then enables the storage's persistent reservations. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { everyNodeHas } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { reservationLock } from '../../ha/runtime/reservation-keeper.ts';
 import { run } from '../../host/process/exec.ts';
@@ -39,13 +37,12 @@ export function requireReservationPeers(services: Services, storage: string): st
     throw stateError(
       msg`[san.reservationsNeedSan] storage '${storage}' must be a shared LVM storage whose 'base' is an iSCSI LUN or an NVMe namespace`,
     );
-  const members = readMembers(services.store);
   const peers = nodeNamesOf(services).filter(
     (node) => node !== services.settings.node && isForNode(config, node),
   );
-  if (!members || !everyNodeHas(members, 'san-reservations') || peers.length === 0)
+  if (peers.length === 0)
     throw stateError(
-      msg`[san.reservationsNeedPeers] storage '${storage}' must be available on a second node, and all nodes of the cluster must be upgraded`,
+      msg`[san.reservationsNeedPeers] storage '${storage}' must be available on a second node`,
     );
   return peers;
 }

@@ -4,8 +4,6 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import { selftestPresets, type selftestStart } from '@ryokan/api/methods/cluster/selftest.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { Services } from '../../node/services.ts';
 import { catalogSteps } from './catalog-check.ts';
 import {
@@ -64,10 +62,6 @@ export async function planSelftest(
   const surveys = names.sort().map(async (node) => {
     const omit = (reason: CheckResult) =>
       void omitted.push(step(node, 'node', msg`[selftest.nodeTitle] Query the node`, reason));
-    const member = readMembers(services.store)?.nodes[node];
-    // A node that has just joined has not published its features yet.
-    if (member?.features && node !== services.settings.node && !hasFeature(member, 'selftest'))
-      return omit(skipped(msg`[selftest.oldNode] the node's release has no self-test. Update the node`));
     return surveyNode(services, api, node, splitList(selection.storages ?? '')).catch((error: unknown) =>
       omit(failed(textOf(error))),
     );

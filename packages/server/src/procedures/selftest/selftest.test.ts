@@ -3,16 +3,14 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { partial } from '@ryokan/api/testing/partial.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { firstSelftestVmid, selectionOf, selftestTag } from '../../backup/core/job-selection.ts';
-import * as members from '../../cluster/members-document.ts';
 import { pendingReason } from '../../node/accelerator.ts';
 import { testServices } from '../../node/testing/services.ts';
 import { SelftestClient } from './client.ts';
 import { guestProgram } from './guest-program.ts';
-import { planSelftest, stepsFor } from './plan.ts';
+import { stepsFor } from './plan.ts';
 import { type CheckResult, failed, plannedRow, rowOf } from './report.ts';
 import { kvmObstacle, type NodeFacts, removalObstacle, type StorageFacts } from './survey.ts';
 
@@ -124,14 +122,4 @@ test('waits for a slow guest while it makes progress, and fails once it hangs', 
   });
   await expect(waiting).rejects.toThrow('made no progress');
   expect(polls).toBeGreaterThanOrEqual(4);
-});
-
-test('skips a node whose release has no self-test', async () => {
-  const services = testServices();
-  const old = partial<members.Member>({ features: ['health'] });
-  vi.spyOn(members, 'readMembers').mockReturnValue(partial<members.Members>({ nodes: { old } }));
-  type NodeRow = Awaited<ReturnType<SelftestClient['nodes']>>[number];
-  vi.spyOn(SelftestClient.prototype, 'nodes').mockResolvedValue([partial<NodeRow>({ node: 'old' })]);
-  const { steps } = await planSelftest(services, {}, new AbortController().signal);
-  expect(steps.map(plannedRow)).toMatchObject([{ node: 'old', check: 'node', outcome: 'skipped' }]);
 });

@@ -1,8 +1,6 @@
 /** Source side of a replication run, for both guest types. */
 import { replicationFields } from '@ryokan/api/schema/cluster-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
@@ -37,14 +35,11 @@ export async function sendReplica(
   // every volume.
   const contents = await replicaContents(services, guest, job.removal !== undefined);
   const { store, settings } = services;
-  const member = readMembers(store)?.nodes[job.target];
-  const setsAside = member !== undefined && hasFeature(member, 'replica-set-aside');
   const offer: ReplicaOffer = {
     vmid: guest.vmid,
     volumes: contents.volumes,
     snapshots: contents.snapshots,
-    // An older node would overwrite its former disks. Without this flag, it refuses the run instead.
-    hadGuest: previous.formerNode === job.target && setsAside,
+    hadGuest: previous.formerNode === job.target,
     guest: describeGuest(type, guest.config.properties),
     isFirstRun: isFirstRun(previous),
     source: settings.node,

@@ -1,8 +1,6 @@
 /** Protects the data on other nodes that is newer than the replica or backup from which a guest continues. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { hasFeature } from '../../cluster/features.ts';
-import { readMembers } from '../../cluster/members-document.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { isShared } from '../../storage/core/config/storage-config.ts';
@@ -78,9 +76,6 @@ async function recordSetAside(
   node: string,
   { volumes, guest, reason }: Pick<Replica, 'volumes' | 'guest'> & { readonly reason: Text },
 ): Promise<void> {
-  // An older node would not drop a record together with its volume.
-  const members = readMembers(store);
-  if (members && !hasFeature(members.nodes[node] ?? {}, 'replica-set-aside')) return;
   const record = { reason, time: Math.floor(Date.now() / 1000), ...(guest ? { guest } : {}) };
   for (const volid of volumes) {
     const config = storage.configs().find(({ storage: name }) => name === parseVolumeId(volid).storage);

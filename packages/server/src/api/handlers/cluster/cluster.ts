@@ -16,7 +16,6 @@ import {
   clusterStatus,
   clusterTasks,
   nodePeerUpdates,
-  nodeResources,
   rootIndex,
   version,
 } from '@ryokan/api/methods/cluster/cluster.ts';
@@ -38,7 +37,6 @@ import { unusedVmid } from '../../../guests/core/next-vmid.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { NodeFeed } from '../../../status/node-feed.ts';
-import { rowVisibleTo } from '../../../status/resources.ts';
 import { maySeeTask, taskRow, visibleTasks } from '../../../status/task-access.ts';
 import type { TaskRow } from '../../../tasks/tasks.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -107,12 +105,6 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
     resources,
     recentTasks: (limit) => tasks.list({ source: 'all', limit }).rows,
   });
-  table.on(nodeResources, (_params, call) =>
-    resources
-      .own()
-      .map((row) => rowVisibleTo(call, row))
-      .filter((row) => row !== undefined),
-  );
   table.on(nodePeerUpdates, () => new StreamReply(feed.stream()) as never);
   table.on(clusterStatus, () => statusRows(services));
   table.on(clusterOptionsGet, (_params, call) => {

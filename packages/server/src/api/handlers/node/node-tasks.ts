@@ -14,7 +14,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
 import { detectShutdown, guestsKeptRunning } from '../../../ha/kept-running.ts';
-import { assertRecoverable, forbidThaw, recoverGuests } from '../../../ha/manual-recovery.ts';
+import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
 import { pinNames } from '../../../network/host/pinned-names.ts';
 import { trialSeconds } from '../../../network/host/trial/state.ts';
 import {
@@ -59,7 +59,6 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
     },
     async run({ source, vms, start, 'address-reused': isAddressReused }, task) {
       const recovery = { source, only: vmids(vms), isAddressReused };
-      await forbidThaw(services, source);
       const only = new Set(await recoverGuests(services, recovery, task.user, task));
       if (start && only.size > 0) await startInOrder(services, { only, force: false }, task);
     },

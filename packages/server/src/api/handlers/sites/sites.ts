@@ -17,7 +17,6 @@ import { msg, withTexts } from '@ryokan/api/text.ts';
 import { clusterId } from '../../../cluster/cluster-id.ts';
 import { isInDryRun } from '../../../config-store/dry-run.ts';
 import {
-  assertAllNodesSupportSites,
   linkNames,
   partnerNames,
   requirePartner,
@@ -48,7 +47,6 @@ export function siteHandlers(table: HandlerTable, services: DaemonServices): voi
   table.on(siteGuests, ({ site }) => siteGuestRows(services, site));
 
   table.on(siteInvite, async (params, call) => {
-    assertAllNodesSupportSites(store);
     const grant = grantOf(services, params, call);
     if (params.failback && !grant.storages?.length)
       throw new ParameterError({

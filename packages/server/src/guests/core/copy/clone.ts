@@ -87,9 +87,7 @@ export async function cloneGuest(
     const { node } = services.settings;
     const { target = node } = request;
     const claimed = readGuest(services.store, driver.type, node, newid);
-    const file = newConfigFile(
-      withNewIdentity(services.store, withoutTakenAddresses(services.store, properties, task)),
-    );
+    const file = newConfigFile(withNewIdentity(withoutTakenAddresses(services.store, properties, task)));
     await copyFirewall(services, vmid, newid, task.user);
     if (target === node || target === 'localhost') await writeGuest(services.store, claimed, file, task.user);
     else

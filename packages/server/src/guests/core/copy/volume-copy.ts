@@ -52,12 +52,7 @@ export async function planCopy(
   const storage = request.storage ?? parseVolumeId(volid).storage;
   services.storage.assertContentAllowed(storage, driver.volumes.content);
   const { capabilities } = await services.storage.driver(storage);
-  const format = driver.volumes.copyFormat(
-    { key, format: source.format },
-    capabilities,
-    request.format,
-    services.store,
-  );
+  const format = driver.volumes.copyFormat({ key, format: source.format }, capabilities, request.format);
   if (!format) {
     throw new RyokanError(
       'unsupported',

@@ -67,7 +67,7 @@ export async function createContainer(
 ): Promise<void> {
   const values = await provisionContainer(services, vmid, options, context);
   const claimed = readGuest(services.store, 'lxc', services.settings.node, vmid);
-  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
+  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(values)), 'create');
 }
 
 /** Creates and populates the container's volumes. Returns the config values to store. */
@@ -176,12 +176,13 @@ async function populateVolumes(
     });
     if (restores) return warnOfFullVolumes(vmid, root, context);
     const tree = new ContainerTree(root, ids);
-    if (program) Object.assign(values, programOptions(services.store, values, program.settings, tree, image));
+    if (program) Object.assign(values, programOptions(values, program.settings, image));
     const found = detectSystem(tree);
     values.ostype ??= found.ostype;
     values.arch ??= found.arch ?? 'amd64';
     const needsNesting = !isApplication(values) && needsDefaultNesting(tree, requireLxcConfig(values, vmid));
-    if (needsNesting && recordCreationDefault(services.store, values, 'nesting')) {
+    if (needsNesting) {
+      recordCreationDefault(values, 'nesting');
       context.log(msg`[lxc.nestingEnabled] features: enabled nesting, which systemd in this template needs`);
     }
     const config = requireLxcConfig(values, vmid);

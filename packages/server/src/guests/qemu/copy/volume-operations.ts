@@ -13,7 +13,7 @@ import { applyPending, mergeChange } from '../config-change.ts';
 import { assertDistinctVolumes } from '../disks.ts';
 import { formatDrive, isCdrom, parseDrive, refersToVolume, salvageDrive, vmFormats } from '../drive-value.ts';
 import { hotplugPendingChanges } from '../hotplug/apply.ts';
-import { supportsQcow2Tpm } from '../tpm-volume.ts';
+import { hasFuse } from '../tpm-volume.ts';
 import { copyLive } from './live-clone.ts';
 
 export const vmVolumes: VolumeOperations = {
@@ -23,11 +23,10 @@ export const vmVolumes: VolumeOperations = {
     (of === 'snapshot' ? snapshotClone : linkedClone).includes(format),
   // Clients may request a format that the storage does not support, so fall back to a supported format. A TPM
   // state is never encrypted or converted to vmdk.
-  copyFormat({ key, format }, capabilities, wanted, store) {
+  copyFormat({ key, format }, capabilities, wanted) {
     const { imageFormats } = capabilities;
     const inherited = prefersRaw(capabilities, format) ? 'raw' : format;
-    const isIgnored =
-      key === 'tpmstate0' && wanted !== 'raw' && !(wanted === 'qcow2' && store && supportsQcow2Tpm(store));
+    const isIgnored = key === 'tpmstate0' && wanted !== 'raw' && !(wanted === 'qcow2' && hasFuse());
     const preferred = isIgnored ? inherited : (wanted ?? inherited);
     // An encrypted disk never falls back to an unencrypted format.
     if (preferred === 'luks') return imageFormats.find((candidate) => candidate === preferred);

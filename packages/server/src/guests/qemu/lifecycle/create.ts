@@ -56,9 +56,9 @@ export async function createVm(
   }
   values.boot ??= defaultBoot(values);
   await beforeCommit?.(values);
-  if (values.bios === 'ovmf') recordCreationDefault(services.store, values, 'rdrand');
+  if (values.bios === 'ovmf') recordCreationDefault(values, 'rdrand');
   const claimed = readGuest(services.store, 'qemu', services.settings.node, vmid);
-  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(services.store, values)), 'create');
+  await writeGuest(services.store, claimed, newConfigFile(withNewIdentity(values)), 'create');
 }
 
 /** Dry-run counterpart of `createVm`. Reports the planned writes and actions, omitting generated values. */

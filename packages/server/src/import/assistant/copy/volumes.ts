@@ -59,10 +59,7 @@ export async function allocateDisk(
   const { capabilities } = await services.storage.driver(storage);
   const volid = await services.storage.allocate(storage, {
     vmid,
-    format:
-      key === 'tpmstate0'
-        ? defaultTpmFormat(services.store, capabilities)
-        : preferredFormat(capabilities, undefined),
+    format: key === 'tpmstate0' ? defaultTpmFormat(capabilities) : preferredFormat(capabilities, undefined),
     size: Math.ceil(bytes / 512) * 512,
     onStaged: (path) => task.undo(stagedFileUndo, { path }),
     onPlaced: (placed) => task.undo('volume.remove', { volid: placed }),

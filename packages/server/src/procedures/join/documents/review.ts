@@ -12,18 +12,13 @@ import { joinActionOf } from './rules.ts';
 /** Paths by what happens to them. */
 export type JoinReview = Record<'keep' | 'merge' | 'replace', string[]>;
 
-/**
- * A cluster of an earlier release does not report which documents it has. With `isClusterKnown` false, a document
- * that is kept only if the cluster lacks it is therefore listed as merged.
- */
-export function reviewJoin(parts: Parts, renames: Renames, isClusterKnown = true): JoinReview {
+export function reviewJoin(parts: Parts, renames: Renames): JoinReview {
   const review: JoinReview = { keep: [], merge: [], replace: [] };
   for (const doc of parts.own.list('')) {
-    const { kind, node } = identifyDocument(doc.path);
+    const { kind } = identifyDocument(doc.path);
     const action = joinActionOf(doc, parts, renames);
     if (action === 'discard' || kind?.file === 'hidden') continue;
-    const isCertain = isClusterKnown || node !== undefined || kind?.onJoin === 'keep';
-    review[action === 'keep' && !isCertain ? 'merge' : action].push(doc.path);
+    review[action].push(doc.path);
   }
   return review;
 }

@@ -44,8 +44,6 @@ export const cephCore = {
   'ceph.foreignAddress': '{0} はこのノードの有効なアドレスではありません。',
   'ceph.joinFormerStorages':
     '次のストレージは、このノードが以前属していたクラスタの Ceph を使っており、参加すると別の Ceph を指してしまいます: {0}。先にデータを別のストレージに移し、これらのストレージを削除してください',
-  'ceph.joinOlderNodes':
-    'このノードでは Ceph が動作していますが、次のノードの Ryokan は Ceph を管理できないバージョンです: {0}。先にアップグレードしてください',
   'ceph.joinOtherCluster':
     'このノードとクラスタにはそれぞれ別の Ceph があり、統合できません。先にデータを別のストレージに移し、このノードで「pveceph purge」を実行してください',
   'ceph.lastMonitor':
@@ -71,8 +69,6 @@ export const cephCore = {
   'ceph.noPublicNetwork':
     'Ceph のパブリックネットワークが設定されていません。「pveceph init --network CIDR」で設定するか、「mon-address」を指定してください。',
   'ceph.noSuchDaemon': '{0} は存在しません。',
-  'ceph.olderNodes':
-    '次のノードの Ryokan は Ceph を管理できないバージョンです: {0}。先にアップグレードしてください。',
   'ceph.runsElsewhere': '{0} は別のノード ({1}) で動作しています。そのノードから削除してください。',
   'ceph.severalAddresses':
     'モニタに使えるアドレスが複数あります: {0}。「mon-address」で 1 つ選んでください。',

@@ -75,8 +75,6 @@ export const cephSetup = {
   'ceph.setupNotProbed':
     '{0} の次の経路は、API のポートが応答しないためテストできませんでした: {1}。ファイアウォールが原因のこともあります。配線と MTU をご自身で確認してください',
   'ceph.setupNothingToResume': '未完了の Ceph のセットアップはありません。',
-  'ceph.setupOlderNode':
-    'このノードの Ryokan は Ceph を管理できないリリースです。先にノードをアップデートしてください',
   'ceph.setupOnNode': 'ノード「{0}」: {1}',
   'ceph.setupRecordDamaged': 'Ceph のセットアップの記録が壊れています。/etc/pve/{0} を削除してください。',
   'ceph.setupReleasesDiffer':

@@ -89,8 +89,6 @@ export const ha = {
   'ha.resignationWarning': '{0}。{1}',
   'ha.notFenced': 'ノード「{0}」をフェンシングしませんでした: {1}',
   'ha.fenceNoOthers': 'ゲストを引き継げるノードがほかにありません。',
-  'ha.fenceNeedsUpgrade':
-    '以前のリリースで動作しているノードがあります。代わりにノードの電源を切ってください。',
   'ha.fenceNoHeartbeats':
     'ハートビートが届いていません。保護されたゲストがないか、HA が自動的にフェンシングします。ゲストが何を待っているかは「ha-manager status」で確認できます。',
   'ha.fenceUnconfirmed': 'ノードから指示の確認がありません。代わりにノードの電源を切ってください。',

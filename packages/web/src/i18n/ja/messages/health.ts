@@ -57,8 +57,10 @@ export const health = {
   'health.unchecked': 'チェック「{0}」の結果がありません。',
   'health.uncheckedRemedy': '原因を取り除いてから、ryokan doctor --refresh 1 を実行してください。',
   'health.nodeUnknown': 'ノード「{0}」の状態は不明です。',
-  'health.nodeOlder': 'このノードの Ryokan は、ヘルスチェックに対応していないリリースです。',
-  'health.nodeOlderRemedy': 'ノードをアップデートしてください。',
+  'health.nodeUnsupported':
+    'ノード「{0}」は {1} より前のリリースで動作しているため、ほかのノードと連携できません。',
+  'health.nodeUnsupportedRemedy':
+    'そのノードの Ryokan をすぐにアップグレードするか、ノードの電源を切ってください。',
   'health.nodeOffline': 'ノードが応答しません。',
   'health.nodeSilentRemedy':
     'ノードを起動するか、ネットワーク接続を復旧してください。ノードを今後使用しない場合は、pvecm delnode {0} を実行してください。',

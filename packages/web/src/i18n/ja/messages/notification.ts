@@ -37,15 +37,11 @@ export const notification = {
     'リフレッシュトークンが発行されませんでした。アプリケーションにオフラインアクセスを許可して、ログインし直してください。',
   'notification.oauthNotUsed':
     'ターゲット「{0}」は OAuth 2 を使っていません。先に auth-method を設定してください。',
-  'notification.oauthOlderNodes':
-    'OAuth 2 には新しいバージョンの Ryokan が必要です。先に次のノードをアップデートしてください: {0}',
   'notification.oauthOption': 'ターゲット「{0}」で OAuth 2 を使うには、オプション {1} が必要です。',
   'notification.oauthRefused':
     'プロバイダが「{0}」の OAuth 2 ログインを拒否しました ({1})。クライアントシークレットを確認するか、認可をやり直してください。',
   'notification.oauthRequired': 'OAuth 2 では必須です。',
   'notification.oauthUnavailable': '「{0}」の OAuth 2 トークンを取得できません: {1}',
-  'notification.olderNodes':
-    'Webhook、Gotify、マッチャーの式には、新しいバージョンの Ryokan が必要です。先に次のノードを更新してください: {0}',
   'notification.recipientsRefused': '「{0}」のメールサーバが、次の宛先を受け付けませんでした: {1}',
   'notification.recipientsRemoved': '次の宛先は、ターゲット「{0}」から削除されています: {1}',
   'notification.requestFailed': '「{0}」に通知できませんでした: {1}',

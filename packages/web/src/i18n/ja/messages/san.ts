@@ -99,8 +99,7 @@ export const san = {
     'ストレージ「{0}」は 1 つの LUN 上にあり、そのすべてのパスが正常でなければなりません。',
   'san.reservationsNeedSan':
     'ストレージ「{0}」は、base が iSCSI の LUN または NVMe の名前空間である共有 LVM ストレージでなければなりません。',
-  'san.reservationsNeedPeers':
-    'ストレージ「{0}」を 2 台以上のノードで利用でき、クラスタのすべてのノードがアップグレード済みでなければなりません。',
+  'san.reservationsNeedPeers': 'ストレージ「{0}」は、2 台以上のノードで利用できなければなりません。',
   'san.volumeStillOpen':
     'ノード「{0}」がまだこのボリュームを開いています。そのノードのパスを回復するか、ノードを再起動するか、「{1}」を実行してください。',
   'san.wrongResult': '結果が正しくありません',

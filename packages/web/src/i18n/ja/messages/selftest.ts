@@ -54,7 +54,6 @@ export const selftest = {
   'selftest.nodeTitle': 'ノードの情報を取得',
   'selftest.notReached': 'このチェックの前にセルフテストが終了しました',
   'selftest.notRemoved': '{0} の一部が残っています。ノードが削除を再試行します: {1}',
-  'selftest.oldNode': 'このノードのリリースにはセルフテストがありません。ノードを更新してください',
   'selftest.presetTitle': 'ウィザードのプリセット「{0}」を KVM で起動',
   'selftest.removed': '完了しました',
   'selftest.reportFile': 'レポートを {0} に保存しました',

@@ -45,8 +45,6 @@ export const site = {
   'site.notResumed': 'ゲストを起動し直せませんでした: {0}',
   'site.notTold':
     'サイト「{0}」に通知できませんでした。相手側でもこのサイトを削除してください。削除しないと、相手は起動のたびに報告を待ちます。',
-  'site.olderNodes':
-    'このクラスタには、サイトのペアリングに対応していないバージョンのノードがあります。先にすべてのノードをアップデートしてください。',
   'site.onlyForSites': '権限がありません (ペアリング済みのサイト専用です)。',
   'site.pairedWithoutStorage':
     'サイト「{0}」とペアリングしましたが、ストレージを追加できませんでした: {1}。後で「pvesm add site ID --site {2} --datastore STORAGE」で追加してください。',
