@@ -9,14 +9,7 @@ import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
 import { guestAccount } from '@ryokan/server/guests/qemu/guest-account.ts';
 import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import {
-  credentials,
-  credentialsFor,
-  credentialsOption,
-  type KeyUse,
-  newKey,
-  writeKey,
-} from '@ryokan/server/migration/qemu/channel.ts';
+import { newKey } from '@ryokan/server/migration/qemu/channel.ts';
 import { waitFor } from '../../test/support/node/wait.ts';
 import { QmpConnection } from '../../test/support/vm/qmp.ts';
 import { longRun } from '../lib/data-path.ts';
@@ -24,6 +17,7 @@ import { waitForQmpReady } from '../lib/qmp-ready.ts';
 import { tapCommands } from '../lib/raw-guest.ts';
 import { forwardedPath, withSshServer } from '../lib/ssh-forward.ts';
 import { type Bench, vmid } from './guest.ts';
+import { credentials, credentialsFor, credentialsOption, type KeyUse, writeKey } from './qemu-tls.ts';
 
 /** `tls` is QEMU's own encryption with AES-GCM. */
 export type Transport = 'plain' | 'tls' | 'ssh';

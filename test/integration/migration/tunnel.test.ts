@@ -98,7 +98,7 @@ describe('tunnel', () => {
 
   test('tells the target that a connection for the memory was lost', async () => {
     await withTunnels(task, async (tunnels) => {
-      const listener = new Listener(paths, 102, { encrypted: true, hasTunnel: true }, host, tunnels);
+      const listener = new Listener(paths, 102, { encrypted: true }, host, tunnels);
       await listener.open(['memory']);
       const qemu = createServer().listen({ ...tunnelSocket(paths, 102, 'memory'), writableAll: true });
       const { port = 0, key = '' } = listener.endpoint;
@@ -172,7 +172,7 @@ describe('migration through the tunnel', () => {
   ): Promise<void> {
     const target = await startQemu('target', '-S', '-incoming', 'defer');
     await withTunnels(task, async (tunnels) => {
-      const listener = new Listener(paths, 101, { encrypted: true, hasTunnel: true }, host, tunnels);
+      const listener = new Listener(paths, 101, { encrypted: true }, host, tunnels);
       await listener.open(['memory']);
       const channels = memoryChannels(source.qmp);
       const endpoint = await listenInQemu(target.qmp, listener, {
@@ -183,7 +183,7 @@ describe('migration through the tunnel', () => {
         source.qmp.greeting.version.qemu.major >= 10 ? parallelConnections() : 1,
       );
       const uri = await connectMemory({ services: { paths }, vmid: 100, tunnels }, endpoint);
-      await prepareSending(source.qmp, undefined, { downtime: 300 }, channels);
+      await prepareSending(source.qmp, { downtime: 300 }, channels);
       await work(target, () => source.qmp.execute('migrate', { uri }));
     }).finally(() => kill(target.process));
   }

@@ -6,7 +6,6 @@ import { retriedWhileLocked, type UndoTable } from '../tasks/undo.ts';
 import { removeTargetEndpoint } from '../transfer/endpoint-file.ts';
 import { releaseLeftVolumes } from './left-volumes.ts';
 import { finishContainer, settleContainer } from './lxc/settle.ts';
-import { removeMigrationKey } from './qemu/channel.ts';
 import { recoverMigrationSource } from './qemu/source-cleanup.ts';
 import {
   cleanUpMigrationTargetUndo,
@@ -44,6 +43,5 @@ export function migrationUndos(undos: UndoTable, services: GuestServices): void 
   );
   undos.onLocal(cleanUpMigrationTargetUndo, async (args) => {
     removeTargetEndpoint(services.paths, Number(args.vmid));
-    removeMigrationKey(services.paths, Number(args.vmid));
   });
 }

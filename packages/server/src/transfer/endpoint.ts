@@ -17,9 +17,9 @@ export interface TargetEndpoint {
   readonly diskPort?: number;
   /** Hex key. Undefined without encryption. */
   readonly key?: string;
-  /** True if the ports of a VM's migration belong to tunnels. With an older node, QEMU itself encrypts. */
+  /** True if the ports of a VM's migration belong to tunnels. Absent without encryption. */
   readonly isTunnel?: boolean;
-  /** Number of parallel connections for the memory. Older nodes omit it and accept one. */
+  /** Number of parallel connections for the memory of a running VM. */
   readonly channels?: number;
   /** True if the target can revert what a live migration writes to its replica. */
   readonly keepsReplica?: boolean;

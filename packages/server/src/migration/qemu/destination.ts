@@ -4,18 +4,13 @@ import type { DataPaths } from '../../host/paths.ts';
 import type { QemuSocketAddress } from '../../storage/core/driver.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
-import { credentialsFor, keyUseFor, tunnelSocket } from './channel.ts';
+import { tunnelSocket } from './channel.ts';
 
 interface Source {
   readonly services: { readonly paths: DataPaths };
   readonly vmid: number;
   readonly tunnels: Tunnels;
 }
-
-/** Returns whether QEMU itself must encrypt, because the target node runs a release without the tunnel. */
-export const usesQemuTls = (
-  endpoint: TargetEndpoint,
-): endpoint is TargetEndpoint & { readonly key: string } => endpoint.key !== undefined && !endpoint.isTunnel;
 
 /** Returns the QMP migration URI that leads to the target's QEMU. */
 export async function connectMemory(
@@ -27,16 +22,11 @@ export async function connectMemory(
   return `unix:${await tunnels.open('memory-client', tunnelSocket(services.paths, vmid, 'memory'), { host, port, key })}`;
 }
 
-/** Returns the options of QEMU's `nbd` block driver that lead to the target, for a disk of `size` bytes. */
-export type DiskConnection = (size: number) => {
-  readonly server: QemuSocketAddress;
-  readonly 'tls-creds'?: string;
-};
-
+/** Returns the address through which QEMU's `nbd` block driver reaches the target. */
 export async function connectDisks(
   { services, vmid, tunnels }: Source,
   endpoint: TargetEndpoint,
-): Promise<DiskConnection> {
+): Promise<QemuSocketAddress> {
   const { host, diskPort: port, key = '', isTunnel } = endpoint;
   if (isTunnel && port !== undefined) {
     const path = await tunnels.open('client', tunnelSocket(services.paths, vmid, 'disks'), {
@@ -44,10 +34,7 @@ export async function connectDisks(
       port,
       key,
     });
-    return () => ({ server: { type: 'unix', path } });
+    return { type: 'unix', path };
   }
-  return (size) => ({
-    server: { type: 'inet', host, port: String(port) },
-    ...(usesQemuTls(endpoint) ? { 'tls-creds': credentialsFor(keyUseFor(size)) } : {}),
-  });
+  return { type: 'inet', host, port: String(port) };
 }

@@ -9,7 +9,7 @@ import type { TargetEndpoint } from '../../transfer/endpoint.ts';
 import { freePort } from '../../transfer/free-port.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
 import { deadline } from '../../util/deadline.ts';
-import { addCredentials, credentials, newKey, type TunnelUse, tunnelSocket, writeKey } from './channel.ts';
+import { newKey, type TunnelUse, tunnelSocket } from './channel.ts';
 import { memoryChannels, setMemoryChannels } from './memory-channels.ts';
 import { isWritten, type VmOffer } from './offer.ts';
 
@@ -21,8 +21,6 @@ type SocketAddress =
 const completionGrace = deadline(10_000, 'cpu');
 
 export class Listener {
-  /** True if QEMU itself must encrypt, because the source node runs a release without the tunnel. */
-  readonly usesQemuTls: boolean;
   private readonly lost = new AbortController();
   /** Aborts some time after a connection for the memory has failed. With multifd, QEMU may hang instead of exiting. */
   readonly memoryLost = this.lost.signal;
@@ -31,21 +29,19 @@ export class Listener {
   private readonly sockets = new Map<TunnelUse, string>();
 
   constructor(
-    readonly paths: DataPaths,
-    readonly vmid: number,
-    offer: Pick<VmOffer, 'encrypted' | 'key' | 'hasTunnel'>,
+    private readonly paths: DataPaths,
+    private readonly vmid: number,
+    offer: Pick<VmOffer, 'encrypted' | 'key'>,
     private readonly host: string,
     private readonly tunnels: Tunnels,
   ) {
     this.key = offer.encrypted ? (offer.key ?? newKey()) : undefined;
-    this.usesQemuTls = offer.encrypted && !offer.hasTunnel;
   }
 
-  /** Starts the tunnels, or writes the key for QEMU. This does not need a running QEMU. */
+  /** Starts the tunnels, unless the migration is unencrypted. This does not need a running QEMU. */
   async open(uses: readonly TunnelUse[]): Promise<void> {
     const { key, host } = this;
     if (key === undefined) return;
-    if (this.usesQemuTls) return writeKey(this.paths, this.vmid, key);
     for (const use of uses) {
       const socket = tunnelSocket(this.paths, this.vmid, use);
       const onLost = use === 'memory' ? () => this.onMemoryLost() : undefined;
@@ -94,12 +90,9 @@ export async function listenInQemu(
 ): Promise<TargetEndpoint> {
   // Only the tunnel keeps a failure of the network from reaching the source's channels.
   const channels = listener.endpoint.isTunnel ? Math.min(running?.channels ?? 1, memoryChannels(qmp)) : 1;
-  const tls = listener.usesQemuTls ? { 'tls-creds': credentials } : undefined;
   const [memory] = await Promise.all([
     listener.qemuAddress('memory'),
-    tls && addCredentials(qmp, listener.paths, listener.vmid, ['server']),
     qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] }),
-    tls && qmp.execute('migrate-set-parameters', tls),
     setMemoryChannels(qmp, channels),
   ]);
   const uri = memory.type === 'unix' ? `unix:${memory.path}` : `tcp:${urlHost(memory.host)}:${memory.port}`;
@@ -107,7 +100,7 @@ export async function listenInQemu(
   const disks = volumes.filter(isWritten);
   if (disks.length > 0) {
     const { type, ...data } = await listener.qemuAddress('disks');
-    await qmp.execute('nbd-server-start', { addr: { type, data }, ...tls });
+    await qmp.execute('nbd-server-start', { addr: { type, data } });
   }
   for (const { key } of disks) {
     await qmp.execute('block-export-add', {

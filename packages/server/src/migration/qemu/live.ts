@@ -9,17 +9,14 @@ import { waitForTargetEndpoint } from '../../transfer/target-task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { waitForConfigHandover } from '../release.ts';
 import { invalidateReplica } from '../replica.ts';
-import { addCredentials, credentials, removeMigrationKey, writeKey } from './channel.ts';
 import { protectedAddresses, sendConnections } from './conntrack.ts';
-import { connectDisks, connectMemory, usesQemuTls } from './destination.ts';
+import { connectDisks, connectMemory } from './destination.ts';
 import { isWritten, isWrittenReplica } from './offer.ts';
 import { type Difference, mirrorDifference } from './replica-difference.ts';
 import { type Destination, prepareSending, sendRunningGuest } from './send-running.ts';
 import { killSourceQemu } from './source-cleanup.ts';
 import type { SourceState } from './source-state.ts';
 import type { SentMemory } from './summary.ts';
-
-const uses = ['memory', 'disks'] as const;
 
 interface SentVm {
   readonly memory: SentMemory;
@@ -41,7 +38,7 @@ export async function sendRunning(
   ]);
   if ((endpoint.channels ?? 1) > 1) onChannels();
   let connections = Promise.resolve();
-  const [uri, diskConnection] = await Promise.all([
+  const [uri, server] = await Promise.all([
     connectMemory(source, endpoint),
     connectDisks(source, endpoint),
     prepareSource(source, qmp, endpoint),
@@ -53,7 +50,6 @@ export async function sendRunning(
   );
   const mirrored = copied.filter(({ key }) => !differences.some((difference) => difference.key === key));
   if (!endpoint.keepsReplica && copied.some(isWrittenReplica)) await invalidateReplica(source);
-  const sizes = new Map(copied.map(({ key, size }) => [key, size]));
   const destination: Destination = {
     uri,
     disk: (key, name) => ({
@@ -61,7 +57,7 @@ export async function sendRunning(
       'node-name': name,
       export: key,
       discard: 'unmap',
-      ...diskConnection(sizes.get(key) ?? 0),
+      server,
     }),
   };
   const keys = mirrored.map(({ key }) => key);
@@ -83,16 +79,12 @@ export async function sendRunning(
 }
 
 async function prepareSource(
-  { services, vmid, options, task }: SourceState,
+  { options, task }: SourceState,
   qmp: QmpClient,
   endpoint: TargetEndpoint,
 ): Promise<void> {
   const { channels = 1 } = endpoint;
-  if (usesQemuTls(endpoint)) {
-    writeKey(services.paths, vmid, endpoint.key);
-    await addCredentials(qmp, services.paths, vmid, uses);
-  }
-  await prepareSending(qmp, usesQemuTls(endpoint) ? credentials : undefined, options, channels);
+  await prepareSending(qmp, options, channels);
   if (channels > 1) task.log(msg`[migration.channels] sending the memory over ${channels} connections`);
 }
 
@@ -123,6 +115,5 @@ export async function killSourceAfterHandover(
   await killSourceQemu(services, vmid, task);
   // If the worker dies before this point, its undo kills QEMU.
   volumesUndo.keepOnly();
-  removeMigrationKey(services.paths, vmid);
   return handoverAtMs;
 }

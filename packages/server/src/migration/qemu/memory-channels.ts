@@ -3,7 +3,7 @@
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 
-/** Earlier versions can crash when a migration is canceled while its channels connect. */
+/** Earlier versions of QEMU can crash when a migration is canceled while its channels connect. */
 const minQemuMajor = 10;
 /**
  * In bytes per second. One connection reaches this rate, and keeps to a lower limit more exactly, because QEMU counts

@@ -47,7 +47,7 @@ export interface ReversedReplication {
   readonly moment: string;
   /** True if the job ends with the migration instead of being reversed. */
   readonly isOver?: boolean;
-  /** Asks the target to keep its replica usable during a live migration. Older nodes ignore this. */
+  /** Asks the target to keep its replica usable during a live migration. */
   readonly keepsReplica?: boolean;
 }
 
@@ -57,21 +57,18 @@ export interface VmOffer extends MigrationOffer {
   readonly running?: {
     readonly hardware: RunningHardware;
     readonly paused: boolean;
-    /** Maximum number of parallel connections for the memory. Older nodes omit it and use one. */
+    /** Maximum number of parallel connections for the memory. */
     readonly channels?: number;
   };
   /** False only if the administrator has chosen to transfer memory and disks unencrypted. */
   readonly encrypted: boolean;
-  /**
-   * Hex key for the connections of a running guest. Older nodes omit it, in which case the target node
-   * generates one.
-   */
+  /** Hex key for the connections of a running guest. Absent without encryption. */
   readonly key?: string;
-  /** True if the source can encrypt with a tunnel. Older nodes omit it, and leave the encryption to QEMU. */
+  /** Set for a running guest. Only the previous release reads it. */
   readonly hasTunnel?: boolean;
   /**
-   * Maximum number of parallel connections for the disks of a stopped guest. Without it, the source uses qemu-img, which
-   * older nodes and unencrypted migrations do.
+   * Maximum number of parallel connections for the disks of a stopped guest. An unencrypted migration has none,
+   * and uses qemu-img.
    */
   readonly connections?: number;
   readonly replication?: ReversedReplication;

@@ -1,5 +1,5 @@
 /**
- * Receives the disks of a stopped guest from an older node, or without encryption. qemu-storage-daemon exports them
+ * Receives the disks of a stopped guest without encryption. qemu-storage-daemon exports them
  * over NBD, and the source node's qemu-img writes to them.
  */
 import { spawn } from 'node:child_process';
@@ -18,7 +18,6 @@ import { imageOptions, keyObjects } from '../../storage/images/qemu-img.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { announceTargetEndpoint, isSent } from '../../transfer/endpoint-file.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { credentials, credentialsOption } from './channel.ts';
 import type { Listener } from './listener.ts';
 
 const program = 'qemu-storage-daemon';
@@ -34,9 +33,6 @@ export async function receiveImages(
   listener: Listener,
   task: Pick<TaskContext, 'signal'>,
 ): Promise<void> {
-  await listener.open(['disks']);
-  const { usesQemuTls } = listener;
-  const args = usesQemuTls ? ['--object', credentialsOption(services.paths, vmid, 'server')] : [];
   const images: ImageSource[] = [];
   const nodes: string[] = [];
   for (const [name, volid] of volumes) {
@@ -45,9 +41,9 @@ export async function receiveImages(
     images.push(image);
     nodes.push('--blockdev', `${imageOptions(image)},node-name=${name}${cache}`);
   }
-  args.push(...keyObjects(...images), ...nodes);
+  const args = [...keyObjects(...images), ...nodes];
   const addr = await listener.qemuAddress('disks');
-  args.push('--nbd-server', JSON.stringify({ addr, 'tls-creds': usesQemuTls ? credentials : undefined }));
+  args.push('--nbd-server', JSON.stringify({ addr }));
   for (const name of volumes.keys())
     args.push('--export', `type=nbd,id=export-${name},node-name=${name},name=${name},writable=on`);
   const ready = join(services.paths.qemuRun, `${vmid}.images-pid`);

@@ -29,7 +29,6 @@ import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
-import { removeCredentials, removeMigrationKey } from './channel.ts';
 import { Listener, listenInQemu } from './listener.ts';
 import { isWritten, isWrittenReplica, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
@@ -58,24 +57,20 @@ async function receiveLocked(migration: IncomingMigration, offer: VmOffer): Prom
   }
   const copied = replication ? (readReplica(services.paths, replication.job)?.volumes ?? []) : [];
   const volumes = await createTargetVolumes(services, vmid, origin.file, offer, task);
-  try {
-    await whileSourceLocked(migration, async (signal) => {
-      await withTunnels({ ...task, signal }, (tunnels) => {
-        const incoming = {
-          ...migration,
-          ...volumes,
-          offer,
-          tunnels,
-          task: { ...task, signal: tunnels.signal },
-        };
-        return offer.running ? receiveRunning(incoming) : receiveStopped(incoming);
-      });
-      // Remove the replicas of disks that were migrated to a different storage.
-      await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+  await whileSourceLocked(migration, async (signal) => {
+    await withTunnels({ ...task, signal }, (tunnels) => {
+      const incoming = {
+        ...migration,
+        ...volumes,
+        offer,
+        tunnels,
+        task: { ...task, signal: tunnels.signal },
+      };
+      return offer.running ? receiveRunning(incoming) : receiveStopped(incoming);
     });
-  } finally {
-    removeMigrationKey(services.paths, vmid);
-  }
+    // Remove the replicas of disks that were migrated to a different storage.
+    await removeIfUnreferenced(services, vmid, copied).catch((error: unknown) => task.warn(textOf(error)));
+  });
 }
 
 interface IncomingVm extends IncomingMigration, TargetVolumes {
@@ -126,8 +121,6 @@ async function receiveRunning({
       if (!offer.replication.isOver) await startReverseDirtyBitmaps(qmp, keys, offer.replication);
     }
     if (endpoint.diskPort !== undefined) await qmp.execute('nbd-server-stop');
-    // Not awaited, so that it does not add to the downtime.
-    void removeCredentials(qmp);
     return !running.paused;
   };
   const finish = async (qmp: QmpClient) => {
@@ -175,11 +168,11 @@ async function receiveStopped({
     const host = await migrationAddress(services, offer.source, offer.network);
     const { paths } = services;
     await whileSourceResponds(services, offer, task, ({ signal }) => {
-      if (offer.connections === undefined)
+      if (!offer.encrypted)
         return receiveImages(services, vmid, empty, new Listener(paths, vmid, offer, host, tunnels), {
           signal,
         });
-      const connections = Math.min(offer.connections, parallelConnections());
+      const connections = Math.min(offer.connections ?? 1, parallelConnections());
       return withSourceConnection({ paths, name: vmid, host, signal }, (connection) =>
         receiveStoppedDisks(services, { connection, host, connections, volumes: empty }, { ...task, signal }),
       );

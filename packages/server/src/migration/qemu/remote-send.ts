@@ -142,7 +142,7 @@ async function sendRunningVm(
     const memory = await withSendingQmp(services, vmid, task.signal, async (qmp) => {
       const sending = { rateLimit, downtime: defaultDowntimeMs };
       // No TLS is needed because the tunnel is already encrypted.
-      await prepareSending(qmp, undefined, sending);
+      await prepareSending(qmp, sending);
       return sendRunningGuest(qmp, [...disks.keys()], destination, sending, task);
     });
     if (disks.size > 0) await tunnel.run('nbdstop');

@@ -121,13 +121,9 @@ async function waitForBacklog(
 
 const downtimeLimit = (ms: number): number => Math.min(Math.max(1, Math.round(ms)), maxDowntimeLimitMs);
 
-/**
- * Sets the migration capabilities and parameters. `credentials` is the ID of the TLS credentials for the
- * memory stream, or undefined if the stream is unencrypted or protected by other means.
- */
+/** Sets the migration capabilities and parameters. */
 export async function prepareSending(
   qmp: QmpClient,
-  credentials: string | undefined,
   { rateLimit, downtime }: SendOptions,
   channels = 1,
 ): Promise<void> {
@@ -142,6 +138,7 @@ export async function prepareSending(
   await qmp.execute('migrate-set-parameters', {
     'max-bandwidth': rateLimit ?? noLimit,
     'downtime-limit': downtimeLimit(downtime),
-    'tls-creds': credentials ?? '',
+    // A VM keeps this parameter from the time when an earlier release migrated it with QEMU's own TLS.
+    'tls-creds': '',
   });
 }

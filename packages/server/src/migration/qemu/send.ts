@@ -31,9 +31,9 @@ import { departingVolumes, releaseSource } from '../release.ts';
 import { catchUpReplica } from '../replica.ts';
 import type { OutgoingMigration, TargetReplica } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
-import { credentialsOption, keyUseFor, newKey, removeMigrationKey, writeKey } from './channel.ts';
+import { newKey } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
-import { connectDisks, usesQemuTls } from './destination.ts';
+import { connectDisks } from './destination.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
 import { memoryChannels } from './memory-channels.ts';
 import { isWrittenReplica, type MovingVolume, type ReversedReplication, type VmOffer } from './offer.ts';
@@ -112,7 +112,6 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
   const resumeDelayMs = ended.then(() => (sent ? readResumeDelayMs(sourceState, upid) : 0)).catch(() => 0);
   const handoverAtMs = sent ? await killSourceAfterHandover(sourceState, guest, ended, sent) : 0;
   await ended;
-  removeMigrationKey(services.paths, vmid);
   await releaseSource(migration, guest, { ...sources, moment }, volumesUndo);
   if (sent) task.log(summaryText(sent.memory, handoverAtMs + (await resumeDelayMs)));
   task.log(msg`[migration.moved] VM ${vmid} is on node '${target}'`);
@@ -232,17 +231,15 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
     const sent = { volumes: images, rateLimit: options.rateLimit, mustWait, waitForTarget };
     return sendStoppedDisks(services, { ...sent, address: streamAddressOf(endpoint) }, task);
   }
-  if (usesQemuTls(endpoint)) writeKey(services.paths, vmid, endpoint.key);
-  const diskConnection = await connectDisks(sourceState, endpoint);
-  for (const [index, { key, volid, size }] of images.entries()) {
+  const server = await connectDisks(sourceState, endpoint);
+  for (const [index, { key, volid }] of images.entries()) {
     await fillImage({
       from: await services.storage.imageSource(volid),
       to: {
         format: 'raw',
         mustWait,
-        source: { driver: 'nbd', export: key, ...diskConnection(size) },
+        source: { driver: 'nbd', export: key, server },
       },
-      ...(usesQemuTls(endpoint) ? { object: credentialsOption(services.paths, vmid, keyUseFor(size)) } : {}),
       zeroed: false,
       signal: task.signal,
       onProgress: (fraction) =>

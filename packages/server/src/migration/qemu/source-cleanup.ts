@@ -14,7 +14,6 @@ import type { JsonObject, QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { endMigration, statusOf } from '../../guests/qemu/qmp/migration-job.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
-import { removeCredentials, removeMigrationKey } from './channel.ts';
 import { hasMemoryChannels } from './memory-channels.ts';
 
 /** Timeout for QEMU to exit. Freeing the memory of a large guest takes time. */
@@ -73,7 +72,6 @@ export async function recoverMigrationSource(
       warn: (line) => log.warn({ vmid, reason: line }, 'guest has moved'),
     });
   }
-  removeMigrationKey(services.paths, vmid);
 }
 
 /** Removes the `migrate` lock. Returns false if the guest is on another node, which may have won the race just now. */
@@ -153,5 +151,4 @@ export async function stopSending(qmp: QmpClient): Promise<void> {
     qmp,
     [...(await nodeNames(qmp))].filter((name) => name.startsWith(migrationJobName(''))),
   );
-  await removeCredentials(qmp);
 }

@@ -16,7 +16,7 @@ export interface SentMemory {
 export const resumeDelayText = (delayMs: number): Text =>
   msg`[migration.resumed] resumed the guest ${Math.round(delayMs)} ms after the handover`;
 
-/** Returns 0 if the target is on an older release or does not respond. */
+/** Returns 0 if the target does not respond. */
 export async function readResumeDelayMs(targetTask: TargetTask, upid: string): Promise<number> {
   const { target: node } = targetTask;
   const lines = await targetClient(targetTask)

@@ -50,7 +50,7 @@ export async function createTargetVolumes(
       file = withCloudInit(file, volume.volid, await placeCloudInit(services, vmid, origin, volume, task));
       continue;
     }
-    // The source addresses a volume by its key. Older nodes give a pending disk the key of the disk that it replaces.
+    // The source addresses a volume by its key.
     if (empty.has(volume.key)) throw new Error(`the other node offers two volumes as '${volume.key}'`);
     const volid = await allocateDisk(services, vmid, volume, task);
     placed.set(volume.volid, { volid });

@@ -212,8 +212,6 @@ export interface FillImage {
    * of a snapshot never change.
    */
   readonly inUse?: boolean;
-  /** JSON definition of a QEMU object that the images need, such as the key for an encrypted connection. */
-  readonly object?: string;
   /** Flushes every write. Use it for a small image, so that this process does not open a file on a slow storage. */
   readonly writeThrough?: boolean;
   readonly signal?: AbortSignal;
@@ -249,7 +247,7 @@ export async function fillImage(request: FillImage): Promise<void> {
 }
 
 async function convert(
-  { from, to, zeroed, inUse, object, signal, onProgress, rateLimit }: FillImage,
+  { from, to, zeroed, inUse, signal, onProgress, rateLimit }: FillImage,
   writeOptions: readonly string[],
 ): Promise<void> {
   const onLine = (line: string) => {
@@ -260,7 +258,6 @@ async function convert(
     qemuImg(
       [
         ...['convert', '-p', ...(rateLimit === undefined ? [] : ['-r', String(rateLimit)])],
-        ...(object === undefined ? [] : ['--object', object]),
         ...keyObjects(from, to),
         ...['-n', ...writeOptions, '--image-opts', '--target-image-opts'],
         ...(zeroed ? ['--target-is-zero'] : []),
