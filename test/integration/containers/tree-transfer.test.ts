@@ -15,7 +15,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readCommand, receiveTree } from '../../../packages/server/src/guests/lxc/copy/rsync.ts';
+import { readCommand } from '../../../packages/server/src/guests/lxc/copy/rsync.ts';
 import { TreeReceiver } from '../../../packages/server/src/guests/lxc/copy/tree-receiver.ts';
 import { type TreeBaseline, TreeSender } from '../../../packages/server/src/guests/lxc/copy/tree-sender.ts';
 import { MountNamespace } from '../../../packages/server/src/guests/lxc/volumes/mount-namespace.ts';
@@ -171,19 +171,5 @@ describe('updating a tree in a small volume', () => {
     await expect(sync()).rejects.toThrow(/target node.*"\/db".*No space left/);
     await remount('ro');
     await expect(sync()).rejects.toThrow(/target node.*Read-only file system/);
-  });
-
-  test('sends to an earlier release, which knows only rsync', async () => {
-    write('db', 9);
-    const accept = async (connection: Socket) => {
-      connection.on('error', () => {});
-      const [, command, ...args] = await readCommand(connection);
-      if (command === 'rsync') await receiveTree(connection, place(), args, signal);
-      connection.end();
-    };
-    await sync(0, accept);
-    await remount('ro');
-    change('db');
-    await expect(sync(0, accept)).rejects.toThrow('Read-only file system');
   });
 });

@@ -1,7 +1,3 @@
-/** The offer with which the source node starts a replication run, for both guest types. */
-
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
 import type { VolumeFormat } from '../storage/core/driver.ts';
 import type { SetAsideRecord } from '../storage/deletion/set-aside-records.ts';
@@ -26,26 +22,25 @@ export type ReplicaGuest = SetAsideRecord['guest'];
 export interface ReplicaOffer {
   readonly vmid: number;
   readonly volumes: readonly ReplicaVolume[];
-  /** All snapshots that the replica should have, oldest first. Older nodes omit this. */
-  readonly snapshots?: readonly ReplicaSnapshot[];
+  /** All snapshots that the replica should have, oldest first. */
+  readonly snapshots: readonly ReplicaSnapshot[];
   /**
    * True if the target node previously owned the guest and therefore has older versions of the offered
    * volumes. After a failover they contain writes that the guest has lost, so the target sets them aside.
    */
   readonly hadGuest: boolean;
-  /** Older nodes omit this and the next two fields. */
   readonly guest?: ReplicaGuest;
   /** See `isFirstRun` in jobs.ts. */
-  readonly isFirstRun?: boolean;
+  readonly isFirstRun: boolean;
   /** Name of the sending node. */
   readonly source?: string;
   /** CIDR of the network to use. */
   readonly network?: string;
-  /** Maximum number of parallel connections for the data of a VM. Older nodes omit this. */
+  /** Maximum number of parallel connections for the data of a VM. */
   readonly connections?: number;
   /** True for a container, which is replicated file by file instead of block by block. */
   readonly isContainer?: boolean;
-  /** True if the source responds to the greeting with a `TreesPlan` (lxc/protocol.ts). Older nodes omit this. */
+  /** Set for a container. Only the previous release reads it. */
   readonly sendsPlan?: boolean;
 }
 
@@ -54,9 +49,3 @@ export const offeredType = ({ isContainer }: ReplicaOffer): GuestType => (isCont
 /** Returns the field of an offer that names the guest type. */
 export const offerFieldFor = (type: GuestType): Pick<ReplicaOffer, 'isContainer' | 'sendsPlan'> =>
   type === 'lxc' ? { isContainer: true, sendsPlan: true } : {};
-
-export const olderNodeError = (target: string): RyokanError =>
-  new RyokanError(
-    'unsupported',
-    msg`[replication.olderNode] node '${target}' runs an older release, which cannot take linked clones and snapshots. Update it first`,
-  );

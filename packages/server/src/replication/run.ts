@@ -175,7 +175,6 @@ async function removeCopy(services: GuestServices, job: ReplicationJob, task: Ta
     return deleteMarkedJob(services.store, id, task.user);
   const keep = removal === 'local';
   const client = clusterClient(services, { signal: task.signal });
-  // Older nodes always respond with null.
   const result = await client.send(target, replicaRemove, { node: target, id, ...(keep ? { keep } : {}) });
   if (result?.kept)
     task.warn(

@@ -5,11 +5,9 @@
 import type { IdentifiedSnapshot, SnapshotStep } from '../../storage/copy/streams/snapshot-streams.ts';
 import type { ReplicaSnapshot } from '../target/snapshots.ts';
 
-/** The oldest nodes send `ready` instead. */
 export interface TreesGreeting {
   readonly snapshots: readonly ReplicaSnapshot[];
-  /** Present if the target awaits a plan. Older nodes omit it. */
-  readonly replica?: ReplicaDescription;
+  readonly replica: ReplicaDescription;
 }
 
 export interface ReplicaDescription {

@@ -38,12 +38,12 @@ export async function receiveTrees(incoming: IncomingReplica): Promise<void> {
   for (const volid of replica.unfinished ?? []) await removeSyncPoints(services, volid, () => true);
   const greeting: TreesGreeting = {
     snapshots: replica.snapshots ?? [],
-    ...(offer.sendsPlan ? { replica: await describeReplica(incoming) } : {}),
+    replica: await describeReplica(incoming),
   };
   await createReplicaCheckpoint(services, job, replica);
   await writeReplica(services.paths, job, { ...replica, trees: 'syncing' });
   try {
-    const { snapshots = [] } = offer;
+    const { snapshots } = offer;
     const { moment, streamed } = await withSource(incoming, (control, server) =>
       receiveUpToPointInTime(incoming, server, control, greeting),
     );
@@ -98,13 +98,9 @@ async function receiveUpToPointInTime(
 ): Promise<TreesPlan & { readonly moment: string }> {
   const { services, offer, task } = incoming;
   const input = new ByteReader(control);
-  let response = JSON.stringify(greeting);
-  let plan: TreesPlan = { streamed: {} };
-  if (greeting.replica) {
-    control.write(`${response}\n`);
-    plan = JSON.parse(await readLine(input)) as TreesPlan;
-    response = 'ready';
-  }
+  control.write(`${JSON.stringify(greeting)}\n`);
+  const plan = JSON.parse(await readLine(input)) as TreesPlan;
+  let response = 'ready';
   const copied = offer.volumes.filter(({ volid }) => !(volid in plan.streamed));
   const receiveState = async (): Promise<ReplicaSnapshot | string> => {
     control.write(`${response}\n`);

@@ -14,7 +14,7 @@ import { containerFormats } from '../../guests/lxc/volumes/volume-value.ts';
 import { openStream, type StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
-import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
+import type { ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, SyncResult } from '../strategy.ts';
 import { hasDisk, isSameReplicaSnapshot, type ReplicaSnapshot } from '../target/snapshots.ts';
 import { Baselines } from './baselines.ts';
@@ -41,7 +41,7 @@ export async function sendTrees(outgoing: OutgoingReplica): Promise<SyncResult> 
 }
 
 async function attemptRun(outgoing: OutgoingReplica, refused: readonly string[]): Promise<SyncResult> {
-  const { services, job, volumes, snapshots, task } = outgoing;
+  const { services, job, volumes, task } = outgoing;
   const moment = randomBytes(16).toString('hex');
   const point = syncPointName(job.id, moment);
   const streams = new StreamSender(outgoing, point);
@@ -56,15 +56,9 @@ async function attemptRun(outgoing: OutgoingReplica, refused: readonly string[])
         await waitForTask();
         throw error;
       });
-    const line = await readResponse();
-    if (!line.startsWith('{') && job.removal !== undefined) throw olderNodeError(job.target);
-    // Nodes on older releases do not accept snapshots. For such a target, treat all snapshots as already
-    // present.
-    const greeting: TreesGreeting = line.startsWith('{') ? JSON.parse(line) : { snapshots };
-    if (greeting.replica) {
-      socket.write(`${JSON.stringify(await streams.plan(greeting.replica, refused))}\n`);
-      await readResponse();
-    }
+    const greeting = JSON.parse(await readResponse()) as TreesGreeting;
+    socket.write(`${JSON.stringify(await streams.plan(greeting.replica, refused))}\n`);
+    await readResponse();
     const lastSync = await sendStates(outgoing, { socket, readResponse }, address, greeting, streams);
     socket.write(`${moment}\n`);
     await waitForTask();
@@ -93,8 +87,8 @@ async function sendStates(
   const { services, guest, previous, task } = outgoing;
   const volumes = outgoing.volumes.filter((volume) => !streams.has(volume));
   const writable = outgoing.writable.filter((volume) => !streams.has(volume));
-  const baselines = new Baselines(previous, replica?.partial);
-  const exactCopies = new Set(previous.moment && replica?.moment === previous.moment ? replica.complete : []);
+  const baselines = new Baselines(previous, replica.partial);
+  const exactCopies = new Set(previous.moment && replica.moment === previous.moment ? replica.complete : []);
   const send = (sent: readonly ReplicaVolume[], name?: string, snapshot?: ReplicaSnapshot) => {
     const section = snapshot ? guest.config.snapshots[snapshot.name] : guest.config.properties;
     const baselineOf = (volid: string) => baselines.next(volid, section?.parent, snapshot);

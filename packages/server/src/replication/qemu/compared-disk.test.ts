@@ -27,40 +27,26 @@ const sparseDisk = (size: number, bytes: Readonly<Record<number, number>>): Read
   read: async (offset, target) => void target.fill(bytes[offset / part] ?? 0),
 });
 
-test.each([
-  ['with counts', true, 2 ** 24, 1024 ** 2],
-  ['one by one, as a node of an earlier release does', false, 3000, 3001 * 32],
-])(
-  'sends only the differing parts if the target sends its digests %s',
-  async (_title, hasCounts, parts, maxBytes) => {
-    const size = parts * part + 512;
-    const target = sparseDisk(size, { 0: 1, 1023: 2, 1024: 3, 2000: 4, 2500: 0, [parts]: 5 });
-    const disk = sparseDisk(size, { 0: 1, 7: 6, 2000: 7 });
-    const digests: Buffer[] = [];
-    for await (const digested of digestedParts(target, signal))
-      digests.push(encodeDigests(digested, hasCounts));
-    expect(Buffer.concat(digests).length).toBeLessThanOrEqual(maxBytes);
+test('sends only the differing parts, for which the target sends few digests', async () => {
+  const parts = 2 ** 24;
+  const size = parts * part + 512;
+  const target = sparseDisk(size, { 0: 1, 1023: 2, 1024: 3, 2000: 4, 2500: 0, [parts]: 5 });
+  const disk = sparseDisk(size, { 0: 1, 7: 6, 2000: 7 });
+  const digests: Buffer[] = [];
+  for await (const digested of digestedParts(target, signal)) digests.push(encodeDigests(digested));
+  expect(Buffer.concat(digests).length).toBeLessThanOrEqual(1024 ** 2);
 
-    const input = new ByteReader(Readable.from([Buffer.concat(digests)]));
-    const writer = new IncrementWriter(
-      new PassThrough(),
-      input,
-      new RateLimit(undefined),
-      signal,
-      undefined,
-      hasCounts,
-    );
-    const sent: unknown[] = [];
-    writer.add = async (record) => {
-      if (!isMark(record)) sent.push([record.offset / part, record.length, record.data?.[0]]);
-    };
-    await writer.sendDisk({ number: 0, disk, changes: undefined, mode: 'compare', onProgress() {} });
-    expect(sent).toEqual([
-      [7, part, 6],
-      [1023, 2 * part, undefined],
-      [2000, part, 7],
-      [parts, 512, undefined],
-    ]);
-  },
-  60_000,
-);
+  const input = new ByteReader(Readable.from([Buffer.concat(digests)]));
+  const writer = new IncrementWriter(new PassThrough(), input, new RateLimit(undefined), signal);
+  const sent: unknown[] = [];
+  writer.add = async (record) => {
+    if (!isMark(record)) sent.push([record.offset / part, record.length, record.data?.[0]]);
+  };
+  await writer.sendDisk({ number: 0, disk, changes: undefined, mode: 'compare', onProgress() {} });
+  expect(sent).toEqual([
+    [7, part, 6],
+    [1023, 2 * part, undefined],
+    [2000, part, 7],
+    [parts, 512, undefined],
+  ]);
+}, 60_000);

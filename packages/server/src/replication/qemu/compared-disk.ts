@@ -67,23 +67,19 @@ export async function* digestedParts(disk: ReadDisk, signal: AbortSignal): Async
   for (const part of parts) yield await part;
 }
 
-/** Encodes the digest with its count, or repeats it for a node of an earlier release. */
-export function encodeDigests({ digest, count }: DiskPart, hasCounts: boolean): Buffer {
-  if (!hasCounts) return Buffer.alloc(count * digestSize, digest);
+/** Encodes the digest with its count, so that a long range of zeros needs only one. */
+export function encodeDigests({ digest, count }: DiskPart): Buffer {
   const bytes = Buffer.concat([digest], digestSize + 4);
   bytes.writeUInt32BE(count, digestSize);
   return bytes;
 }
 
 /** Reads the next digest that `encodeDigests` has written. */
-export async function readDigests(
-  input: ByteReader,
-  hasCounts: boolean,
-): Promise<Pick<DiskPart, 'digest' | 'count'>> {
-  const bytes = await input.readExactly(digestSize + (hasCounts ? 4 : 0), streamTruncatedError);
+export async function readDigests(input: ByteReader): Promise<Pick<DiskPart, 'digest' | 'count'>> {
+  const bytes = await input.readExactly(digestSize + 4, streamTruncatedError);
   return {
     digest: Buffer.from(bytes.subarray(0, digestSize)),
-    count: hasCounts ? bytes.readUInt32BE(digestSize) : 1,
+    count: bytes.readUInt32BE(digestSize),
   };
 }
 

@@ -5,7 +5,7 @@ import type { IncrementPart, IncrementRecord } from '../increment.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import { applyParts, type CopyVolumes } from '../target/apply-increment.ts';
 import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
-import { digestedParts, type ReadDisk } from './compared-disk.ts';
+import { digestedParts, encodeDigests, type ReadDisk } from './compared-disk.ts';
 import { sendStates, sizesFrom } from './disk-states.ts';
 import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 import type { SendMode } from './protocol.ts';
@@ -124,8 +124,8 @@ async function partsOf(
       if (modes[number] === 'compare') {
         const copy = Buffer.alloc(sizes[number] ?? 0);
         target.now.get(volid)?.copy(copy);
-        for await (const { digest } of digestedParts(readableDisk(copy), new AbortController().signal))
-          yield digest;
+        for await (const part of digestedParts(readableDisk(copy), new AbortController().signal))
+          yield encodeDigests(part);
       }
   })();
   const input = partial<ConstructorParameters<typeof IncrementWriter>[1]>({

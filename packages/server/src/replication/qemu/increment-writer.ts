@@ -50,10 +50,8 @@ export class IncrementWriter {
     private readonly input: ByteReader,
     private readonly limit: RateLimit,
     private readonly signal: AbortSignal,
-    /** Absent if the target runs an older release, which expects the data on the main connection. */
+    /** Without them, the data follows each record on the main connection. */
     private readonly dataConnections?: DataConnections,
-    /** See `ReplicaHead`. */
-    private readonly digestCounts = false,
   ) {}
 
   /** Sends a disk and returns the number of data bytes sent. */
@@ -117,7 +115,7 @@ export class IncrementWriter {
     for await (const { offset, length, digest, count, data } of digestedParts(disk, this.signal)) {
       const partBytes = length / count;
       for (let done = 0; done < count; ) {
-        if (other.count === 0) other = await readDigests(this.input, this.digestCounts);
+        if (other.count === 0) other = await readDigests(this.input);
         const common = Math.min(count - done, other.count);
         if (!other.digest.equals(digest))
           yield {

@@ -9,16 +9,14 @@ export interface ReplicaGreeting {
   readonly fresh: readonly string[];
   /**
    * Keys of the disks that do not match any point in time. These are the disks in `fresh` and the disks left
-   * incomplete by an interrupted run. Older nodes omit this field, and report no `moments` if any disk is
-   * incomplete.
+   * incomplete by an interrupted run.
    */
-  readonly unfinished?: readonly string[];
-  /** Omitted by older nodes, which do not replicate snapshots. */
-  readonly snapshots?: readonly ReplicaSnapshot[];
-  /** The port that takes the data of the records, if the offer has `connections`. Older nodes omit this. */
-  readonly data?: DataAddress;
-  /** True if the target understands `ReplicaHead.digestCounts`. Older nodes omit this. */
-  readonly digestCounts?: boolean;
+  readonly unfinished: readonly string[];
+  readonly snapshots: readonly ReplicaSnapshot[];
+  /** The port that takes the data of the records. */
+  readonly data: DataAddress;
+  /** Only the previous release reads it. */
+  readonly digestCounts: true;
 }
 
 /**
@@ -37,6 +35,6 @@ export interface ReplicaHead {
   readonly modes: readonly SendMode[];
   /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
   readonly sizes?: readonly number[];
-  /** Asks the target to send each digest with a count, so that a long range of zeros needs only one. */
-  readonly digestCounts?: boolean;
+  /** Makes a target of the previous release send each digest with a count, as this release always does. */
+  readonly digestCounts?: true;
 }

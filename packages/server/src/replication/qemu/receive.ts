@@ -5,13 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { type DataAddress, DataConnections } from '../../transfer/data-connections.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import {
-  type IncrementPart,
-  isMark,
-  readRecords,
-  readSplitRecords,
-  type SnapshotMark,
-} from '../increment.ts';
+import { type IncrementPart, isMark, readSplitRecords, type SnapshotMark } from '../increment.ts';
 import { readLine } from '../lines.ts';
 import { commitIncrement } from '../staging/pending.ts';
 import { StagedIncrement } from '../staging/staged-increment.ts';
@@ -27,8 +21,7 @@ export function receiveDisks(incoming: IncomingReplica): Promise<void> {
   return withSource(incoming, async (connection, _server, host) => {
     // The source reads no digests while it waits for this node to zero an earlier disk. TCP detects a dead source.
     connection.setTimeout(0);
-    if (offer.connections === undefined) return receiveIncrement(incoming, connection);
-    const count = Math.min(offer.connections, parallelConnections());
+    const count = Math.min(offer.connections ?? 1, parallelConnections());
     const data = await DataConnections.accept(count, host);
     data.connections.closeWith(connection);
     await receiveIncrement(incoming, connection, data).finally(() => data.connections.close());
@@ -38,7 +31,7 @@ export function receiveDisks(incoming: IncomingReplica): Promise<void> {
 async function receiveIncrement(
   { services, job, offer, replica, fresh, task }: IncomingReplica,
   connection: TLSSocket,
-  data?: { readonly address: DataAddress; readonly connections: DataConnections },
+  data: { readonly address: DataAddress; readonly connections: DataConnections },
 ): Promise<void> {
   const { moments, snapshots = [], unfinished = [] } = replica;
   const volids = offer.volumes.map(({ volid }) => volid);
@@ -47,7 +40,7 @@ async function receiveIncrement(
     fresh,
     snapshots,
     unfinished: offer.volumes.flatMap(({ key, volid }) => (unfinished.includes(volid) ? [key] : [])),
-    ...(data && { data: data.address }),
+    data: data.address,
     digestCounts: true,
   };
   connection.write(`${JSON.stringify(greeting)}\n`);
@@ -60,11 +53,11 @@ async function receiveIncrement(
   const staged = volids.every(isDirect)
     ? undefined
     : new StagedIncrement(services, { job, vmid: offer.vmid, volids }, task);
-  const result = { moment: head.moment, snapshots: offer.snapshots ?? [] };
+  const result = { moment: head.moment, snapshots: offer.snapshots };
   try {
     const parts = (async function* () {
       yield* tailRecords;
-      yield* data ? readSplitRecords(input, data.connections) : readRecords(input);
+      yield* readSplitRecords(input, data.connections);
     })();
     const direct = directParts(parts, volids, isDirect, staged);
     const newVolids = offer.volumes.flatMap(({ key, volid }) => (fresh.includes(key) ? [volid] : []));
@@ -119,14 +112,14 @@ const markFor = (
 async function sendDigests(
   connection: TLSSocket,
   disks: readonly ReplicaDisk[],
-  { modes, sizes = [], digestCounts = false }: ReplicaHead,
+  { modes, sizes = [] }: ReplicaHead,
   signal: AbortSignal,
 ): Promise<void> {
   for (const [index, disk] of disks.entries()) {
     if (modes[index] !== 'compare') continue;
     if (!('read' in disk)) throw new Error('the source compares a volume that has just been created');
     for await (const part of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
-      if (!connection.write(encodeDigests(part, digestCounts)))
+      if (!connection.write(encodeDigests(part)))
         await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
   }
 }

@@ -3,11 +3,9 @@
  * target lacks. The dirty bitmaps are cleared only after the target has received everything.
  */
 import { stat } from 'node:fs/promises';
-import { parseVolumeId, withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { attachedVolumesIn } from '../../guests/core/owned-volumes.ts';
-import type { Guest } from '../../guests/guest.ts';
 import { withQmp } from '../../guests/qemu/lifecycle/power.ts';
 import { isRunning } from '../../guests/qemu/lifecycle/process.ts';
 import { needsDiskCopies } from '../../guests/qemu/point-in-time/copied-disks.ts';
@@ -23,7 +21,7 @@ import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { ReplicationJob } from '../jobs.ts';
 import { readLine } from '../lines.ts';
-import { olderNodeError, type ReplicaVolume } from '../protocol.ts';
+import type { ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
 import { isSameReplicaSnapshot, type ReplicaSnapshot, type SnapshotDisk } from '../target/snapshots.ts';
 import type { ReadDisk } from './compared-disk.ts';
@@ -50,17 +48,9 @@ export async function sendDisks(outgoing: OutgoingReplica): Promise<SyncResult> 
     const greeting = JSON.parse(await readLine(input)) as ReplicaGreeting;
     const { rate } = outgoing.job;
     const limit = new RateLimit(rate === undefined ? undefined : rate * 1024 ** 2);
-    const { data } = greeting;
-    dataConnections = data && DataConnections.connect(data);
-    dataConnections?.closeWith(connection);
-    const writer = new IncrementWriter(
-      connection,
-      input,
-      limit,
-      task.signal,
-      dataConnections,
-      greeting.digestCounts,
-    );
+    dataConnections = DataConnections.connect(greeting.data);
+    dataConnections.closeWith(connection);
+    const writer = new IncrementWriter(connection, input, limit, task.signal, dataConnections);
     const isCurrent =
       unchanged !== undefined &&
       unchanged === previous.unchanged &&
@@ -94,8 +84,8 @@ const isReplicaAt = (
 ): boolean =>
   moment !== undefined &&
   greeting.moments[0] === moment &&
-  greeting.unfinished?.length === 0 &&
-  greeting.snapshots?.length === snapshots.length;
+  greeting.unfinished.length === 0 &&
+  greeting.snapshots.length === snapshots.length;
 
 async function sendNothing(
   { services, guest, job, volumes, writable, task }: OutgoingReplica,
@@ -118,19 +108,17 @@ async function sendIncrement(
   { target, writer, greeting, moment }: Exchange,
 ): Promise<void> {
   const { vmid } = job;
-  if (!greeting.snapshots) assertOlderTargetCompatible(guest, job);
   const series = seriesOf(job);
   const since = await findSyncPoints(services, vmid, series, disks, greeting);
-  const known = greeting.snapshots ?? snapshots;
   const missing = snapshots.filter(
-    (candidate) => !known.some((other) => isSameReplicaSnapshot(candidate, other)),
+    (candidate) => !greeting.snapshots.some((other) => isSameReplicaSnapshot(candidate, other)),
   );
   const states = { volumes, missing: await withActualSizes(services, missing, task) };
   const head: ReplicaHead = {
     moment,
     modes: volumes.map((volume) => modeOf(volume, since, greeting)),
     sizes: sizesFrom(states, 0),
-    digestCounts: greeting.digestCounts === true,
+    digestCounts: true,
   };
   const options = {
     ...({ mode: 'snapshot', restart: false, disks } as const),
@@ -169,24 +157,13 @@ async function sendIncrement(
 }
 
 /**
- * Throws if the job needs features that a target on an older release lacks. Such a target accepts neither
- * linked clones, whose replicas are renamed, nor snapshots. A replica for a migration must include the
- * snapshots.
- */
-function assertOlderTargetCompatible(guest: Guest, { target, removal }: ReplicationJob): void {
-  const disks = attachedVolumesIn(guest.config.properties, guest.driver.config);
-  if (removal === undefined && disks.every(({ volid }) => withoutBase(volid) === volid)) return;
-  throw olderNodeError(target);
-}
-
-/**
  * Chooses the send mode of a volume. A volume that holds a snapshot's memory state never changes, so the
  * target keeps it.
  */
 function modeOf(
   { key, volid }: ReplicaVolume,
   since: ReadonlyMap<string, string>,
-  { fresh, unfinished = [], snapshots = [] }: ReplicaGreeting,
+  { fresh, unfinished, snapshots }: ReplicaGreeting,
 ): SendMode {
   if (fresh.includes(key)) return 'all';
   if (unfinished.includes(key)) return 'compare';
@@ -238,7 +215,7 @@ async function findSyncPoints(
   vmid: number,
   series: string,
   disks: readonly ReplicaVolume[],
-  { moments, fresh, unfinished = [] }: ReplicaGreeting,
+  { moments, fresh, unfinished }: ReplicaGreeting,
 ): Promise<ReadonlyMap<string, string>> {
   const since = new Map<string, string>();
   if (!isRunning(services.paths, vmid) || (await needsDiskCopies(services, vmid))) return since;

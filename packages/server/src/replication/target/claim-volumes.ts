@@ -10,7 +10,6 @@ import { currentIdentity } from '../../guests/core/identity.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { setAsideVolume } from '../../guests/core/set-aside.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { isFirstRun, replicationState } from '../jobs.ts';
 import type { ReplicaOffer } from '../protocol.ts';
 import { removeUncommittedData } from '../staging/cleanup.ts';
 import {
@@ -41,7 +40,7 @@ export async function claimVolumes(
   task: ClaimTask,
 ): Promise<void> {
   const { paths, storage, settings } = services;
-  // An earlier release may have filled the data folder, which the following steps write to.
+  // An interrupted run may have filled the data folder, which the following steps write to.
   await removeUncommittedData(services, job);
   await setOtherReplicasAside(services, job, offer, task);
   const setAside = async (volid: string, reason: Text) =>
@@ -94,7 +93,7 @@ async function setOtherReplicasAside(
   const { paths, store } = services;
   const claim = {
     uid: (offer.guest ?? currentIdentity(store, offer.vmid))?.uid,
-    isFirstRun: offer.isFirstRun ?? isFirstRun(replicationState(store, job)),
+    isFirstRun: offer.isFirstRun,
   };
   for (const id of localReplicaJobs(paths).filter((id) => id.startsWith(`${offer.vmid}-`))) {
     const replica = readReplica(paths, id);

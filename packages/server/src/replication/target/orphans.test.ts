@@ -147,7 +147,12 @@ test('keeps the replica of a moved disk until the run that replaces it is comple
   await receive({ volumes });
   expect(await receive({ volumes })).toMatchObject({ replica: { unfinished: [moved] } });
   expect(await fateOfData()).toBe('in place');
-  await removeObsoleteVolumes(services, '100-0', { vmid: 100, volumes, hadGuest: false }, task);
+  await removeObsoleteVolumes(
+    services,
+    '100-0',
+    { vmid: 100, volumes, snapshots: [], hadGuest: false, isFirstRun: false },
+    task,
+  );
   expect(await fateOfData()).toBe('gone');
   expect(readReplica(services.paths, '100-0')?.volumes).toEqual([moved]);
 });

@@ -132,7 +132,7 @@ export function replicaFor(
   const before = known?.snapshots ?? [];
   const snapshots = before.filter(
     (snapshot) =>
-      wanted?.some((other) => isSameReplicaSnapshot(snapshot, other)) &&
+      wanted.some((other) => isSameReplicaSnapshot(snapshot, other)) &&
       !volumesIn(snapshot).some((volid) => unfinished.includes(volid)),
   );
   // A snapshot that is older than the replica may have to be sent again. Recent changes are not enough to
@@ -140,25 +140,22 @@ export function replicaFor(
   const isOld = ({ name, time }: ReplicaSnapshot) =>
     known?.snapshots === undefined ||
     before.some((existing) => existing.name === name && existing.time === time);
-  const resendsOldSnapshot = wanted?.some(
+  const resendsOldSnapshot = wanted.some(
     (snapshot) => isOld(snapshot) && !snapshots.some((other) => isSameReplicaSnapshot(snapshot, other)),
   );
-  // Source nodes on older releases assume that all disks are complete if the replica reports any point in
-  // time.
-  const isComparable = wanted !== undefined || unfinished.length === 0;
   return {
     vmid,
     ...(guest ? { guest } : {}),
     volumes: volumes.map(({ volid }) => volid),
     unfinished,
     snapshots,
-    moments: !resendsOldSnapshot && isComparable ? (known?.moments ?? []) : [],
+    moments: resendsOldSnapshot ? [] : (known?.moments ?? []),
   };
 }
 
 async function createVolume(
   { storage }: GuestServices,
-  { vmid, snapshots = [] }: ReplicaOffer,
+  { vmid, snapshots }: ReplicaOffer,
   { volid, format, size }: ReplicaVolume,
   task: TaskContext,
 ): Promise<void> {

@@ -40,7 +40,13 @@ const volumes = [
   { key: 'scsi0', volid: disk, format: 'qcow2', size: 2 * 1024 ** 3 },
   { key: 'two.vmstate', volid: memory, format: 'raw', size: 1024 },
 ] as const;
-const offer: ReplicaOffer = { vmid: 100, volumes, snapshots: [first, two], hadGuest: false };
+const offer: ReplicaOffer = {
+  vmid: 100,
+  volumes,
+  snapshots: [first, two],
+  hadGuest: false,
+  isFirstRun: false,
+};
 const copy: Replica = {
   vmid: 100,
   moments: ['m'],

@@ -74,8 +74,8 @@ export interface SyncOptions {
 const relay = `sh -c 'printf "%s\\n" "$@" "" >&3; exec 4<&0; cat <&4 >&3 & exec cat <&3' sh`;
 
 /**
- * Makes the receiving rsync forward its errors. The relay carries neither stderr nor an exit code, so the sender would
- * otherwise succeed although files are missing.
+ * Makes a receiver of the previous release keep rsync's errors until the sender asks for them. The relay carries neither
+ * stderr nor an exit code, so the sender would otherwise succeed although files are missing.
  */
 export const forwardErrorsOption = '--no-msgs2stderr';
 
@@ -169,9 +169,7 @@ export function receiveTree(
 ): Promise<string> {
   return withAdminFilter(async (filter) => {
     signal.throwIfAborted();
-    // An older node sends neither `-XX` nor the filters that protect the attributes in which XFS stores ACLs.
-    const hasFilters = /^-\w*XX/.test(args[1] ?? '');
-    const child = rsync(place, args, 'receiver', hasFilters ? filter : undefined);
+    const child = rsync(place, args, 'receiver', filter);
     const ended = waitForRsyncExit(child, signal);
     if (child.stdin && child.stdout) {
       pipeline(connection, child.stdin, { end: true }).catch(() => {});
@@ -209,17 +207,11 @@ function rsync(
   { namespace, folder }: TreePlace,
   args: readonly string[],
   role: 'sender' | 'receiver',
-  filter: number | undefined,
+  filter: number,
 ): ChildProcess {
-  const enter = [
-    '--target',
-    String(namespace),
-    '--mount',
-    '--',
-    ...enterRoot(folder, filter === undefined ? undefined : 4),
-  ];
+  const enter = ['--target', String(namespace), '--mount', '--', ...enterRoot(folder, 4)];
   return spawn('nsenter', [...enter, '/usr/bin/rsync', ...args], {
-    stdio: ['pipe', 'pipe', 'pipe', role === 'sender' ? 'pipe' : 'ignore', filter ?? 'ignore'],
+    stdio: ['pipe', 'pipe', 'pipe', role === 'sender' ? 'pipe' : 'ignore', filter],
     env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' },
   });
 }

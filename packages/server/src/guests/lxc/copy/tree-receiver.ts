@@ -1,6 +1,6 @@
 /**
  * The receiving side of a tree transfer. Each connection carries one command: a run of rsync, or one of the requests in
- * `ReceiverResponses`. Earlier releases know only rsync, and close the connection on a request.
+ * `ReceiverResponses`.
  */
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@ryokan/api/errors.ts';
@@ -61,11 +61,8 @@ export class TreeReceiver {
     }
     if (command !== 'rsync' || args[0] !== '--server')
       throw new Error('unexpected command of the other node');
-    // A forwarded error can be lost when rsync exits, so errors stay here for a sender that asks for them. Such a sender
-    // sets the option, for receivers of earlier releases. A sender of an earlier release neither sets it nor asks.
-    const ownArgs = args.includes(forwardErrorsOption)
-      ? args.filter((arg) => arg !== forwardErrorsOption)
-      : [...args.slice(0, 2), forwardErrorsOption, ...args.slice(2)];
+    // A forwarded error can be lost when rsync exits, so errors stay here until the sender asks for them.
+    const ownArgs = args.filter((arg) => arg !== forwardErrorsOption);
     this.lastError = await receiveTree(connection, place, ownArgs, signal);
   }
 }

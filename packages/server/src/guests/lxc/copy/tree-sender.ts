@@ -156,7 +156,7 @@ export class TreeSender {
     );
   }
 
-  /** Returns undefined if the request has failed on the target, or if the target's release does not know it. */
+  /** Returns undefined if the request has failed on the target. */
   private async request<Name extends keyof ReceiverResponses>(
     name: Name,
     args: readonly string[] = [],

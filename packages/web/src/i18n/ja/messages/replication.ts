@@ -27,8 +27,6 @@ export const replication = {
   'replication.noStates':
     '「{0}」のストレージはスナップショットに対応していません。コンテナは、btrfs、ZFS、LVM-thin、Ceph など、スナップショットに対応したストレージの間でレプリケーションできます。',
   'replication.notHere': 'レプリケーションジョブ「{1}」のゲスト {0} は、ノード「{2}」にありません。',
-  'replication.olderNode':
-    'ノード「{0}」のリリースは古く、リンククローンとスナップショットを受け取れません。先にそのノードを更新してください。',
   'replication.recoverAfterLeave':
     'ゲスト {0} のコピーはこのノードに残ります: {1}。このコピーからゲストを復旧するには、ノード「{2}」の電源がオフであることを確認してから、「pvecm recover-guests {3} --powered-off 1」を実行してください。',
   'replication.memoryNotLoaded':
