@@ -74,13 +74,6 @@ it('finds options in untranslated pages, and nothing for an empty or unmatched q
   expect([...find('en', ' '), ...find('en', 'backup (.*xyzzy')]).toEqual([]);
 });
 
-it('forwards the former anchors of a moved section, in the language of the page', () => {
-  expect(files.get('vms.html')).toContain('href="/manual/snapshots.html" data-moved="snapshots"');
-  expect(files.get('vms.ja.html')).toContain(
-    'href="/manual/snapshots.ja.html" data-moved="スナップショット"',
-  );
-});
-
 it('serves the security policy, and does not link to example addresses', () => {
   const manual = renderManual();
   expect(manual.get('security-policy.html')).toContain('Supported versions');

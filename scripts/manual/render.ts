@@ -69,9 +69,6 @@ const labels = {
   },
 };
 
-/** Maps a page and a former anchor, in either language, to the present page and its English anchor. */
-type MovedSections = Record<string, Record<string, string>>;
-
 /** Describes the server of the manual, which is a node or the web server of a release. */
 export interface Site {
   /** URL prefixes of the site's own files and of the manual. */
@@ -93,11 +90,8 @@ export function renderManual(
   site = nodeSite,
 ): Map<string, string | Buffer> {
   const files = new Map<string, string | Buffer>();
-  const moved: MovedSections = JSON.parse(
-    readFileSync(inProject('scripts/manual/moved-sections.json'), 'utf8'),
-  );
   for (const page of pages) {
-    files.set(servedName(page.path), pageHtml(page, pages, moved, site));
+    files.set(servedName(page.path), pageHtml(page, pages, site));
     for (const href of linksIn(page.tokens)) {
       const path = resolveLink(page.path, href)?.path;
       // A new screenshot can only be taken after a build. `./ryokan check` reports missing files.
@@ -125,7 +119,7 @@ const escapeHtml = (text: string) => text.replace(/[&<>"]/g, (character) => `&#$
 const link = (url: string, text: string, attributes = '') =>
   `<a href="${escapeHtml(url)}"${attributes}>${escapeHtml(text)}</a>`;
 
-function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections, site: Site): string {
+function pageHtml(page: Page, pages: readonly Page[], site: Site): string {
   const urlOf = urlsOf(site);
   const language = isJapanese(page.path) ? 'ja' : 'en';
   const { contents, skip, search, found, failed } = labels[language];
@@ -150,21 +144,10 @@ function pageHtml(page: Page, pages: readonly Page[], moved: MovedSections, site
 <nav aria-label="${contents}">${index ? navigationHtml(index, page, urlOf) : ''}</nav>
 <main id="main">
 <div role="search"><input type="search" aria-label="${search}" placeholder="${search}"><p role="status" data-found="${found}" data-failed="${failed}"></p><ol></ol></div>
-${contentHtml(page, pages, urlOf)}${movedHtml(page, moved, urlOf)}</main>
+${contentHtml(page, pages, urlOf)}</main>
 </body>
 </html>
 `;
-}
-
-/** Returns a hidden link for each former anchor of the page. The browser script follows it. */
-function movedHtml(page: Page, moved: MovedSections, urlOf: UrlOf): string {
-  return Object.entries(moved[posix.basename(englishPath(page.path), '.md')] ?? {})
-    .map(([former, target]) => {
-      const [name, anchor] = target.split('#');
-      const url = urlOf(`${name}${isJapanese(page.path) ? '.ja' : ''}.md`, anchor);
-      return link(url, '', ` data-moved="${former}" hidden`);
-    })
-    .join('');
 }
 
 /** Lists the groups and pages of the index, and the sections of the current page. */

@@ -90,7 +90,14 @@ export const containerRoutes: readonly Route[] = [
     'GET /nodes/([^/]+)/launch/([^/]+)',
     () =>
       ok([
-        { vmid: 100, type: 'qemu', name: 'web', state: 'ready', nat: 0, command: 'ssh debian@192.0.2.10' },
+        {
+          vmid: 100,
+          type: 'qemu',
+          name: 'web',
+          state: 'ready',
+          nat: 0,
+          connection: { state: 'ready', command: 'ssh debian@192.0.2.10' },
+        },
       ]),
   ],
   [

@@ -102,7 +102,7 @@ test('the retention preview counts only the backups of the guests of the job', a
 
 test('a dialog cannot be closed while it creates a key that is shown only once', async () => {
   await withServer(20, async (server) => {
-    const { page } = await open(server, '/datacenter/backups?part=guests');
+    const { page } = await open(server, '/datacenter/protection');
     await page.getByRole('button', { name: /recovery key/i }).click();
     const release = await holdResponses(page, /cluster\/recovery-key/, 'POST');
     await Promise.all([

@@ -163,7 +163,7 @@ test('adding a guest to a backup job keeps a guest that was added since the dial
 
 test('creating the node recovery key does not replace a key that was created since the page loaded', async () => {
   await withServer(20, async (server) => {
-    const { page } = await open(server, '/datacenter/backups?part=guests');
+    const { page } = await open(server, '/datacenter/protection');
     const dialog = page.getByRole('dialog');
     await button(page, 'Show node recovery key').click();
     await dialog.waitFor();

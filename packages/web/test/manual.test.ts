@@ -28,10 +28,10 @@ test('opens the matching page of the manual, which is accessible and fits a phon
   });
 });
 
-test('follows the link to a moved section, and searches the manual in Japanese', async () => {
+test('searches the manual in Japanese', async () => {
   await withServer(10, async (server) => {
     const { page } = await open(server, '/datacenter/pools');
-    await page.goto(`${server.url}/manual/vms.ja.html#スナップショット`, { waitUntil: 'commit' });
+    await page.goto(`${server.url}/manual/snapshots.ja.html`);
     await page.getByRole('heading', { level: 1, name: 'スナップショット' }).waitFor();
     await page.getByRole('searchbox').fill('リムーバブル');
     await page.getByRole('search').getByRole('link').first().click();

@@ -25,11 +25,6 @@ runMain(async (argv) => {
   const command = findCommand(commandTable, name);
   if (!command || command === clientCommand) {
     process.env.RYOKAN_USAGES = usageLines(commandTable);
-    // Earlier releases exit with 0 for an unknown topic, and the client ends the process itself.
-    if (isHelp)
-      process.once('exit', () => {
-        process.exitCode = 0;
-      });
     return clientCommand.run([...(isHelp ? ['help'] : []), ...(command ? [] : [name]), ...args]);
   }
   if (isHelp || asksForHelp(command, args)) return showHelp(commandHelpText(command, 'ryokan'));

@@ -3,7 +3,7 @@
  * when a UPS runs low. No node powers off before the last guest has stopped, so the cluster keeps its quorum and
  * its storages until then.
  */
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { messageOf } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { clusterStatus } from '@ryokan/api/methods/cluster/cluster.ts';
 import { lxcConfigGet, lxcList } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -192,22 +192,14 @@ class NodeSteps {
 
   /** Tells HA to neither restart nor move the node's guests. Returns whether HA has released the node. */
   private async leaveHa(node: string): Promise<boolean> {
-    const leave = (ending: 'cluster' | 'reboot') => this.client.send(node, nodeLeaveHa, { node, ending });
-    // Nodes of an earlier release do not know 'cluster'. By default, their guests also wait during a reboot.
-    return (await leave('cluster').catch(() => leave('reboot'))).done === 1;
+    return (await this.client.send(node, nodeLeaveHa, { node, ending: 'cluster' })).done === 1;
   }
 
   /** Without `vmids`, shuts down all guests of the node. */
   async stopGuests(node: string, vmids: readonly number[] | undefined, timeout: number): Promise<void> {
     printLine(`shutting down the guests of node '${node}' within ${timeout} s: ${vmids?.join(' ') ?? 'all'}`);
     const params = { node, timeout, ...(vmids ? { vms: vmids.join(',') } : {}) };
-    const upid = await this.client
-      .send(node, nodeStopall, { ...params, 'at-once': true })
-      .catch((error: unknown) => {
-        // Nodes of an earlier release do not know 'at-once'.
-        if (!(error instanceof RyokanError) || error.code !== 'parameter') throw error;
-        return this.client.send(node, nodeStopall, params);
-      });
+    const upid = await this.client.send(node, nodeStopall, { ...params, 'at-once': true });
     await this.client.waitForTask(upid, (warning) => note(String(warning)));
   }
 

@@ -169,7 +169,7 @@ async function tryEditAccess<T>(
     const before = texts.every((text, i) => text === own?.[i]) ? texts : textsOf(state);
     const result = edit(state);
     logOut(state.before, shadow, state);
-    // A new user must not inherit the keys of a namesake whom an older node or an edit of user.cfg has removed.
+    // A new user must not inherit the keys of a namesake whom an edit of user.cfg has removed.
     for (const id of state.sshKeys.keys())
       if (state.before.users.has(id) !== state.config.users.has(id)) state.sshKeys.delete(id);
     const after = textsOf(state);

@@ -36,7 +36,7 @@ export function ownAuthority(paths: DataPaths): string | undefined {
 /** Asks the other nodes whether this node was removed. Returns false if none of them responds. */
 export const wasRemoved = (asker: Asker, nodes: Nodes): Promise<boolean> => askAboutRemoval(asker, nodes, '');
 
-/** Like `wasRemoved`, but true only if the cluster has also forgotten the guests. Earlier releases never confirm it. */
+/** Like `wasRemoved`, but true only if the cluster has also forgotten the guests. */
 export const hasLeftWithGuests = (asker: Asker, nodes: Nodes): Promise<boolean> =>
   askAboutRemoval(asker, nodes, '&with-guests=1');
 

@@ -44,7 +44,7 @@ const withOrigin = (
   ...(shared ? { seenBy: node } : { node, id: `${node}:${found.id}` }),
 });
 
-/** Returns the IDs that a finding with a common cause has on a standalone node, and had in earlier releases. */
+/** Returns the IDs that a finding with a common cause has on a standalone node. */
 export const idsOnNodes = ({ id, nodes = [] }: Pick<ReportedFinding, 'id' | 'nodes'>): string[] =>
   nodes.map((node) => `${node}:${id}`);
 

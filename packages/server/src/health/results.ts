@@ -29,7 +29,7 @@ export interface CheckResult {
 export interface NodeReport {
   /** The node's time in ms since the epoch. */
   readonly clock: number;
-  /** Time in ms from the arrival of the request until `clock` was read. Absent from earlier releases. */
+  /** Time in ms from the arrival of the request until `clock` was read. Absent in a node's report to itself. */
   readonly elapsed?: number;
   /** Version by program name. */
   readonly versions: Record<string, string>;

@@ -7,7 +7,7 @@ import { hasDevice, type NodeDevice } from './qemu/node-devices.ts';
 import type { ReplicaQuery } from './requirements.ts';
 import { isOnNode } from './storages.ts';
 
-/** An absent member is unknown: the node was not asked, did not respond, or runs an earlier release. */
+/** An absent member is unknown: the node was not asked or did not respond. */
 export interface NodeReport {
   /** Why the node cannot run any HA guest. */
   readonly haProblem?: AnyText | undefined;

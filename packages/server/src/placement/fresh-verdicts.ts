@@ -51,7 +51,7 @@ export async function freshVerdicts(
   );
 }
 
-/** Each fact has its own query, so that a failed one, or one that an earlier release lacks, leaves the others intact. */
+/** Each fact has its own query, so that a failed one leaves the others intact. */
 async function askNode(
   client: ClusterClient,
   node: string,

@@ -1,17 +1,9 @@
-/** Runs on each page of the manual (scripts/manual/render.ts): forwards former anchors, and operates the search box. */
+/** Runs on each page of the manual (scripts/manual/render.ts): operates the search box. */
 import { loadIndex, type Match, type Section, search } from './search.ts';
 
 const maxResults = 20;
 /** The index is next to this script, whether a node or another web server has the manual. */
 const folder = new URL('.', (document.currentScript as HTMLScriptElement).src).href;
-
-function followMovedSection(): void {
-  for (const link of document.querySelectorAll<HTMLAnchorElement>('a[data-moved]')) {
-    const former = link.dataset.moved ?? '';
-    if (location.hash === `#${encodeURIComponent(former)}` && !document.getElementById(former))
-      location.replace(link.href);
-  }
-}
 
 function resultItem({ url, title, excerpt }: Match): HTMLElement {
   const item = document.createElement('li');
@@ -45,6 +37,4 @@ function connectSearch(): void {
   if (input.value) void update();
 }
 
-followMovedSection();
-addEventListener('hashchange', followMovedSection);
 connectSearch();

@@ -186,10 +186,11 @@ export const launchOptions = defineMethod({
   params: Type.Object({ node: Node() }),
   returns: Type.Object({
     images: Type.Array(offeredImage),
-    applications: Optional(
-      Type.Array(Type.Object({ image: Type.String(), description: Type.String(), texts: Texts() }), {
+    applications: Type.Array(
+      Type.Object({ image: Type.String(), description: Type.String(), texts: Texts() }),
+      {
         description: 'The OCI images of the catalog. Any other image of a registry can be launched too.',
-      }),
+      },
     ),
     storages: Type.Object({ qemu: Type.Array(Type.String()), lxc: Type.Array(Type.String()) }),
     bridges: Type.Array(Type.String()),
@@ -347,7 +348,7 @@ const launchedGuest = Type.Object({
   user: Optional(Type.String()),
   address: Optional(Type.String()),
   command: Optional(Type.String({ description: 'The ssh command for the address.' })),
-  connection: Optional(guestConnection),
+  connection: guestConnection,
   application: Optional(Bit('The guest runs an OCI image, and has no login.')),
   nat: Bit('Only the node can reach the address.'),
   port: Optional(Type.Integer({ description: 'Port of the node that is forwarded to SSH.' })),

@@ -22,7 +22,7 @@ export function migrationOutlook(
   return {
     /** Nodes that lack nothing, as far as is known. */
     nodes,
-    /** Nodes to which the guest can migrate as it is. Earlier releases report no `refusals`, only their main causes. */
+    /** Nodes to which the guest can migrate as it is. */
     targets:
       localResources.length + discs.length > 0 ? [] : nodes.filter((node) => !Object.hasOwn(refusals, node)),
     excluded: isContainer ? found['not-allowed-nodes'] : found.not_allowed_nodes,

@@ -61,11 +61,9 @@ export const nodeNetworkChange = defineMethod({
     manager: Optional(Type.String({ description: 'Network manager that the node can be migrated from.' })),
     former: Optional(Type.String({ description: 'Network manager that the node was migrated from.' })),
     diff: Type.Array(Type.String(), { description: 'Changed lines, each after + or -.' }),
-    stanzas: Optional(
-      Type.Array(Type.Array(Type.String()), {
-        description: 'The lines of each changed interface, each after +, - or, if it is unchanged, a space.',
-      }),
-    ),
+    stanzas: Type.Array(Type.Array(Type.String()), {
+      description: 'The lines of each changed interface, each after +, - or, if it is unchanged, a space.',
+    }),
     problems: Type.Array(
       Type.Object({
         severity: Enum(['error', 'warning']),

@@ -45,9 +45,8 @@ export async function showLogins(session: Session, path: string, seconds: number
   const { system, output } = session;
   const guests = await waitForSsh(session, path, seconds);
   const machine = await machineReadableText(guests, output.format, system.loadYaml);
-  // A node of an earlier release has no `connection`, but the same fields for its own location.
   const lines = guests.map((guest) =>
-    guest.application ? applicationLines(guest) : connectionLines(session, guest, guest.connection ?? guest),
+    guest.application ? applicationLines(guest) : connectionLines(session, guest, guest.connection),
   );
   system.out(machine ?? lines.join(''));
   const silent = guests.filter(

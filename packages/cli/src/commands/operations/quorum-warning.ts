@@ -19,7 +19,7 @@ export async function confirmQuorumLoss(
 ): Promise<void> {
   const query = impactParams[`${verb} ${path}`];
   if (!query) return;
-  // A daemon of an earlier release lacks the method. Any other error is reported by the request that follows.
+  // An error is reported by the request that follows.
   const { data } = await api
     .call('GET', `/nodes/${encodeURIComponent(String(params.node))}/quorum-impact`, query)
     .catch(() => ({ data: undefined }));

@@ -33,7 +33,7 @@ export interface PortForward extends NodePort {
   /** The node on which the forward was created. */
   readonly node: string;
   readonly guestPort: number;
-  /** An older node leaves the document behind when it removes the guest, and the VMID can then be reused. */
+  /** Keeps a document that has outlived its guest from applying to a new guest with that VMID. */
   readonly uid?: string | undefined;
   /** The port also opens on the node to which the guest migrates. */
   readonly follows?: boolean | undefined;

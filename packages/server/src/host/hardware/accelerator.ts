@@ -220,8 +220,7 @@ function readCachedResult(stateFile: string): CachedResult | undefined {
     const cached = JSON.parse(readTextIfPresent(stateFile) ?? 'null') as Partial<CachedResult> | null;
     if (cached?.accelerator !== 'kvm' && cached?.accelerator !== 'tcg') return undefined;
     const reason = textFromWire(cached.reason);
-    // Older versions cached a reason that cannot be translated. Ignore such a result, so that the self-test
-    // reruns.
+    // Ignore a result whose reason cannot be translated, so that the self-test reruns.
     if (typeof cached.key !== 'string' || !reason) return undefined;
     return {
       accelerator: cached.accelerator,
@@ -231,7 +230,7 @@ function readCachedResult(stateFile: string): CachedResult | undefined {
       ...(cached.isTentative ? { isTentative: true } : {}),
     };
   } catch {
-    // Ignore a truncated file from an older version, so that the self-test reruns.
+    // Ignore a truncated file, so that the self-test reruns.
     return undefined;
   }
 }

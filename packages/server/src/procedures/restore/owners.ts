@@ -215,7 +215,7 @@ const localGuests = ({ store, paths }: RestoreHost): GuestRow[] =>
     return owner && isGuestRunning(paths, vmid) ? { vmid, ...owner } : [];
   });
 
-/** Returns undefined if the node does not respond. Uses only calls that earlier releases have too. */
+/** Returns undefined if the node does not respond. */
 async function viewOf(host: RestoreHost, node: string, member: Member): Promise<NodeView | undefined> {
   const { store, paths, settings, log } = host;
   const get = async <Row>(path: string): Promise<Row[]> => {

@@ -53,7 +53,7 @@ export function totalsOf(rows: readonly Resource[]): Totals {
     storage: {
       used: sum(storages.values(), (row) => row.disk),
       total: sum(storages.values(), (row) => row.maxdisk),
-      // Reserves and quotas make this less than the difference. Nodes of earlier releases do not report it.
+      // Reserves and quotas make this less than the difference.
       free: sum(storages.values(), ({ avail, maxdisk = 0, disk = 0 }) => avail ?? maxdisk - disk),
     },
   };

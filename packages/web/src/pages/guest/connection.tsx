@@ -51,7 +51,6 @@ export function ConnectionView(props: {
 function ForwardButton({ guest: { node, vmid }, isDelegated }: { guest: GuestRef; isDelegated: boolean }) {
   const t = useT();
   const can = useCan();
-  // A node of an earlier release does not report the permission.
   const isAdministrator = can(`/nodes/${node}`, 'Sys.Modify') && can(`/vms/${vmid}`, 'VM.Config.Network');
   if (!isDelegated && !isAdministrator) return null;
   const forward = async () => {

@@ -39,8 +39,7 @@ export function LaunchForm(props: {
 }) {
   const t = useT();
   const { options, node } = props;
-  // A node of an earlier release cannot launch from a registry.
-  const images = options.applications ? [...options.images, fromRegistry] : options.images;
+  const images = [...options.images, fromRegistry];
   const [imageKey, setImageKey] = useChoice(
     images.map(keyOf),
     useSearchParams()[0].get('image') ?? undefined,

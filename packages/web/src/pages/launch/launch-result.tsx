@@ -66,8 +66,7 @@ function GuestLogin(props: { node: string; guest: LaunchedGuest; keyFile: string
     <div>
       <ConnectionView
         guest={{ type, node, vmid }}
-        // A node of an earlier release has no `connection`, but the same fields for its own location.
-        connection={guest.connection ?? guest}
+        connection={guest.connection}
         title={`${type === 'lxc' ? 'CT' : 'VM'} ${vmid} (${name})`}
         keyFile={keyFile}
       />

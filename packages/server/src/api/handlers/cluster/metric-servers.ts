@@ -104,7 +104,7 @@ function localStatus(services: DaemonServices): StatusRows {
   });
 }
 
-/** A node of an earlier release does not have this method, and is reported like one that is offline. */
+/** A node whose query fails is reported like one that is offline. */
 async function peerStatus(services: DaemonServices, node: string): Promise<StatusRows> {
   const unknown = enabledIds(services).map((id) => ({ id, node, state: 'unknown' as const }));
   if (unknown.length === 0 || !services.peers.isOnline(node)) return unknown;

@@ -1,13 +1,12 @@
 /** Starts a backup job outside its schedule, as one run on all nodes that have selected guests. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { backupJobJoinRun } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { BackupServices } from '../../core/services.ts';
-import { optionsOf, performJob, reportJobFailure } from '../jobs.ts';
+import { performJob, reportJobFailure } from '../jobs.ts';
 import { guestsByNode } from './participants.ts';
 
 /** Resolves with the UPID as soon as the task has started, or with null if this node has nothing to do. */
@@ -37,7 +36,9 @@ export async function startJobEverywhere(services: BackupServices, job: Section)
     ...Object.keys(guestsByNode(services, job)),
   ]);
   return startOnNodes(nodes, (node) =>
-    node === here ? startJobHere(services, job, time) : startJobOn(services, node, job, time),
+    node === here
+      ? startJobHere(services, job, time)
+      : clusterClient(services).send(node, backupJobJoinRun, { node, id: job.id, time }),
   );
 }
 
@@ -64,15 +65,4 @@ export async function startOnNodes(
       ? msg`[backup.jobPartlyStarted] the job is running on the other nodes, but did not start on ${reasons}`
       : msg`[backup.jobNotStarted] the job did not start on ${reasons}`,
   );
-}
-
-async function startJobOn(services: BackupServices, node: string, job: Section, time: number) {
-  const client = clusterClient(services);
-  try {
-    return await client.send(node, backupJobJoinRun, { node, id: job.id, time });
-  } catch (error) {
-    // A node of the previous release makes the backups, but records no result.
-    if (!(error instanceof RyokanError && error.code === 'not-implemented')) throw error;
-    return client.send(node, backupRun, { ...optionsOf(job), node, 'job-id': job.id });
-  }
 }

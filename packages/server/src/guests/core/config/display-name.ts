@@ -1,5 +1,5 @@
 /**
- * Stores the option `display-name` as the first line of a guest's notes. Proxmox VE and older nodes do not know the
+ * Stores the option `display-name` as the first line of a guest's notes. Proxmox VE does not know the
  * key, but preserve notes byte for byte in configs, migrations and archives. Markdown does not render the line.
  */
 import { checkValue } from '@ryokan/api/check-value.ts';

@@ -87,7 +87,7 @@ export const planUpdate = (planner: Planner, options: RunOptions): Promise<NodeP
   Promise.all(
     nodesInOrder(planner.store, planner.self, options.nodes).map((node) =>
       planNode(planner, node, options).catch((error: unknown) => {
-        const reason = msg`[updates.nodeUnknown] failed to query the node, which may be offline or run an older release: ${textOf(error)}`;
+        const reason = msg`[updates.nodeUnknown] failed to query the node, which may be offline: ${textOf(error)}`;
         return { node, skip: false, moves: [], blockers: [reason] };
       }),
     ),

@@ -185,7 +185,6 @@ async function missingPart(
   const { interfaces, connected } = await client.getOnce(node, nodeAptReadiness, { node });
   const lostInterface = expected?.interfaces.find((name) => !interfaces.includes(name));
   if (lostInterface) return msg`[updates.lostInterface] the network interface ${lostInterface} is missing`;
-  // A node of an earlier release does not report its links.
   const lostLink = connected && expected?.connected?.find((name) => !connected.includes(name));
   if (lostLink) return msg`[updates.lostLink] the network interface ${lostLink} has no port with a link`;
   // A storage that was disabled or removed in the meantime is no longer expected.

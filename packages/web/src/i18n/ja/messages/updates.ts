@@ -77,8 +77,7 @@ export const updates = {
     'クラスタアップデートには 2 台以上のノードが必要です。代わりに pvenode updates install を実行してください。',
   'updates.quorumNeeded':
     'ノード「{0}」の再起動中にクォーラムが失われます。ほかのノードを起動するか、ウィットネスを追加してください。',
-  'updates.nodeUnknown':
-    'ノードに問い合わせできませんでした。オフラインか、古いリリースの可能性があります: {0}',
+  'updates.nodeUnknown': 'ノードに問い合わせできませんでした。オフラインの可能性があります: {0}',
   'updates.onNode': 'ノード「{0}」: {1}',
   'updates.waiting': '待機中: {0}',
   'updates.taskRunning': 'ノード「{1}」でタスク {0} が実行中です',

@@ -1,4 +1,3 @@
-import { Navigate, useSearchParams } from 'react-router';
 import { useT } from '../../../i18n/index.ts';
 import { Sections } from '../section.tsx';
 import BackupJobs from './backup-jobs.tsx';
@@ -7,7 +6,6 @@ import { RetentionSimulator } from './retention-simulator.tsx';
 /** Page for backup jobs and the retention simulator. */
 export default function BackupsPage() {
   const t = useT();
-  if (useSearchParams()[0].get('part') === 'guests') return <Navigate to="/datacenter/protection" replace />;
   return (
     <Sections
       label={t('tab.backups')}

@@ -27,7 +27,6 @@ export function RecoverGuestsDialog(props: {
     isAddressReused: false,
   });
   const [addressResponds, setAddressResponds] = useState(false);
-  // Older nodes do not know the parameter.
   const reused = isAddressReused ? { 'address-reused': true } : {};
   return (
     <ConfirmDialog

@@ -62,7 +62,6 @@ function Warnings({
       {status.enforcement ? (
         <Enforcement target={target} status={status} enforcement={status.enforcement} />
       ) : null}
-      {/* A node with an earlier release reports no enforcement. */}
       {status.enforcement || status.datacenter ? null : <DatacenterOff />}
       {status.problems.length > 0 ? (
         <Alert isInline variant="danger" title={t('firewall.problem')}>

@@ -4,8 +4,7 @@ import type { PendingChange } from './calls.ts';
 /** Shows each changed interface with its added and removed lines. The signs repeat what the colors say. */
 export function NetworkDiff({ change }: { change: PendingChange }) {
   const t = useT();
-  // A node of an earlier version reports only the changed lines.
-  const stanzas = change.stanzas?.length ? change.stanzas : [change.diff];
+  const { stanzas } = change;
   const count = (sign: string) => stanzas.flat().filter((line) => line.startsWith(sign)).length;
   const lines = stanzas.flatMap((stanza, index) => (index === 0 ? stanza : [' ', ...stanza]));
   return (
