@@ -12,7 +12,7 @@ import { isQuick, quickFiles, safetyFiles, tierOf } from './tiers.ts';
 export const tierNames = ['quick', 'ci', 'gate', 'labs', 'exploration'];
 
 /** A single one of these files would take much of the time that CI has left after its fixed files. */
-const tooSlowForCi = ['test/cluster/', 'test/integration/cluster/format4-upgrade.test.ts'];
+const tooSlowForCi = ['test/cluster/'];
 
 export const allTestFiles = (): string[] => sourceFiles().filter((file) => isTestFile(file) && suiteOf(file));
 

@@ -70,7 +70,7 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
   ),
   'data and clusters of earlier releases keep working': [
     ...integration('node', 'old-data upgrade format3-data'),
-    ...integration('cluster', 'format3-upgrade'),
+    ...integration('cluster', 'ha-upgrade'),
   ],
 };
 export const safetyFiles: readonly string[] = Object.values(safetyInvariants).flat();
@@ -87,7 +87,7 @@ export const explorationFiles: readonly string[] = [
   ...cluster('ha-browser join-browser links-and-votes members moves sdn-private upgrade walkthrough-browser'),
   ...integration('access', 'realms-node'),
   ...integration('ceph', 'failed-daemons status'),
-  ...integration('cluster', 'custom-certificate failover-times lab-command rolling-upgrade'),
+  ...integration('cluster', 'failover-times lab-command rolling-upgrade'),
   ...integration('network', 'sdn-routing'),
   ...integration('node', 'alerts certificates cli restarts ryokan-command ups'),
   ...integration('storage', 'adopt-backends import import-formats'),

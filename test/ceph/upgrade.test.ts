@@ -1,23 +1,24 @@
 /**
- * Tests the Ceph records of data format 3: a node of release ce00d67d is upgraded while it is in maintenance mode.
+ * Tests the Ceph records of an upgrade: a node of the previous release is upgraded while it is in maintenance mode.
  *
  * @module-tag safety
  */
 import { expect, onTestFinished, test } from 'vitest';
 import { CephLab, labDisks } from '../support/ceph/ceph-lab.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../support/node/old-release.ts';
 import { expectReadableDocuments } from '../support/upgrade/documents.ts';
 import { LabMember } from '../support/upgrade/lab.ts';
+import { previousRelease } from '../support/upgrade/previous-release.ts';
 
 const pollOptions = { timeout: 120_000, interval: 1000 };
 
-test('keeps the OSD of release ce00d67d running, and clears the noout flag that it has set', async ({
+test('keeps the OSD of the previous release running, and clears the noout flag that it has set', async ({
   skip,
 }) => {
-  const missing = await oldReleaseMissing(releaseCommits.format3);
+  const missing = await oldReleaseMissing(previousRelease);
   skip(missing !== undefined, missing);
-  const checkout = await oldRelease(testCacheDir(), releaseCommits.format3);
+  const checkout = await oldRelease(testCacheDir(), previousRelease);
   const lab = new CephLab(1, checkout);
   onTestFinished(() => lab.remove());
   const osd = async () =>

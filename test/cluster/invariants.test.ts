@@ -7,7 +7,7 @@
  * 5. No guest restarts or loses writes unless its own node failed or was fenced.
  *
  * The integration suite plays three minutes with a fixed seed. `./ryokan test exploration` plays twelve seeds of ten
- * minutes; a cluster with an even seed begins on release cf882228 and is upgraded. Environment variables:
+ * minutes; a cluster with an even seed begins on the previous release and is upgraded. Environment variables:
  * - RYOKAN_INVARIANT_SECONDS sets the duration, and adds outages of all nodes and faults during which an administrator
  *   acts. Their names begin with "outage" and "intervention".
  * - RYOKAN_CLUSTER_SEED repeats the choices of an earlier run, though not its timing.
@@ -19,7 +19,8 @@ import { expect, test } from 'vitest';
 import { Random } from '../stress/fuzz/random.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { projectRoot } from '../support/node/node.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../support/node/old-release.ts';
+import { previousRelease } from '../support/upgrade/previous-release.ts';
 import { type FaultKind, faultKinds } from './invariants/faults.ts';
 import { interventionKinds, stage } from './invariants/interventions.ts';
 import { outageKinds, outageVictims } from './invariants/outages.ts';
@@ -32,7 +33,7 @@ const { env } = process;
 const seconds = Number(env.RYOKAN_INVARIANT_SECONDS ?? 180);
 const seed = Number(env.RYOKAN_CLUSTER_SEED ?? (env.RYOKAN_INVARIANT_SECONDS ? Date.now() % 1e6 : 1));
 const clusterSeconds = 600;
-const lacksOldRelease = await oldReleaseMissing(releaseCommits.format2);
+const lacksOldRelease = await oldReleaseMissing(previousRelease);
 
 const note = (text: string) => process.stdout.write(`${new Date().toISOString().slice(11, 19)} ${text}\n`);
 
@@ -132,7 +133,7 @@ test.for(clusters)(
   async ({ seed, seconds }, { skip }) => {
     const isUpgrade = seed % 2 === 0;
     skip(isUpgrade && lacksOldRelease !== undefined, lacksOldRelease);
-    const checkout = isUpgrade ? await oldRelease(testCacheDir(), releaseCommits.format2) : projectRoot;
+    const checkout = isUpgrade ? await oldRelease(testCacheDir(), previousRelease) : projectRoot;
     const start = Date.now();
     const site = new Site();
     const game = new Game(site, new Random(seed));

@@ -1,5 +1,5 @@
 /**
- * Tests membership, configuration changes and forwarded calls during a rolling upgrade from release cf882228.
+ * Tests membership, configuration changes and forwarded calls during a rolling upgrade from the previous release.
  * test/integration/cluster/rolling-upgrade.test.ts covers guests, backups and replicas.
  *
  * @module-tag safety
@@ -11,9 +11,10 @@ import { readMembers } from '../../packages/server/src/cluster/members-document.
 import { openConfigStore } from '../../packages/server/src/config-store/config-store.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../support/cluster/cluster.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../support/node/old-release.ts';
+import { previousRelease } from '../support/upgrade/previous-release.ts';
 
-const missing = await oldReleaseMissing(releaseCommits.format2);
+const missing = await oldReleaseMissing(previousRelease);
 const [first, second, newcomer] = clusterNodes(3) as [ClusterNode, ClusterNode, ClusterNode];
 /** The current members of the cluster. */
 const nodes = [first, second];
@@ -49,35 +50,38 @@ async function expectClusterHealthy(): Promise<void> {
   }
 }
 
-describe.skipIf(missing !== undefined)(`cluster of release cf882228${missing ? ` (${missing})` : ''}`, () => {
-  beforeAll(async () => {
-    const old = await oldRelease(testCacheDir(), releaseCommits.format2);
-    for (const node of nodes) {
-      node.checkout = old;
-      await node.up();
-    }
-    await first.cli('qm', 'create', '100', '--memory', '32');
-    await first.cli('pvecm', 'create', 'test');
-    await joinCluster(second, first);
-    await expectClusterHealthy();
-  });
+describe.skipIf(missing !== undefined)(
+  `cluster of the previous release${missing ? ` (${missing})` : ''}`,
+  () => {
+    beforeAll(async () => {
+      const old = await oldRelease(testCacheDir(), previousRelease);
+      for (const node of nodes) {
+        node.checkout = old;
+        await node.up();
+      }
+      await first.cli('qm', 'create', '100', '--memory', '32');
+      await first.cli('pvecm', 'create', 'test');
+      await joinCluster(second, first);
+      await expectClusterHealthy();
+    });
 
-  test('admits a node of the current release', async () => {
-    await newcomer.up();
-    await joinCluster(newcomer, first);
-    nodes.push(newcomer);
-    await expectClusterHealthy();
-  });
+    test('admits a node of the current release', async () => {
+      await newcomer.up();
+      await joinCluster(newcomer, first);
+      nodes.push(newcomer);
+      await expectClusterHealthy();
+    });
 
-  test.each([first, second])('keeps working after $name is upgraded', async (node) => {
-    await node.upgrade();
-    await expectClusterHealthy();
-  });
+    test.each([first, second])('keeps working after $name is upgraded', async (node) => {
+      await node.upgrade();
+      await expectClusterHealthy();
+    });
 
-  test('lists the current features for every member once all nodes are upgraded', async () => {
-    const store = openConfigStore(join(first.data, 'config.db'));
-    const features = () => Object.values(readMembers(store)?.nodes ?? {}).map((member) => member.features);
-    await vi.waitFor(() => expect(features()).toEqual(nodes.map(() => ownFeatures)), waitOptions);
-    await store.close();
-  });
-});
+    test('lists the current features for every member once all nodes are upgraded', async () => {
+      const store = openConfigStore(join(first.data, 'config.db'));
+      const features = () => Object.values(readMembers(store)?.nodes ?? {}).map((member) => member.features);
+      await vi.waitFor(() => expect(features()).toEqual(nodes.map(() => ownFeatures)), waitOptions);
+      await store.close();
+    });
+  },
+);

@@ -15,9 +15,9 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { diskKey } from '../../../packages/server/src/storage/images/disk-keys.ts';
 import { type ClusterNode, clusterNodes } from '../../support/cluster/cluster.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
+import { previousRelease } from '../../support/upgrade/previous-release.ts';
 
-const previousRelease = releaseCommits.format3;
 const missing = await oldReleaseMissing(previousRelease);
 
 function twoNodes(): [ClusterNode, ClusterNode] {

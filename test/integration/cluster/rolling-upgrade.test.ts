@@ -1,5 +1,5 @@
 /**
- * Tests data format 2. Two nodes of release cf882228 create a cluster with guests, backups and replicas, and
+ * Two nodes of the previous release create a cluster with guests, backups and replicas, and
  * are then upgraded one at a time while the guests are running. Each test builds on the previous ones.
  *
  * @module-tag safety
@@ -12,7 +12,7 @@ import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { writeBusyboxTemplate } from '../../support/images/busybox-template.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
 import {
   attachedImage,
   checksum,
@@ -23,8 +23,9 @@ import {
   replicate,
   runInContainer,
 } from '../../support/upgrade/guests.ts';
+import { previousRelease } from '../../support/upgrade/previous-release.ts';
 
-const missing = await oldReleaseMissing(releaseCommits.format2);
+const missing = await oldReleaseMissing(previousRelease);
 const waitOptions = { timeout: 40_000, interval: 250 };
 
 /** A linked clone with a snapshot, which migrates while the versions are mixed. */
@@ -121,7 +122,7 @@ describe.skipIf(missing !== undefined)(`rolling upgrade${missing ? ` (${missing}
   }
 
   beforeAll(async () => {
-    const checkout = await oldRelease(testCacheDir(), releaseCommits.format2);
+    const checkout = await oldRelease(testCacheDir(), previousRelease);
     for (const node of nodes) {
       node.checkout = checkout;
       await node.up();
@@ -211,8 +212,7 @@ describe.skipIf(missing !== undefined)(`rolling upgrade${missing ? ` (${missing}
     ]);
     const [old] = await backupsOf('chunks', residentVm);
     const backUp = () => first.cli('vzdump', `${residentVm}`, '--storage', 'chunks');
-    // The old release did not mark its chunks as durable, so the first backup checks them against the disk.
-    expect(await backUp()).not.toContain('changed since the last backup');
+    await backUp();
     const earlier = (await backupsOf('chunks', residentVm)).map(({ volid }) => volid);
     expect(await backUp()).toContain('changed since the last backup');
     const added = (await backupsOf('chunks', residentVm)).find(({ volid }) => !earlier.includes(volid));

@@ -1,5 +1,5 @@
 /**
- * Three nodes of an earlier release are upgraded one at a time, and none of their HA guests may restart. Each test
+ * Three nodes of the previous release are upgraded one at a time, and none of their HA guests may restart. Each test
  * builds on the previous ones.
  */
 import { mkdir, rm } from 'node:fs/promises';
@@ -109,7 +109,6 @@ export function defineClusterUpgradeTests(commit: string): void {
           ostemplate: 'local:vztmpl/busybox.tar.gz',
           rootfs: 'local:0.05',
           unprivileged: 1,
-          // The new release asks the target about this path, with a query that the old release lacks.
           mp0: `${shared},mp=/mnt,shared=1`,
           start: 1,
         },
