@@ -101,7 +101,7 @@ export class UnixTransport implements Transport {
     });
     if (response.statusCode === 101) return response.socket;
     await readEnvelope(response);
-    throw new LocalError("the node runs an earlier release. Restart it with 'ryokan up' to use this command");
+    throw new LocalError('the node did not open a stream for this command');
   }
 
   private async open(verb: Verb, path: string, outgoing: Outgoing): Promise<IncomingMessage> {

@@ -90,7 +90,7 @@ export interface BackupState {
     | undefined;
 }
 
-/** The document has one map by storage ID for each field of `DestinationRecord`. Earlier releases read it too. */
+/** The document has one map by storage ID for each field of `DestinationRecord`. */
 export interface StoredBackupState extends Omit<BackupState, 'destinations'> {
   readonly failedOn?: Readonly<Record<string, BackupRecord>> | undefined;
   readonly storedOn?: Readonly<Record<string, number>> | undefined;

@@ -129,7 +129,7 @@ export function formatSections(sections: readonly Section[], previousText = ''):
 
 /** Removes the line breaks from a value, which would otherwise inject new lines into the document. */
 function encodeValue(key: string, value: string): string {
-  // Release cf882228 does not decode comments, so only what would be misread is encoded.
+  // Only what would be misread is encoded, so that the comment stays readable in the file.
   const encoded =
     key === 'comment' ? value.replace(/%(?=[0-9a-fA-F]{2})|[\r\n]/g, encodeURIComponent) : value;
   return encoded

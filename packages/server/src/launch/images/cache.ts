@@ -160,7 +160,6 @@ function createTemplate(
     template: true,
     name: `${image.id.replaceAll('.', '-')}-${new Date().toISOString().slice(0, 10).replaceAll('-', '')}`,
     description: `${image.file} (${digest.slice(0, 16)})`,
-    // An earlier release charges a clone this size until it is configured, so it must fit into a small quota.
     memory: '256',
     ...cloudVmConfig(storage, path, image.bios),
     ...(built ? { agent: '1' } : {}),

@@ -145,7 +145,7 @@ export class IncomingTunnel {
         return this.start(params);
       case 'quit':
         this.isOver = true;
-        // An older source restarts its own container after it has asked for a cleanup.
+        // The source may restart its own container after it has asked for a cleanup.
         if (params.cleanup && this.hasArrived && !this.live)
           await this.driver.lifecycle.kill(this.services, this.vmid, this.task);
         return {};

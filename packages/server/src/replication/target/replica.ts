@@ -167,6 +167,6 @@ export async function becomeReplica(
   await writeReplica(paths, job.id, { vmid: job.vmid, guest, moments: [moment], volumes, snapshots });
   const lastSync = Math.floor(Date.now() / 1000);
   const copy = { lastSync, lastTry: lastSync, volumes, uid: guest?.uid };
-  // Record this node as the source, because older nodes leave the stored source stale after a migration.
+  // Record this node as the source, because the stored source can be stale after a migration.
   await reverseJob(store, { ...job, source: settings.node }, copy);
 }

@@ -20,7 +20,7 @@ const isChunkLine = (line: string) => line.startsWith('chunk ');
 const maxChunks = 16_384;
 const anyChunk = chunkLine('*');
 
-/** The records of one storage, one per line. Earlier releases ignore and preserve lines that are not volume names. */
+/** The records of one storage, one per line. */
 export class FailedVerifications {
   private readonly path: string;
 

@@ -92,7 +92,6 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
     indexCache: host.stateFolder === undefined ? undefined : { folder: indexCacheFolder(host.stateFolder) },
     immutableDays: Number(properties['immutable-days'] ?? 0),
     holderId: shortHash(`${bootId} ${hostname()} ${host.runFolder}`),
-    // Nodes with an earlier version take only the lock of the storage.
     exclusive: (work) =>
       host.exclusive(`bucket-${storage}`, (assertStorageHeld) =>
         host.exclusive(`s3-${location}`, (assertLocationHeld) =>

@@ -4,7 +4,7 @@
  *     lock: rollback
  *     unfinished-restore: store:backup/vm/100/2026-01-31T23:59:59Z,disks=scsi0;efidisk0,snapshot=before-restore-…
  *
- * The lock is what HA and earlier releases respect. The second key also blocks the guest after `qm unlock`. Both
+ * The lock is what HA respects. The second key also blocks the guest after `qm unlock`. Both
  * disappear with the config that a completed restore or a rollback replaces.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';

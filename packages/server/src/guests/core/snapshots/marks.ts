@@ -4,9 +4,8 @@
  *     [special:snapshots]
  *     snap-before-update: snaptime=1767225600,expire=1767830400
  *
- * The marks are not stored in the snapshot's own section, because earlier releases copy its unknown keys into the
- * current config in a rollback or clone, and from there into later snapshots. Those releases preserve this section
- * without maintaining it, so a mark applies only to the snapshot with its `snaptime`.
+ * The marks are not stored in the snapshot's own section, because its keys are copied into the current config in a
+ * rollback or clone. The list can outlast a snapshot, so a mark applies only to the snapshot with its `snaptime`.
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';

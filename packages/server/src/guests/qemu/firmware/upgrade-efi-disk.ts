@@ -1,7 +1,7 @@
 /**
  * Lets a VM with an EFI disk for the 2 MB firmware boot on a node that has only the 4 MB firmware. The
  * variables, such as boot entries and Secure Boot keys, are copied to a new volume. The old volume is never
- * written to, so snapshots and the previous release can still use it.
+ * written to, so snapshots can still use it.
  */
 
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';

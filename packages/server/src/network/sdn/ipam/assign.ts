@@ -185,7 +185,7 @@ export function assignAddresses(
 
 /**
  * DNS gives a name to the first allocation that has it. A guest therefore keeps its place until it is renamed, and
- * cannot take over the name of another one. Nodes of earlier releases preserve the order, but would drop a flag.
+ * cannot take over the name of another one.
  */
 function inOrderOfClaims(previous: readonly Allocation[], next: readonly Allocation[]): Allocation[] {
   const claimOf = ({ zone, cidr, vmid, ip, hostname }: Allocation) =>

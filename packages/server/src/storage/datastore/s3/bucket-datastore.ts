@@ -162,7 +162,7 @@ export class BucketDatastore implements Datastore {
     });
   }
 
-  /** The lock of the cluster comes first. It serializes the uses of `holderId`, and earlier releases take no other. */
+  /** The lock of the cluster comes first. It serializes the uses of `holderId`. */
   private exclusive<T>(wait: LockWait, work: (assertHeld: () => void) => Promise<T>): Promise<T> {
     return this.options.exclusive((assertClusterLockHeld) =>
       this.lock.run(

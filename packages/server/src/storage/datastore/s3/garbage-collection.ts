@@ -2,7 +2,7 @@
  * Removes the chunks of a bucket that no backup references. Finding them takes long and needs no lock. Under the lock,
  * the backups are listed again, and the chunks that none of the new ones references are deleted.
  *
- * Version 0.2.0 ignores the lock, and a full bucket refuses it. So the chunks are deleted in short rounds, and a backup
+ * Another writer may ignore the lock, and a full bucket refuses it. So the chunks are deleted in short rounds, and a backup
  * that has started during a round is kept from finishing.
  */
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
