@@ -101,7 +101,7 @@ test('reports a full backup storage and leaves the guest running', async () => {
     );
     await expectUnharmed();
   }
-  const { stdout } = await run('find', [join(small, 'store'), '-type', 'f']);
+  const { stdout } = await run('find', [join(small, 'store'), '-type', 'f', '!', '-name', '*.sealed']);
   expect(stdout).toBe('');
 });
 

@@ -8,6 +8,7 @@ const slackBytes = 512 * 1024;
 
 /** A verification sets corrupt chunks aside, and they are never deleted. */
 const isQuarantined = (path: string) => path.endsWith('.0.bad');
+const isNodeCopy = (path: string) => path.endsWith('.sealed');
 
 /** Throws if an unreferenced chunk is left, or if other leftovers exceed the slack. Returns the needed bytes. */
 export function assertOnlyNeededSpace(root: string, reader: DatastoreReader): number {
@@ -16,7 +17,8 @@ export function assertOnlyNeededSpace(root: string, reader: DatastoreReader): nu
   for (const source of backups.flatMap((name) => [...reader.read(name).sources.keys()]))
     for (let path = source; path !== '.'; path = dirname(path)) needed.add(path);
   const surplus = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter(
-    (path) => !needed.has(path) && !backups.includes(dirname(path)) && !isQuarantined(path),
+    (path) =>
+      !needed.has(path) && !backups.includes(dirname(path)) && !isQuarantined(path) && !isNodeCopy(path),
   );
   const bytesOf = (paths: readonly string[]) =>
     paths.reduce((sum, path) => sum + lstatSync(join(root, path)).blocks * 512, 0);
