@@ -12,6 +12,7 @@ import { registerGuest, removeGuest } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
 import { requireJob } from '../../tasks/jobs/jobs.ts';
 import { containerConfigText, revealMeta } from '../container/portable-config.ts';
+import { guestJobOptions } from '../core/guest-job.ts';
 import type { RunOptions } from '../core/node-defaults.ts';
 import { originIn, withOrigin, withoutOrigin } from '../core/origin.ts';
 import { backupStrategies } from '../strategies.ts';
@@ -173,6 +174,40 @@ describe('a request to prune', () => {
     await addUnmarked(2, 'meta: rtime=1,uid=other\n', 200);
     await removeGuest(bed.services.store, 'qemu', 'pve1', 100, 'test');
     expect(await previewRemoved(keepOne)).toEqual([own[0]]);
+  });
+});
+
+describe("a backup that follows the guest's job", () => {
+  const likeJob = () => ({
+    ...guestJobOptions(bed.services, { vmid: 100, user: 'root@pam' }),
+    remove: false,
+  });
+
+  test('uses its storage and settings, and is not refused by the retention there', async () => {
+    const path = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
+    onTestFinished(() => rm(path, { recursive: true }));
+    const nas = { storage: 'nas', type: 'dir', path, content: 'backup', 'prune-backups': 'keep-last=1' };
+    await bed.call('POST', '/storage', nas);
+    const text =
+      'vzdump: nightly\n\tschedule daily\n\tall 1\n\tstorage nas\n\tcompress gzip\n\texclude-path /a\n';
+    await bed.services.store.commit([], [{ path: 'jobs.cfg', text }]);
+    await backUp(likeJob(), 2);
+    expect([await list(), await list('nas')]).toEqual([
+      [],
+      Array(2).fill(expect.stringMatching(/\.vma\.gz$/)),
+    ]);
+    const request = { vmid: 100, user: 'root@pam', isRestorePoint: true };
+    expect(guestJobOptions(bed.services, request)).toEqual({
+      storage: 'nas',
+      compress: 'gzip',
+      'prune-backups': 'keep-all=1',
+    });
+    expect(guestJobOptions(bed.services, { ...request, user: 'limited@pve' })).toEqual({});
+  });
+
+  test('uses the default storage if the guest has no job', async () => {
+    await setJobs({ other: 'vmid 101' });
+    expect(await backUp(likeJob())).toEqual([expect.stringMatching(/^local:/)]);
   });
 });
 

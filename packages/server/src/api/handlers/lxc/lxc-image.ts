@@ -70,7 +70,7 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
       const wanted = wantedImage(services, params);
       if (wanted.reference === undefined) await authorizeTemplate(services, call, wanted.template);
       else await authorizePull(services, call, requireReference(wanted.reference), params.storage);
-      const backup = await plannedBackup(services, vmid, params['backup-storage']);
+      const backup = await plannedBackup(services, vmid, params['backup-storage'], call.user);
       if (backup) await checkBackup(services, { node, ...backup }, call);
       else call.authorize(`/vms/${vmid}`, ['VM.Snapshot']);
     },

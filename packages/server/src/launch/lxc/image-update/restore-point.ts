@@ -3,7 +3,9 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { guestJobOptions } from '../../../backup/core/guest-job.ts';
 import { backupState } from '../../../backup/core/guest-state.ts';
+import type { BackupServices } from '../../../backup/core/services.ts';
 import { withBackup } from '../../../backup/core/source.ts';
 import { strategyFor } from '../../../backup/strategies.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../../guests/core/config/config-file.ts';
@@ -27,6 +29,8 @@ import { RateLimit } from '../../../util/rate-limit.ts';
 import { unusedName } from '../../../util/text/unused-name.ts';
 import type { LaunchTask } from '../../steps.ts';
 
+export type UpdateServices = GuestServices & Pick<BackupServices, 'access'>;
+
 const rules = lxcDriver.config;
 
 export const imageOptions = ['oci-config', 'oci-image'];
@@ -45,20 +49,27 @@ const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boole
   volumeKind(value) === 'volume' && value.backup !== false;
 
 /** Returns the parameters of the backup, or undefined if a snapshot is taken instead. */
-export async function plannedBackup(services: GuestServices, vmid: number, storage: string | undefined) {
+export async function plannedBackup(
+  services: UpdateServices,
+  vmid: number,
+  storage: string | undefined,
+  user: string,
+) {
   // `remove` is off, so that this backup does not displace those of a job.
-  const backup = {
-    vmid: String(vmid),
-    mode: 'stop',
-    remove: false,
-    ...(storage ? { storage } : {}),
-  } as const;
-  if (storage !== undefined) return backup;
+  const backup = () =>
+    ({
+      ...guestJobOptions(services, { vmid, user, storage, isRestorePoint: true }),
+      vmid: String(vmid),
+      mode: 'stop',
+      remove: false,
+      ...(storage ? { storage } : {}),
+    }) as const;
+  if (storage !== undefined) return backup();
   try {
     await lxcDriver.snapshots.assertSnapshotsSupported(services, vmid, propertiesOf(services, vmid));
     return undefined;
   } catch (error) {
-    if (error instanceof RyokanError && error.code === 'unsupported') return backup;
+    if (error instanceof RyokanError && error.code === 'unsupported') return backup();
     throw error;
   }
 }
@@ -71,12 +82,12 @@ export function restorePointName(snapshots: object, now = new Date()): string {
 
 /** The container must be stopped. */
 export async function takeRestorePoint(
-  services: GuestServices,
+  services: UpdateServices,
   vmid: number,
   storage: string | undefined,
   task: LaunchTask,
 ): Promise<Pick<UpdateRecord, 'snapshot' | 'backup'>> {
-  const backup = await plannedBackup(services, vmid, storage);
+  const backup = await plannedBackup(services, vmid, storage, task.user);
   if (!backup) {
     const name = restorePointName(loadLocalGuest(services, 'lxc', vmid).config.snapshots);
     await takeSnapshot(services, lxcDriver, vmid, { name }, task);

@@ -53,6 +53,7 @@ import {
   plannedBackup,
   propertiesOf,
   takeRestorePoint,
+  type UpdateServices,
   withImageOptions,
 } from './restore-point.ts';
 
@@ -107,11 +108,11 @@ const reserved = (
 const uncancelable = (task: TaskContext): TaskContext => ({ ...task, signal: new AbortController().signal });
 
 export async function updateImage(
-  services: GuestServices,
+  services: UpdateServices,
   request: UpdateRequest,
   task: LaunchTask,
 ): Promise<void> {
-  if (!(await plannedBackup(services, request.vmid, request.backupStorage)))
+  if (!(await plannedBackup(services, request.vmid, request.backupStorage, task.user)))
     return updateReserved(services, request, task);
   // The container is not reserved during this wait, so it can be backed up, stopped or moved.
   await withNodeBackupLock(services.locks, { reserves: true }, task, (releaseBackupLock) =>
@@ -120,7 +121,7 @@ export async function updateImage(
 }
 
 function updateReserved(
-  services: GuestServices,
+  services: UpdateServices,
   request: UpdateRequest,
   task: LaunchTask,
   onSwitched?: () => void,
@@ -171,7 +172,7 @@ const ownerOf = (services: GuestServices, vmid: number) => ({
   ids: idRanges(requireLxcConfig(propertiesOf(services, vmid), vmid)),
 });
 
-async function stage(services: GuestServices, request: UpdateRequest, task: TaskContext) {
+async function stage(services: UpdateServices, request: UpdateRequest, task: TaskContext) {
   const { vmid, archive, waitSeconds, keepsData } = request;
   const oldRoot = assertUpdatable(services, vmid);
   const properties = propertiesOf(services, vmid);
@@ -179,7 +180,7 @@ async function stage(services: GuestServices, request: UpdateRequest, task: Task
   const wasRunning = isRunning(services.paths, vmid);
   const wasRestarting = awaitsRestart(services, vmid);
   const { volid, settings } = await unpackNewRoot(ownerOf(services, vmid), properties, archive, task);
-  const backup = await plannedBackup(services, vmid, request.backupStorage);
+  const backup = await plannedBackup(services, vmid, request.backupStorage, task.user);
   await assertSpaceToGoBack(services, { vmid, keepsData }, backup !== undefined);
   const { uid } = identityOf(properties);
   const record = await saveRecord(services.paths, {
@@ -199,7 +200,7 @@ async function stage(services: GuestServices, request: UpdateRequest, task: Task
 }
 
 async function switchRoot(
-  services: GuestServices,
+  services: UpdateServices,
   { vmid, source, backupStorage }: UpdateRequest,
   staged: { readonly record: UpdateRecord; readonly settings: string },
   task: LaunchTask,

@@ -1,0 +1,79 @@
+/** Lets a backup on request follow the job that protects its guest. */
+import { type BackupOptions, backupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { Type } from '@ryokan/api/schema/types.ts';
+import { requireValid } from '@ryokan/api/validate.ts';
+import type { AccessControl } from '../../access/access-control.ts';
+import { readUserConfig } from '../../access/access-documents.ts';
+import { poolOf } from '../../access/pools.ts';
+import { rootUser } from '../../access/user-config.ts';
+import { type Section, sectionValue, sectionValues } from '../../config-store/documents/section-document.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { isForNode, isOn } from '../../storage/core/config/storage-config.ts';
+import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
+import { jobSectionType, selectionIn, selectionOf } from './job-selection.ts';
+import { defaultOptions } from './options.ts';
+import { defaultStorage } from './run-plan.ts';
+
+type Services = Pick<GuestServices, 'store' | 'storage'> & { readonly access: AccessControl };
+
+/** The options that say how a backup is made, by who may set them. Tests, copies and reports stay with the job. */
+const inherited = {
+  anyUser: [
+    ...['mode', 'compress', 'zstd', 'pigz', 'lockwait', 'stopwait', 'notes-template'],
+    ...['exclude-path', 'stdexcludes', 'pbs-change-detection-mode'],
+  ],
+  root: ['bwlimit', 'ionice', 'performance', 'fleecing', 'tmpdir', 'script'],
+};
+
+export interface GuestJobRequest {
+  readonly vmid: number;
+  readonly user: string;
+  /** Only a job that writes to this storage is followed. */
+  readonly storage?: string | undefined;
+  /** The backup must hold every file and stay readable, so no exclusion applies, and no script may move or unmount it. */
+  readonly isRestorePoint?: boolean;
+}
+
+/** Returns the storage and those settings of the guest's job that `user` may use, or nothing if there is no such job. */
+export function guestJobOptions(services: Services, request: GuestJobRequest): BackupOptions {
+  const { vmid, user, isRestorePoint } = request;
+  const may = (storage: string, privilege: 'Datastore.Allocate' | 'Datastore.AllocateSpace') =>
+    user === rootUser || services.access.privileges(user, `/storage/${storage}`).has(privilege);
+  const usable = jobsOfGuest(services, vmid).filter(
+    ({ job, storage }) =>
+      (request.storage ?? storage) === storage &&
+      may(storage, 'Datastore.AllocateSpace') &&
+      !(isRestorePoint && sectionValue(job, 'script')),
+  );
+  // `local` is usually on the disk of the guest.
+  const chosen = usable.find(({ storage }) => storage !== defaultOptions.storage) ?? usable[0];
+  if (!chosen) return {};
+  const { job, storage } = chosen;
+  const keys = [...inherited.anyUser, ...(user === rootUser ? inherited.root : [])];
+  const values = keys.flatMap((key) => {
+    const texts = isRestorePoint && key === 'exclude-path' ? [] : sectionValues(job, key);
+    return texts.length === 0 ? [] : [[key, key === 'exclude-path' ? texts : texts[0]]];
+  });
+  return requireValid(Type.Object(backupOptions), {
+    ...Object.fromEntries(values),
+    storage,
+    // An additional backup removes none, and the retention of the storage must not refuse it.
+    ...(may(storage, 'Datastore.Allocate') ? { 'prune-backups': 'keep-all=1' } : {}),
+  });
+}
+
+function jobsOfGuest(services: Services, vmid: number): { job: Section; storage: string }[] {
+  const { store } = services;
+  const owner = guestOwner(store, vmid);
+  if (!owner) return [];
+  const { tags } = salvageGuest(store, owner.type, owner.node, vmid).file.properties;
+  const guest = { vmid, node: owner.node, tags, pool: poolOf(readUserConfig(store), vmid) };
+  const configs = services.storage.configs();
+  return jobs(store, jobSectionType).flatMap((job) => {
+    if (!isEnabled(job) || isOn(sectionValue(job, 'test-only')) || sectionValue(job, 'dumpdir')) return [];
+    const storage = sectionValue(job, 'storage') ?? defaultStorage();
+    const isOnNode = configs.some((config) => config.storage === storage && isForNode(config, owner.node));
+    return isOnNode && selectionOf(selectionIn(job))(guest) ? [{ job, storage }] : [];
+  });
+}
