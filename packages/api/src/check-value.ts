@@ -100,8 +100,12 @@ function stringError(schema: TSchema, text: string, { isStored = false }: CheckO
     return msg`[parameter.pattern] value does not match the regex pattern - expected: ${expectedValue(schema)}`;
   }
   if (schema.propertyString) {
-    const { errors } = parseProperties(schema.propertyString, text, checkField, isStored);
+    const { errors, value } = parseProperties(schema.propertyString, text, checkField, isStored);
     if (errors) return msg`[parameter.propertyFormat] invalid format - ${describeErrors(errors)}`;
+    const set = Object.entries(value).flatMap(([key, member]) => (member ? key : []));
+    const exclusive = set.find((key) => schema.propertyString.properties[key]?.exclusive);
+    if (exclusive && set.length > 1)
+      return msg`[parameter.exclusiveMember] ${exclusive} excludes the other options`;
   }
   if (schema.format !== undefined) {
     const problem = checkFormat(schema.format as string, text);

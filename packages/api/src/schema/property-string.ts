@@ -2,8 +2,9 @@
  * Parses and formats property strings, which hold several named values in one string, such as
  * `virtio,bridge=vmbr0,firewall=1`.
  *
- * A field schema supports three custom keywords:
+ * A field schema supports four custom keywords:
  * - `defaultKey: true` allows the value to appear without `key=`.
+ * - `exclusive: true` refuses a new value in which this field is on and another one is neither off nor 0.
  * - `alias: 'other'` makes the field an alternative name for the field `other`.
  * - `keyAlias: 'model'`, combined with `alias`, also stores the key itself. For example, `virtio=AA:…` sets
  *   the `keyAlias` field to `virtio` and the `alias` field to `AA:…`.

@@ -82,7 +82,9 @@ const keep = (what: string) =>
 
 /** Retention settings: the number of backups to keep per guest. */
 export const PruneBackups = Type.Object({
-  'keep-all': Optional(Type.Boolean({ description: 'Keep all; excludes the other options.' })),
+  'keep-all': Optional(
+    Type.Boolean({ description: 'Keep all; excludes the other options.', exclusive: true }),
+  ),
   'keep-last': keep('newest'),
   'keep-hourly': keep('hourly'),
   'keep-daily': keep('daily'),

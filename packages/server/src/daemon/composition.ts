@@ -33,10 +33,12 @@ import { releaseRestoredBackups } from '../backup/core/guest-state.ts';
 import { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
+import { rejectInvalidChanges } from '../config-files/change-validation.ts';
 import { reportUndeclared } from '../config-store/catalog/undeclared.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import { withDryRunSupport } from '../config-store/dry-run.ts';
+import { withTransactionHooks } from '../config-store/hooks/transaction-hooks.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
@@ -119,7 +121,9 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     tls: () => clusterTls(paths),
     refusal: () => quorumLoss(paths),
   });
-  const store = withDryRunSupport(engine, withGuestHooks);
+  const store = withDryRunSupport(engine, (handle) =>
+    withTransactionHooks(withGuestHooks(handle), [rejectInvalidChanges]),
+  );
   setDatacenterProxy(() => datacenterOption(store, 'http_proxy'));
   const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });
   await options.prepare?.(store, paths);

@@ -151,10 +151,17 @@ function withSettings(job: Section, settings: JobSettings): Section {
     ...(settings.storage === undefined ? {} : { dumpdir: undefined }),
     ...(settings.dumpdir === undefined ? {} : { storage: undefined }),
     ...Object.fromEntries(others.map((key) => [key, undefined])),
+    // An empty value removes the option. Stored, an empty retention would override that of the storage.
     ...Object.fromEntries(
       given
         .filter(([key]) => !(others as readonly string[]).includes(key))
-        .map(([key, value]) => [key, Array.isArray(value) ? value.map(text) : [text(value)]]),
+        .map(([key, value]) => [
+          key,
+          [value]
+            .flat()
+            .map(text)
+            .filter((item) => item.trim() !== ''),
+        ]),
     ),
   });
 }

@@ -175,11 +175,13 @@ export interface DefinitionChange {
 export async function updateDefinition(
   context: DefinitionContext,
   storage: string,
-  { values, remove, digest, isArrayTested }: DefinitionChange,
+  { values, remove: named, digest, isArrayTested }: DefinitionChange,
 ): Promise<StorageConfig> {
   const { plain, fresh } = extractSecrets(values);
   const set = toProperties(plain);
-  for (const key of remove) assertRemovable(key, set);
+  const emptied = Object.keys(plain).filter((key) => plain[key] !== undefined && !Object.hasOwn(set, key));
+  const remove = [...named, ...emptied];
+  for (const key of named) assertRemovable(key, set);
   const keys = (['encryption-key', 'master-pubkey'] as const).filter((key) => remove.includes(key));
   const secrets = { ...fresh, ...Object.fromEntries(keys.map((key) => [key, null])) };
   const apply = (config: StorageConfig): StorageConfig => {
@@ -363,6 +365,7 @@ function assertRemovable(key: string, set: Readonly<Record<string, string>>): vo
 
 /**
  * Converts parameter values to config properties, which are single-line strings with comma-separated lists.
+ * An empty value means that the option is not set. In storage.cfg, it would read as `1`.
  */
 function toProperties(values: PropertyValues): Record<string, string> {
   const properties: Record<string, string> = {};
@@ -370,9 +373,11 @@ function toProperties(values: PropertyValues): Record<string, string> {
     if (value === undefined) continue;
     const list = String(schemas[key]?.format ?? '').endsWith('-list');
     const text = typeof value === 'boolean' ? String(Number(value)) : String(value);
-    properties[key] = list ? splitList(text).join(',') : text;
+    const stored = list ? splitList(text).join(',') : text;
+    if (stored.trim() === '') continue;
+    properties[key] = stored;
     // biome-ignore lint/suspicious/noControlCharactersInRegex: a line break would start another property
-    if (/[\x00-\x1f]/.test(properties[key]))
+    if (/[\x00-\x1f]/.test(stored))
       throw new ParameterError({
         [key]: msg`[storage.controlCharacters] the value must not contain control characters`,
       });

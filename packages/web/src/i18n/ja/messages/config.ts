@@ -70,6 +70,7 @@ export const config = {
   'config.notRecord': '「{0}」の形式で書いてください',
   'config.notOption': '「オプション: 値」の形式ではありません',
   'config.notUtf8': 'ファイルは UTF-8 のテキストとして保存してください。',
+  'config.changeInvalid': '「{0}」が無効な内容になるため、変更は保存されませんでした: {1}',
   'config.problemInLine': '{0} 行目: {1}',
   'config.moreProblems': 'ほか {0} 件',
   'config.fileHasProblems': '設定ファイル「{0}」に反映されない行があります。修正するか削除してください: {1}',

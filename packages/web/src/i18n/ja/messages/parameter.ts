@@ -15,6 +15,7 @@ export const parameter = {
   'parameter.notNumber': '数値を入力してください。',
   'parameter.notText': '文字列を指定してください ({0} は使用できません)。',
   'parameter.pattern': '使用できない文字が含まれているか、形式が正しくありません。',
+  'parameter.exclusiveMember': '{0} はほかのオプションと同時に指定できません。',
   'parameter.propertyFormat': '{0}',
   'parameter.requiredBy': '「{0}」を指定するときは必須です。',
   'parameter.tooLong': '{0} 文字以内で入力してください。',
