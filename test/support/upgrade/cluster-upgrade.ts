@@ -6,7 +6,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LabCluster } from '@ryokan/admin/lab/lab-cluster.ts';
 import { migrationOutlook } from '@ryokan/api/methods/migration/outlook.ts';
-import { sendGuardRequest } from '@ryokan/server/cluster/fencing/guard.ts';
+import { isGuardOutdated, sendGuardRequest } from '@ryokan/server/cluster/fencing/guard.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -61,6 +61,7 @@ export function defineClusterUpgradeTests(commit: string): void {
 
   async function upgrade(node: LabMember): Promise<void> {
     await node.upgrade();
+    await vi.waitFor(() => expect(isGuardOutdated(dataPaths(node.data))).toBe(false), waitOptions);
     for (const member of nodes) {
       await vi.waitFor(async () => {
         expect(await api(member).get('/nodes')).toMatchObject(Array(3).fill({ status: 'online' }));
