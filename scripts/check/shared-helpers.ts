@@ -46,7 +46,6 @@ const rules: readonly Rule[] = [
       'migration/handover.ts',
       // These loops are part of a connection or a write, and their errors belong to it.
       'status/peers.ts',
-      'status/older-node.ts',
       'host/native/write-back.ts',
     ],
   },
