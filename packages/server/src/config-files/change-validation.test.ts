@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Testbed } from '../api/handlers/storage/testing/storage-testbed.ts';
+import { retentionOf } from '../backup/core/options.ts';
 import { withTransactionHooks } from '../config-store/hooks/transaction-hooks.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
 import { rejectInvalidChanges } from './change-validation.ts';
@@ -43,9 +44,12 @@ test('an empty value removes the option of a storage', async () => {
   expect(bed.services.store.get('storage.cfg')?.text).not.toMatch(/nodes|prune-backups/);
 });
 
-test('a contradictory retention is refused', async () => {
+test('a contradictory retention is refused, and keeps all backups if it is already stored', async () => {
   const bed = await testbed();
   const set = (value: string) => bed.call('PUT', '/storage/local', { 'prune-backups': value });
   expect((await set('keep-all=1,keep-last=3')).status).toBe(400);
   expect((await set('keep-all=1,keep-last=0')).status).toBe(200);
+  const text = storage('\tprune-backups keep-all=1,keep-last=3\n');
+  await bed.services.store.commit([], [{ path: 'storage.cfg', text }]);
+  expect(retentionOf(bed.services.storage, 'data', undefined)['keep-all']).toBe(true);
 });

@@ -23,6 +23,13 @@ export const backupRun = defineMethod({
         description: 'ID of the backup job that starts this run.',
       }),
     ),
+    'like-job': Optional(
+      Type.Boolean({
+        default: false,
+        description:
+          'For one guest: take the storage and the omitted settings from its backup job. The backup still counts as a manual one (extension).',
+      }),
+    ),
     stop: Optional(
       Type.Boolean({
         default: false,

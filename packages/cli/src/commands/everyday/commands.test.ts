@@ -43,7 +43,7 @@ test.each([
   ['stop web --force', ['POST /nodes/pve1/qemu/100/status/stop overrule-shutdown=1']],
   ['restart web db', ['POST /nodes/pve1/qemu/100/status/reboot', 'POST /nodes/pve2/lxc/101/status/start']],
   ['snapshot db before', ['POST /nodes/pve2/lxc/101/snapshot snapname=before']],
-  ['backup db --storage nas', ['POST /nodes/pve2/vzdump storage=nas&vmid=101&remove=0']],
+  ['backup db --storage nas', ['POST /nodes/pve2/vzdump storage=nas&vmid=101&remove=0&like-job=1']],
   ['remove db --yes', ['DELETE /nodes/pve2/lxc/101 purge=1']],
 ])('ryokan %s sends its requests to the node of the guest', async (line, changes) => {
   expect(await run(`ryokan ${line}`)).toMatchObject({ code: 0, changes });

@@ -1,5 +1,5 @@
 /** `ryokan snapshot` and `ryokan backup`. */
-import { exitCode, UsageError } from '../../errors.ts';
+import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import { findGuest, guestLabel, guestPath } from './find-guest.ts';
 import {
@@ -62,19 +62,22 @@ const backup: LocalCommand = {
   description: "Backs up guests. 'vzdump' has more options.",
   paramHelp: {
     ...guestHelp,
-    storage: { description: 'Storage for the backup.', default: 'that of vzdump' },
+    storage: { description: 'Storage for the backup.', default: "that of the guest's backup job" },
     mode: { description: 'snapshot keeps the guest running, and stop shuts it down for the backup.' },
     protected: { description: 'Protect the backup from pruning and removal.' },
   },
   run: async (session, parsed) =>
-    forEachGuest(session, await namedGuests(session, parsed), ({ node, vmid }) =>
-      runTask(session, 'POST', `/nodes/${encodeURIComponent(node)}/vzdump`, {
-        ...apiParams(parsed),
-        vmid: String(vmid),
-        // A backup on request is an additional one, and must not displace those of a job.
-        remove: '0',
-      }),
-    ),
+    forEachGuest(session, await namedGuests(session, parsed), ({ node, vmid }) => {
+      const path = `/nodes/${encodeURIComponent(node)}/vzdump`;
+      // A backup on request is an additional one, and removes no other.
+      const params = { ...apiParams(parsed), vmid: String(vmid), remove: '0' };
+      return runTask(session, 'POST', path, { ...params, 'like-job': '1' }).catch((error: unknown) => {
+        // During an upgrade, the node of the guest may not know the option yet.
+        if (error instanceof ApiError && 'like-job' in error.errors)
+          return runTask(session, 'POST', path, params);
+        throw error;
+      });
+    }),
 };
 
 export const protectCommands: readonly LocalCommand[] = [snapshot, backup];

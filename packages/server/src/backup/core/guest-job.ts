@@ -11,7 +11,8 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { isForNode, isOn } from '../../storage/core/config/storage-config.ts';
 import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
-import { jobSectionType, selectionIn, selectionOf } from './job-selection.ts';
+import { jobSectionType, selectionIn, selectionOf, vmidsIn } from './job-selection.ts';
+import type { RunOptions } from './node-defaults.ts';
 import { defaultOptions } from './options.ts';
 import { defaultStorage } from './run-plan.ts';
 
@@ -21,7 +22,7 @@ type Services = Pick<GuestServices, 'store' | 'storage'> & { readonly access: Ac
 const inherited = {
   anyUser: [
     ...['mode', 'compress', 'zstd', 'pigz', 'lockwait', 'stopwait', 'notes-template'],
-    ...['exclude-path', 'stdexcludes', 'pbs-change-detection-mode'],
+    ...['exclude-path', 'stdexcludes', 'pbs-change-detection-mode', 'decrypt'],
   ],
   root: ['bwlimit', 'ionice', 'performance', 'fleecing', 'tmpdir', 'script'],
 };
@@ -61,6 +62,18 @@ export function guestJobOptions(services: Services, request: GuestJobRequest): B
     // An additional backup removes none, and the retention of the storage must not refuse it.
     ...(may(storage, 'Datastore.Allocate') ? { 'prune-backups': 'keep-all=1' } : {}),
   });
+}
+
+/** Completes a request with `like-job`. Its own options take precedence. */
+export function withGuestJob<Request extends RunOptions>(
+  services: Services,
+  request: Request,
+  user: string,
+): Request {
+  const [vmid, ...others] = vmidsIn(request.vmid);
+  const hasOtherDestination = (request.dumpdir ?? request.pipe) !== undefined;
+  if (!request['like-job'] || vmid === undefined || others.length > 0 || hasOtherDestination) return request;
+  return { ...guestJobOptions(services, { vmid, user, storage: request.storage }), ...request };
 }
 
 function jobsOfGuest(services: Services, vmid: number): { job: Section; storage: string }[] {

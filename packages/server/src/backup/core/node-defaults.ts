@@ -73,6 +73,8 @@ export function joinedExcludes(...sources: readonly BackupOptions[]): BackupOpti
 /** The options of one run: those of its request, completed by the node's defaults. */
 export type RunOptions = BackupOptions & {
   readonly 'job-id'?: string | undefined;
+  /** See guest-job.ts. */
+  readonly 'like-job'?: boolean | undefined;
   /** FIFO that receives the archive instead of a storage. */
   readonly pipe?: string | undefined;
   /** Applies if neither the request nor the storage sets a retention. */

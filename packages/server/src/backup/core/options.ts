@@ -4,7 +4,7 @@
  */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import type { Retention } from '@ryokan/api/retention.ts';
 import { Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -187,15 +187,5 @@ export function retentionOf(
   return text === undefined ? {} : parseRetention(text);
 }
 
-/** Throws if the value of `prune-backups` is invalid. */
-export function parseRetention(text: string): Retention {
-  const retention = parsePropertyString(PruneBackups, text);
-  const others = Object.entries(retention).filter(([key, value]) => key !== 'keep-all' && value !== 0);
-  if (retention['keep-all'] && others.length > 0) {
-    throw new RyokanError(
-      'parameter',
-      msg`[backup.keepAllAlone] prune-backups: keep-all excludes the other options`,
-    );
-  }
-  return retention;
-}
+/** Throws if the value of `prune-backups` is invalid. If a stored one combines `keep-all` with counts, all are kept. */
+export const parseRetention = (text: string): Retention => parsePropertyString(PruneBackups, text);

@@ -178,10 +178,7 @@ describe('a request to prune', () => {
 });
 
 describe("a backup that follows the guest's job", () => {
-  const likeJob = () => ({
-    ...guestJobOptions(bed.services, { vmid: 100, user: 'root@pam' }),
-    remove: false,
-  });
+  const likeJob = { 'like-job': true, remove: false };
 
   test('uses its storage and settings, and is not refused by the retention there', async () => {
     const path = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
@@ -191,7 +188,7 @@ describe("a backup that follows the guest's job", () => {
     const text =
       'vzdump: nightly\n\tschedule daily\n\tall 1\n\tstorage nas\n\tcompress gzip\n\texclude-path /a\n';
     await bed.services.store.commit([], [{ path: 'jobs.cfg', text }]);
-    await backUp(likeJob(), 2);
+    await backUp(likeJob, 2);
     expect([await list(), await list('nas')]).toEqual([
       [],
       Array(2).fill(expect.stringMatching(/\.vma\.gz$/)),
@@ -207,7 +204,7 @@ describe("a backup that follows the guest's job", () => {
 
   test('uses the default storage if the guest has no job', async () => {
     await setJobs({ other: 'vmid 101' });
-    expect(await backUp(likeJob())).toEqual([expect.stringMatching(/^local:/)]);
+    expect(await backUp(likeJob)).toEqual([expect.stringMatching(/^local:/)]);
   });
 });
 

@@ -8,6 +8,7 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { assertTestsPassed, testBackups, testNewest } from '../check/run-tests.ts';
+import { withGuestJob } from '../core/guest-job.ts';
 import type { GuestResult } from '../core/guest-result.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
 import { readNodeDefaults } from '../core/node-defaults.ts';
@@ -62,7 +63,7 @@ async function performRun(
 ): Promise<void> {
   const defaults = readNodeDefaults();
   for (const problem of defaults.problems) task.warn(problem);
-  const plan = planRun(request, defaults.options);
+  const plan = planRun(withGuestJob(services, request, task.user), defaults.options);
   const { options } = plan;
   const guests = permittedGuests(services, options, task.user);
   reportSelection(services, options, task);

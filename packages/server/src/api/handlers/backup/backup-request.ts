@@ -3,6 +3,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { withGuestJob } from '../../../backup/core/guest-job.ts';
 import { assertFoldersExist, assertValidDestination, defaultOptions } from '../../../backup/core/options.ts';
 import { planRun, type RunPlan } from '../../../backup/core/run-plan.ts';
 import { assertBackupsCopyable } from '../../../backup/keep/copy-backups.ts';
@@ -20,7 +21,7 @@ export async function checkBackup(
   params: ParamsOf<typeof backupRun>,
   call: Call,
 ): Promise<void> {
-  const plan = planRun(params);
+  const plan = planRun(withGuestJob(services, params, call.user));
   const { options, storage = defaultOptions.storage } = plan;
   authorizeBackup(call, params, storage);
   if (params.stdout && params.pipe === undefined)

@@ -201,7 +201,6 @@ export const backup = {
     'バックアップストレージ「{0}」の空き容量が残りわずかです。同じファイルシステム上のゲストやノードのために {1} の空き容量と inode を残すため、バックアップを中止しました。古いバックアップを削除するか、別のストレージを選択してください。',
   'backup.unfinishedNotRemoved': 'ストレージ「{0}」の未完了のバックアップを削除できませんでした: {1}',
   'backup.verificationNotStored': '検証の結果を保存できませんでした: {0}',
-  'backup.keepAllAlone': 'prune-backups: keep-all はほかのオプションと同時に指定できません。',
   'backup.keyPassphrase':
     '鍵にパスフレーズがあります。先に「proxmox-backup-client key change-passphrase --kdf none」で外してください。',
   'backup.liveOtherBackup':
