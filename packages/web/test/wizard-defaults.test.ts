@@ -101,7 +101,7 @@ async function waitForBoot(): Promise<void> {
 /** Creates a job with the defaults of the job dialog, except for its schedule, and waits for its first run. */
 async function runJob(): Promise<void> {
   const { admin, node } = lab;
-  const job = { id: 'nightly', storage: 'local', all: 1, mode: 'snapshot', 'repeat-missed': 1 };
+  const job = { id: 'nightly', storage: 'local', all: 1, mode: 'snapshot' };
   await admin.call('POST', '/cluster/backup', {
     ...job,
     schedule: `*:*:${(new Date().getSeconds() + 5) % 60}`,

@@ -84,6 +84,7 @@ export function snapshotJobType(services: BackupServices): JobType {
   return {
     type: snapshotJobSection,
     node,
+    repeatsMissed: true,
     start: (job, timeMs = Date.now(), missedAt = undefined) =>
       startHere(
         services,

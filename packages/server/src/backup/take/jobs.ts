@@ -55,6 +55,7 @@ export function backupJobType(services: BackupServices): JobType {
   return {
     type: jobSectionType,
     node: settings.node,
+    repeatsMissed: true,
     start: (job, timeMs = Date.now(), missedAt = undefined) =>
       performJob(services, job, {
         time: missedAt === undefined ? Math.floor(timeMs / 1000) : missedTime(job, missedAt),

@@ -105,7 +105,7 @@ test('reports the guests that moved away before a missed run is repeated', async
       ...change,
       time: i === all.length - 1 ? 0 : Infinity,
     }));
-  const text = 'vzdump: nightly\n\tschedule 12:00\n\tall 1\n\trepeat-missed 1\n';
+  const text = 'vzdump: nightly\n\tschedule 12:00\n\tall 1\n';
   await store.commit([], [{ path: 'jobs.cfg', text }]);
   const dayMs = 86_400_000;
   for (const job of jobs(store)) await claimRun(store, job, dayMs, 'pve1');

@@ -18,6 +18,8 @@ export interface JobType {
    * the job.
    */
   readonly node?: string;
+  /** The default of the option `repeat-missed`. */
+  readonly repeatsMissed?: boolean;
   /** For a type without sections of its own: returns the job that an enabled job of another type implies, if any. */
   derivedFrom?(job: Section): Section | undefined;
   /**
@@ -42,6 +44,11 @@ export interface JobType {
  * Upper bound for the timer, so that a clock change (manual or after a suspend) is noticed within this time.
  */
 const maxTimerDelayMs = 3600_000;
+
+function repeatsMissed(job: Section, byDefault: boolean): boolean {
+  const value = sectionValue(job, 'repeat-missed');
+  return value === undefined ? byDefault : value === '1';
+}
 
 export class JobScheduler {
   private known: readonly Section[] = [];
@@ -76,7 +83,8 @@ export class JobScheduler {
       const due = this.missedRun(job);
       return due === undefined ? [] : [{ job, time: this.since, due }];
     });
-    const isRepeated = ({ job }: { readonly job: Section }) => sectionValue(job, 'repeat-missed') === '1';
+    const isRepeated = ({ job }: { readonly job: Section }) =>
+      repeatsMissed(job, this.typeOf(job)?.repeatsMissed ?? false);
     this.start(missed.filter(isRepeated));
     for (const { job, time, due } of missed.filter((entry) => !isRepeated(entry))) {
       this.reportMissed(job, time, due).catch((error: unknown) =>

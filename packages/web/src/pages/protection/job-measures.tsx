@@ -32,7 +32,6 @@ const backupSchedule = '22:00';
 const jobFor = (guests: readonly GuestRow[], schedule: string) => ({
   vmid: guests.map(({ vmid }) => vmid).join(','),
   schedule,
-  'repeat-missed': true,
 });
 
 export function useBackupMeasure(

@@ -170,7 +170,7 @@ function formatJob({ store, settings, peers }: DaemonServices, job: Section): Re
     id: job.id,
     enabled: isEnabled(job) ? 1 : 0,
     all: sectionValue(job, 'all') === '1' ? 1 : 0,
-    'repeat-missed': sectionValue(job, 'repeat-missed') === '1' ? 1 : 0,
+    'repeat-missed': sectionValue(job, 'repeat-missed') === '0' ? 0 : 1,
     digest: digestOf(job),
     ...(next === undefined ? {} : { 'next-run': Math.floor(next / 1000) }),
     ...(runs[0] ? { status: runs[0].status } : {}),
