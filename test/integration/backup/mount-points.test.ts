@@ -107,3 +107,17 @@ test('keeps a full volume when it restores an archive that has no data for it', 
     expect(await inFiles(102, 'cat srv/ledger')).toBe('invoices\n');
   }
 }, 120_000);
+
+test('backs up the rest of a container whose default volume is on a disabled storage', async () => {
+  await lab.node.addStorage({
+    storage: 'away',
+    type: 'dir',
+    path: join(lab.folder, 'away'),
+    content: 'rootdir',
+  });
+  await lab.create(103, { mp0: 'away:0.02,mp=/srv' });
+  await lab.admin.call('PUT', '/storage/away', { disable: 1 });
+  expect(await task('vzdump', { vmid: 103, storage: 'archives' })).toMatch(/WARN.*mp0: .* is unavailable/);
+  await lab.admin.call('PUT', '/storage/away', { disable: 0 });
+  expect(await backups(103, 'archives')).toHaveLength(1);
+}, 120_000);

@@ -19,7 +19,7 @@ import type { Destination } from './destination/destination.ts';
 export interface WrittenBackup {
   /** The ID that the destination has given to the backup. */
   readonly id: string;
-  /** Config keys of the volumes that did not fit. */
+  /** Config keys of the optional volumes that were left out. */
   readonly omitted: readonly string[];
 }
 
@@ -28,7 +28,7 @@ const lacksSpace = (error: unknown): boolean =>
   error instanceof RyokanError &&
   (error.code === 'no-space' || (error.code === 'state' && error.context.pool !== undefined));
 
-/** Writes the backup. Each time that it does not fit, the largest remaining optional volume is left out. */
+/** Leaves out the optional volumes that are unavailable, and the largest remaining one each time the backup does not fit. */
 export async function writeWhatFits(
   services: BackupServices,
   destination: Destination,
@@ -38,18 +38,33 @@ export async function writeWhatFits(
   const { guest, settings } = request;
   const { included, optional = [] } = backupStrategies[guest.type].writer.coverage(guest.config.properties);
   const omitted: string[] = [];
+  // A backup without any volume is worthless.
+  const mayOmit = () => included.length - omitted.length > 1;
+  const remaining: (GuestDisk & { readonly bytes: number })[] = [];
+  for (const { key, volid } of optional) {
+    try {
+      const { used, size } = await services.storage.info(volid);
+      remaining.push({ key, volid, bytes: used || size });
+    } catch (error) {
+      if (!mayOmit()) throw error;
+      omitted.push(key);
+      task.warn(
+        msg`[backup.volumeUnavailable] ${key}: the volume '${volid}' is NOT backed up, because it is unavailable: ${textOf(error)}`,
+      );
+    }
+  }
+  remaining.sort((a, b) => a.bytes - b.bytes);
   for (;;) {
-    const remaining = optional.filter(({ key }) => !omitted.includes(key));
-    const isLast = remaining.length === 0 || included.length - omitted.length === 1;
     // What has been written to a pipe cannot be taken back.
-    const attempt = isLast || settings.destination.kind === 'pipe' ? undefined : task.nested?.();
+    const largest = mayOmit() && settings.destination.kind !== 'pipe' ? remaining.pop() : undefined;
+    const attempt = largest && task.nested?.();
     try {
       return { id: await destination.write({ ...request, omitted }, task), omitted };
     } catch (error) {
-      if (!attempt || task.signal.aborted || !lacksSpace(error)) throw error;
+      if (!largest || !attempt || task.signal.aborted || !lacksSpace(error)) throw error;
       await attempt.rollBack();
       await request.hooks.afterResume();
-      const { key, volid, bytes } = await largestOf(services, remaining);
+      const { key, volid, bytes } = largest;
       omitted.push(key);
       task.warn(
         msg`[backup.volumeDoesNotFit] ${key}: the volume '${volid}' (${readableSize(bytes)}) is NOT backed up, because the backup does not fit with it. Make space, or set backup=0 on the mount point. The cause: ${textOf(error)}`,
@@ -57,16 +72,6 @@ export async function writeWhatFits(
       await destination.freeSpace?.(task);
     }
   }
-}
-
-async function largestOf({ storage }: BackupServices, disks: readonly GuestDisk[]) {
-  const sized = await Promise.all(
-    disks.map(async (disk) => {
-      const { used, size } = await storage.info(disk.volid);
-      return { ...disk, bytes: used || size };
-    }),
-  );
-  return sized.reduce((largest, disk) => (disk.bytes > largest.bytes ? disk : largest));
 }
 
 /**
@@ -89,7 +94,7 @@ export async function keepLastCopies(
     const lastCopies = volids.length === 0 ? others : { ...others, [destination.storage]: volids };
     await updateBackupState(services.store, guest.vmid, { lastCopies });
     for (const volid of volids)
-      task.log(msg`[backup.lastCopyKept] keeping '${volid}', the last backup of a volume that did not fit`);
+      task.log(msg`[backup.lastCopyKept] keeping '${volid}', the last backup of a volume that was left out`);
     return true;
   } catch (error) {
     task.signal.throwIfAborted();

@@ -443,7 +443,7 @@ export const backup = {
     '{0}: このボリュームのファイルはすべてバックアップから除外されています。「exclude-path」と .pxarexclude ファイルを確認するか、マウントポイントに backup=0 を設定してください',
   'backup.volumeDoesNotFit':
     '{0}: ボリューム「{1}」({2}) を含めると容量が足りないため、このボリュームはバックアップされません。空き容量を増やすか、マウントポイントに backup=0 を設定してください。原因: {3}',
-  'backup.lastCopyKept': '「{0}」は、容量不足で除外されたボリュームの最後のバックアップのため、保持します',
+  'backup.lastCopyKept': '「{0}」は、除外されたボリュームの最後のバックアップのため、保持します',
   'backup.lastCopyUnknown':
     'ボリュームの唯一のコピーが含まれている可能性があるため、古いバックアップは削除しません: {0}',
   'backup.restoredAsCopy':
@@ -452,6 +452,7 @@ export const backup = {
     'ゲスト {1} が同じアドレス {2} を使用しているため、{0} をリンク切断にしました。アドレスを変更してから、ネットワークデバイスを接続してください',
   'backup.identityNotRenewed':
     'コンテナのマシン ID と SSH ホスト鍵が、元のコンテナと同じままの可能性があります。起動する前に置き換えてください。原因: {0}',
+  'backup.volumeUnavailable': '{0}: ボリューム「{1}」は利用できないため、バックアップされません: {2}',
   'backup.leftOut': 'このバックアップに含まれないもの: {0}',
   'backup.noSizeLimit': 'サイズ制限なし',
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
