@@ -70,7 +70,8 @@ export function BackupJobDialog(props: {
     schedule: '22:00',
     enabled: true,
     'boot-test': 'off',
-    ...(job ? {} : { storage: storages[0]?.storage, mode: 'snapshot', 'repeat-missed': true }),
+    'repeat-missed': true,
+    ...(job ? {} : { storage: storages[0]?.storage, mode: 'snapshot' }),
   });
   const storage = form.text('storage').value;
   const node = form.text('node').value;
