@@ -10,7 +10,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { type ContainerVolume, containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
-import { parseVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
+import { parseVolume, readVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
 import { readableSize } from '../../util/readable-size.ts';
 
 export interface SplitVolumes {
@@ -37,6 +37,14 @@ export const volumesInBackup = (saved: ConfigProperties): SplitVolumes =>
 /** Returns the mount points of an existing container that are backed up only because that is the default. */
 export const includedByDefault = (properties: ConfigProperties): ContainerVolume[] =>
   containerVolumes(properties).filter(({ key, value }) => key !== 'rootfs' && value.backup === undefined);
+
+/** Like `includedByDefault`, for a config from Proxmox VE or an earlier release. Skips invalid mount points. */
+export function addedToBackups(properties: ConfigProperties): ContainerVolume[] {
+  const valid = Object.entries(properties).filter(
+    ([key, text]) => /^mp\d+$/.test(key) && readVolume(key, text),
+  );
+  return includedByDefault(Object.fromEntries(valid));
+}
 
 /** Formats the option `size` of a mount point. */
 export function volumeSizeText(size: string | undefined): AnyText {

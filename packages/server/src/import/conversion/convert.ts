@@ -4,11 +4,10 @@
  */
 
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { includedByDefault, volumeSizeText } from '../../backup/container/backed-up-volumes.ts';
+import { addedToBackups, volumeSizeText } from '../../backup/container/backed-up-volumes.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
-import { readVolume } from '../../guests/lxc/volumes/volume-value.ts';
 import { isCdrom, salvageDrive } from '../../guests/qemu/drive-value.ts';
 import { printable } from '../../util/text/printable.ts';
 import type { SourceNote } from '../assistant/source.ts';
@@ -42,7 +41,7 @@ export async function convertConfig(
   const { config, notes }: Conversion = isTrusted
     ? { config: { ...request.config }, notes: [] }
     : filterConfig(request);
-  if (type === 'lxc') notes.push(...addedToBackups(config));
+  if (type === 'lxc') notes.push(...backupNotes(config));
   const machine =
     type === 'qemu' && !overridden.includes('machine') && (await nearestMachine(services, config));
   return machine
@@ -51,9 +50,8 @@ export async function convertConfig(
 }
 
 /** Proxmox VE backs up only the mount points with `backup=1`, so the backups of such a container grow here. */
-function addedToBackups(config: ConfigProperties): SourceNote[] {
-  const valid = Object.entries(config).filter(([key, text]) => /^mp\d+$/.test(key) && readVolume(key, text));
-  return includedByDefault(Object.fromEntries(valid)).map(({ key, value: { mp = '', size } }) => ({
+function backupNotes(config: ConfigProperties): SourceNote[] {
+  return addedToBackups(config).map(({ key, value: { mp = '', size } }) => ({
     level: 'info',
     key,
     message: msg`[conversion.addedToBackups] Unlike in Proxmox VE, backups include the volume at '${printable(mp)}' (${volumeSizeText(size)}). To exclude it, set backup=0.`,

@@ -7,6 +7,9 @@ export const notice = {
   'notice.backupMissed': '{0} のバックアップ: 未実行',
   'notice.backupMoved':
     '現在ほかのノードにあるゲスト ({0}) は再実行の対象外です。これらのゲストには、ジョブを手動で実行してください。',
+  'notice.addedVolumes':
+    '次のコンテナのボリュームがバックアップの対象になり、必要な容量が増えます。除外するには、マウントポイントに backup=0 を設定してください。',
+  'notice.addedVolumesSubject': '{0} のバックアップの対象ボリュームが増えました',
   'notice.backupRepeat': '手動で実行するか、後から自動で実行されるように repeat-missed を設定してください。',
   'notice.backupSuccessful': '成功',
   'notice.backupWarned': '完了 (警告あり)',
