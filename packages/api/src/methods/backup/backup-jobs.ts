@@ -29,7 +29,7 @@ const settings = {
   ),
   enabled: Optional(Type.Boolean({ default: true, description: 'Whether the job runs on its schedule.' })),
   'repeat-missed': Optional(
-    Type.Boolean({ default: false, description: 'Run missed jobs after the node has started.' }),
+    Type.Boolean({ default: true, description: 'Run missed jobs after the node has started.' }),
   ),
   comment: Optional(Type.String({ maxLength: 512, description: 'Comment.' })),
   stop: Optional(Type.Boolean({ default: false, description: 'Accepted; has no effect.' })),
