@@ -12,4 +12,12 @@ export const corrections: Readonly<Record<string, string>> = {
       'A backup that silently omits a volume loses its data.',
     ]),
   ),
+  ...Object.fromEntries(
+    ['backup', 'jobs/snapshot']
+      .flatMap((jobs) => [`POST /cluster/${jobs}`, `PUT /cluster/${jobs}/{id}`])
+      .map((operation) => [
+        `${operation}: repeat-missed has the default true now, not false`,
+        'A job never ran on a node that was off at its time.',
+      ]),
+  ),
 };
