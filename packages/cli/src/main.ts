@@ -100,7 +100,12 @@ function commandLine(): string[] {
   return name === 'cli.cjs' ? args : [name, ...args];
 }
 
-runCli(commandLine(), system).then(
+const words = commandLine();
+// Every user of the node can read the process list. Any word after the subcommand and the VMID may be a secret.
+const firstHidden = words.findIndex((word, index) => !(index < 2 ? /^\w[\w-]*$/ : /^\d{3,9}$/).test(word));
+process.title = words.slice(0, firstHidden < 0 ? undefined : firstHidden).join(' ') || 'ryokan';
+
+runCli(words, system).then(
   (code) => {
     process.exitCode = code;
   },
