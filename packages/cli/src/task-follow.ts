@@ -233,6 +233,17 @@ class TaskFollower {
   }
 }
 
+/** Tasks never contain the output of an application, so it is fetched if the error refers to it. */
+async function printProgramOutput({ api, system }: Session, upid: string, status: string): Promise<void> {
+  const vmid = /'ryokan logs (\d+)'/.exec(status)?.[1];
+  if (vmid === undefined) return;
+  const path = `/nodes/${encodeURIComponent(upidNode(upid) ?? '')}/lxc/${vmid}/output`;
+  // If the request fails, the error of the task still says where the output is.
+  const response = await api.call('GET', path, { lines: '20' }).catch(() => undefined);
+  const { text = '' } = (response?.data ?? {}) as { text?: string };
+  for (const line of text.split('\n')) if (line.trim() !== '') system.err(`| ${printable(line)}\n`);
+}
+
 /** Follows a task, prints any error or warning summary to stderr, and returns the exit code. */
 export async function followAndReport(
   session: Session,
@@ -241,7 +252,9 @@ export async function followAndReport(
   options: FollowOptions = {},
 ): Promise<number> {
   const end = await followTask(session, upid, write, options);
-  if (end.exitCode === exitCode.refused) session.system.err(`${printable(end.status)}\n`);
-  else if (taskOutcome(end.status) === 'warning') session.system.err(`The task ended with ${end.status}\n`);
+  if (end.exitCode === exitCode.refused) {
+    await printProgramOutput(session, upid, end.status);
+    session.system.err(`${printable(end.status)}\n`);
+  } else if (taskOutcome(end.status) === 'warning') session.system.err(`The task ended with ${end.status}\n`);
   return end.exitCode;
 }

@@ -61,7 +61,7 @@ test('merges the settings at each start, fills a new volume, and logs the output
 
   await lab.set(100, { cmd: '"echo the password is missing; exit 3"', delete: 'net0' });
   expect(await failing('pct', 'start', '100')).toMatch(
-    /exited right after its start \(exit code 3\): the password is missing/,
+    /\| the password is missing\n.*exited right after its start \(exit code 3\)/,
   );
   await lab.set(100, { entrypoint: '/missing' });
   expect(await failing('pct', 'start', '100')).toContain("cannot run '/missing': No such file");
@@ -222,7 +222,9 @@ describe.each([
 
   test('goes back to the previous image and data, and keeps what the new program wrote', async () => {
     const broken = await image('v3', `${damage}; nc -l -p 80 & sleep 1; echo too new; exit 1`);
-    expect(await failing('update-image', String(vmid), broken)).toMatch(/previous image again: .*too new/);
+    expect(await failing('update-image', String(vmid), broken)).toMatch(
+      /\| too new\n.*previous image again: /s,
+    );
     expect(await state()).toBe('v2 2 a b');
     const kept = await unused();
     expect(kept).toHaveLength(2);

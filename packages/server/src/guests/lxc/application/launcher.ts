@@ -60,13 +60,12 @@ export async function prepareProgram(start: ContainerStart, root: string): Promi
   const hostname = config.hostname ?? defaultHostname(vmid);
   const program = withinIdMap(mergeProgram(requireImageSettings(config), config, hostname, tree), ids);
   await seedVolumes(start, tree);
-  const output = prepareOutput(services.paths, vmid, config);
-  const effective = applicationConfig(config, program, output.path);
+  const effective = applicationConfig(config, program, prepareOutput(services.paths, vmid, config));
   return {
     config: effective,
     mounts: [await installApplication({ ...start, config: effective }, program)],
     attachVariables: program.env.filter(fitsConfigLine),
-    afterStart: (context) => watchStart(services, { vmid, config, launcherName, output }, context),
+    afterStart: (context) => watchStart(services, { vmid, config, launcherName }, context),
   };
 }
 

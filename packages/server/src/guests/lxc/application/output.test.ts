@@ -7,7 +7,7 @@ import { prepareOutput, readOutput } from './output.ts';
 
 let folder: string;
 let path: string;
-const prepare = (uid: string) => prepareOutput(dataPaths(folder), 100, { meta: `uid=${uid}` }).path;
+const prepare = (uid: string) => prepareOutput(dataPaths(folder), 100, { meta: `uid=${uid}` });
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'ryokan-output-'));
   path = prepare('a');

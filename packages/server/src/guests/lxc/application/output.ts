@@ -1,6 +1,9 @@
 /**
  * The log of an application's output. LXC's monitor process writes it, so nothing is lost while the daemon is down.
  * When the file is full, LXC renames it to `NAME.1` and begins a new one.
+ *
+ * The output can contain secrets, and reading it requires VM.Console. It is therefore never copied into a task log or
+ * an error, which auditors read and which reach the timeline, findings and notifications.
  */
 import { createHash } from 'node:crypto';
 import { closeSync, fstatSync, mkdirSync, openSync, readSync } from 'node:fs';
@@ -12,11 +15,6 @@ import { identityOf } from '../../core/identity.ts';
 export const maxOutputFileBytes = 2 * 1024 ** 2;
 /** Maximum size of one response. */
 const maxReadBytes = 512 * 1024;
-
-export interface OutputPosition {
-  readonly path: string;
-  readonly cursor: string;
-}
 
 export interface Output {
   /** Plain text, without carriage returns, colors or other control characters. */
@@ -45,16 +43,12 @@ export function removeOutput(paths: DataPaths, vmid: number, kept?: string): voi
   removeFiles(files.filter((path) => path !== kept && path !== `${kept}.1`));
 }
 
-/** Returns the position at which the output of the next run begins. */
-export function prepareOutput(
-  paths: DataPaths,
-  vmid: number,
-  config: { readonly meta?: string },
-): OutputPosition {
+/** Returns the path of the log for the next run. */
+export function prepareOutput(paths: DataPaths, vmid: number, config: { readonly meta?: string }): string {
   const path = outputPath(paths, vmid, config);
   mkdirSync(folderOf(paths), { recursive: true, mode: 0o700 });
   removeOutput(paths, vmid, path);
-  return { path, cursor: readOutput(path, { lines: 0 }).cursor };
+  return path;
 }
 
 interface LogFile {

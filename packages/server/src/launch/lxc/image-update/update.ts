@@ -34,8 +34,6 @@ import { awaitsRestart } from '../../../guests/lxc/application/exit.ts';
 import { imageSource } from '../../../guests/lxc/application/image-settings.ts';
 import { assertFromImage } from '../../../guests/lxc/application/kind.ts';
 import { carryOverVolumes, unpackNewRoot, volumesInRoot } from '../../../guests/lxc/application/new-root.ts';
-import { prepareOutput } from '../../../guests/lxc/application/output.ts';
-import { reportOutput } from '../../../guests/lxc/application/watch.ts';
 import { requireLxcConfig } from '../../../guests/lxc/config.ts';
 import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { idRanges } from '../../../guests/lxc/ids.ts';
@@ -274,7 +272,6 @@ async function tryNewProgram(
 ): Promise<AnyText | undefined> {
   const { paths } = services;
   const watch = async (guest: LockedGuest) => {
-    const output = prepareOutput(paths, vmid, guest.config.properties);
     if (!guest.isRunning()) await guest.start();
     task.keep();
     task.log(msg`[application.watches] checking that the new program stays up for ${waitSeconds} s`);
@@ -285,9 +282,8 @@ async function tryNewProgram(
     };
     if (!(await waitUntil(hasExited, { intervalMs: 200, timeoutMs, signal: task.signal }))) return undefined;
     const reason = initFailure(paths, vmid) ?? 'exit code 0';
-    const lines = reportOutput(output, task);
     await handleGuestExit(services, lxcDriver.lifecycle, vmid, task);
-    return msg`[application.newProgramExited] the new program exited (${reason}): ${lines}`;
+    return msg`[application.newProgramExited] the new program exited (${reason}). See its output with 'ryokan logs ${vmid}'`;
   };
   try {
     return await locked(services, vmid, task, watch);

@@ -8,9 +8,9 @@ export const application = {
     'ユーザーまたはグループ {0} はコンテナ内に存在しません。オプション run-as で別のものを指定してください。',
   'application.unmappedUser':
     'プログラムはユーザー {0}、グループ {1} で実行されますが、この ID はコンテナの ID の範囲外です。オプション run-as で 65536 未満の ID を指定してください。',
-  'application.exitedAtStart': 'CT {0} のプログラムが起動直後に終了しました ({1}): {2}',
+  'application.exitedAtStart':
+    'CT {0} のプログラムが起動直後に終了しました ({1})。出力は ryokan logs {2} で確認できます。',
   'application.exitedBeforeMigration': 'コンテナのプログラムは、マイグレーションの前に終了していました',
-  'application.noOutput': '出力はありません',
   'application.exited': 'コンテナのプログラムが終了しました ({0})。出力は ryokan logs {1} で確認できます。',
   'application.notFromImage':
     'CT {0} はアプリケーションコンテナではありません。ログとイメージの更新を利用できるのは、このリリースで OCI イメージから作成したコンテナだけです。',
@@ -40,7 +40,8 @@ export const application = {
   'application.wentBack': 'CT {0} を以前のイメージに戻しました: {1}',
   'application.updated': 'CT {0} のイメージを更新しました。以前の状態は「{1}」にあります',
   'application.watches': '新しいプログラムが {0} 秒間動作し続けることを確認します',
-  'application.newProgramExited': '新しいプログラムが終了しました ({0}): {1}',
+  'application.newProgramExited':
+    '新しいプログラムが終了しました ({0})。出力は ryokan logs {1} で確認できます。',
   'application.goesBack': '「{0}」の状態に戻します',
   'application.notGoneBack':
     'CT {0} の更新に失敗し ({1})、元に戻すこともできませんでした: {2}。以前の状態は「{3}」にあります。ロールバックまたはリストアしてください。',
