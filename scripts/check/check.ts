@@ -18,6 +18,7 @@ import { checkGlossaryTerms } from './glossary.ts';
 import { checkManual } from './manual.ts';
 import { checkMessages } from './messages.ts';
 import { missingProgramPackages, readProgramPackages, wrongRecords } from './programs.ts';
+import { undeclaredSecrets } from './secrets.ts';
 import { structureProblems } from './structure.ts';
 
 /**
@@ -42,6 +43,7 @@ const checks: Readonly<Record<string, Check>> = {
   'links and translation of the manual': checkManual,
   'generated files': staleGenerated,
   'values of others': checkOwnershipCoverage,
+  'declared secrets': async () => undeclaredSecrets().join('\n') || undefined,
   'deviations of tests from the defaults': checkDeviations,
   'packages of programs': programPackages,
   'known flaws of dependencies': dependencyAudit,

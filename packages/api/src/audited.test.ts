@@ -21,7 +21,7 @@ it.each([
   ['qemu.monitor', 'command', 'digest'],
   ['qemu.config.set', 'description', 'digest'],
   ['qemu.config.set', 'cipassword', 'hidden'],
-  ['lxc.create', 'env', 'digest'],
+  ['lxc.create', 'env', 'hidden'],
   ['access.userCreate', 'comment', 'text'],
   ['qemu.config.set', 'memory', 'text'],
 ])('%s parameter %s is logged as %s', (id, name, kind) => {

@@ -4,10 +4,11 @@
  */
 import type { TSchema } from '@sinclair/typebox';
 import { checkValue } from './check-value.ts';
+import { isDeclaredSecret } from './secrets/secrets.ts';
 
 /**
  * How a parameter is recorded:
- * - `hidden`: not at all. For schemas with `secret: true`, such as passwords, keys and tickets.
+ * - `hidden`: not at all. For secrets (see secrets/), such as passwords, keys and tickets.
  * - `digest`: as a digest, so that equal values can be recognized. For schemas with `confidential: true`,
  *   such as file contents, guest commands and notes.
  * - `text`: with its value.
@@ -75,7 +76,7 @@ const plainTexts: ReadonlySet<string> = new Set([
  * must be marked in its schema or added to `plainTexts`.
  */
 export function classifyForAudit(name: string, schema: TSchema): Audited | undefined {
-  if (schema.secret === true) return 'hidden';
+  if (isDeclaredSecret(schema)) return 'hidden';
   if (schema.confidential === true) return 'digest';
   return plainTexts.has(name) || !takesAnyText(schema) ? 'text' : undefined;
 }
@@ -98,10 +99,3 @@ function takesAnyText(schema: TSchema): boolean {
   }
   return result;
 }
-
-/** Parameter names whose values are never logged, even if the schema does not mark them as secret. */
-const secretName =
-  /pass(?:word|phrase)?$|secret|keyring|private|ticket|token-?value|client-key|encryption-key|^otp$/i;
-
-export const isSecretParameter = (name: string, schema: TSchema | undefined): boolean =>
-  schema?.secret === true || (schema?.type !== 'boolean' && secretName.test(name));

@@ -96,7 +96,7 @@ export interface Method<P extends TObject = TObject, R extends TSchema = TSchema
   readonly path: string;
   readonly description: string;
   /**
-   * All parameters, including path parameters. `secret: true` (passwords, keys) and `confidential: true`
+   * All parameters, including path parameters. `secret` (see secrets/) and `confidential: true`
    * (file contents, commands, notes) keep a value out of the audit log. Every new free-text parameter must be
    * classified, see audited.ts.
    */

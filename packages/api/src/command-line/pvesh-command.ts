@@ -1,7 +1,7 @@
 /** Formats API requests as `pvesh` commands that a user can paste into Bash. */
-import { isSecretParameter } from '../audited.ts';
 import { encodeParams, type Params } from '../client.ts';
 import type { Method } from '../method.ts';
+import { isSecretParameter } from '../secrets/secrets.ts';
 
 const verbs = { GET: 'get', POST: 'create', PUT: 'set', DELETE: 'delete' } as const;
 
@@ -19,12 +19,8 @@ export function shellWord(word: string): string {
 /** A URL with credentials, or a private key that was pasted instead of a public one. */
 const embeddedSecret = /:\/\/[^/\s]+@|PRIVATE(?: |%20)KEY/;
 
-/** The URL or header of a webhook or heartbeat is often its only credential. Containers get passwords in `env`. */
-const credentialParams = /\.(?:webhook\.\w+|heartbeatEnable) (?:url|header)$| env$/;
-
 export function isSecret(method: Method, name: string, value: string): boolean {
   if (value === '' || (name === 'encryption-key' && value === 'autogen')) return false;
-  if (credentialParams.test(`${method.id} ${name}`)) return true;
   return isSecretParameter(name, method.params.properties[name]) || embeddedSecret.test(value);
 }
 

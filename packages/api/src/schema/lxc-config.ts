@@ -204,14 +204,14 @@ const systemFields = {
     'Program that runs as init, with its arguments. Replaces the Entrypoint and Cmd of an OCI image.',
     {
       default: '/sbin/init',
-      confidential: true,
+      secret: true,
       pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
     },
   ),
   env: text(
     'Environment variables of init: NAME=value in one line, separated by NUL characters. They are added to those of an OCI image.',
     {
-      confidential: true,
+      secret: 'variables',
       pattern: `${variablePattern}(?:\\0${variablePattern})*`,
     },
   ),
@@ -235,7 +235,7 @@ export const restartPolicies = ['no', 'on-failure', 'always', 'unless-stopped'] 
 const applicationFields = {
   'oci-image': Optional(PropertyString(ociImageFields, { description: 'Origin of the OCI image.' })),
   cmd: text('Replaces the Cmd of the OCI image, and keeps its Entrypoint. Quotes group words.', {
-    confidential: true,
+    secret: true,
     pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
   }),
   'run-as': text('Replaces the user of the OCI image: USER[:GROUP], as names or numbers.', {
@@ -315,8 +315,10 @@ export const lxcUpdateFields = {
 /** All keys of a config file, including internal keys that cannot be set through the API. */
 export const lxcStoredFields = {
   ...lxcConfigFields,
-  lxc: text('Raw lines of LXC, `lxc.<key>: <value>` each.'),
-  'oci-config': text('Settings of the OCI image, as JSON. The other options take precedence over them.'),
+  lxc: text('Raw lines of LXC, `lxc.<key>: <value>` each.', { secret: 'lxc-lines' }),
+  'oci-config': text('Settings of the OCI image, as JSON. The other options take precedence over them.', {
+    secret: true,
+  }),
   meta: text(
     'Creation time (`ctime`), permanent ID (`uid`), the time when it got that ID (`rtime`) and its default for `nesting`.',
   ),

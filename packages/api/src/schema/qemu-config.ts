@@ -188,7 +188,7 @@ const systemFields = {
     pattern: '(now|\\d{4}-\\d{1,2}-\\d{1,2}(T\\d{1,2}:\\d{1,2}:\\d{1,2})?)',
   }),
   tdf: flag('Enable time drift fix.', { default: false }),
-  args: text('Additional arguments for QEMU (root@pam only).', { confidential: true }),
+  args: text('Additional arguments for QEMU (root@pam only).', { secret: true }),
 };
 
 // biome-ignore format: keep the word list compact

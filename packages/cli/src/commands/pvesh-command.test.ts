@@ -1,12 +1,12 @@
 /** Passes the commands that the Web UI shows through Bash and the CLI, and compares the requests. */
 import '@ryokan/api/methods/index.ts';
 import { execFileSync } from 'node:child_process';
-import { isSecretParameter } from '@ryokan/api/audited.ts';
 import { encodeParams, fillPath, type Params } from '@ryokan/api/client.ts';
 import { isSecret, pveshCommand } from '@ryokan/api/command-line/pvesh-command.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import { userCreate } from '@ryokan/api/methods/access/access.ts';
 import { storageCreate, storageDownload } from '@ryokan/api/methods/storage/storage.ts';
+import { isSecretParameter } from '@ryokan/api/secrets/secrets.ts';
 import { expect, it } from 'vitest';
 import { buildCliManifest } from '../manifest-build.ts';
 import { runTest } from '../test-support.ts';

@@ -1,7 +1,6 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { allMethods, type Method } from '@ryokan/api/method.ts';
 import '@ryokan/api/methods/index.ts';
-import { isSecretParameter } from '@ryokan/api/audited.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { beforeEach, expect, it } from 'vitest';
 import type { AuditEvent } from '../access/audit/audit-record.ts';
@@ -102,15 +101,6 @@ it('rate-limits refusal records per address', () => {
   trail.record(head('POST', '/api2/json/nodes'), '192.0.2.9', { error });
   expect(events.filter(({ from }) => from === remote)).toHaveLength(30);
   expect(events.filter(({ from }) => from === '192.0.2.9')).toHaveLength(1);
-});
-
-it('requires every parameter that holds a secret to be marked as `secret` in its schema', () => {
-  const unmarked = allMethods().flatMap(({ id, params }) =>
-    Object.entries(params.properties)
-      .filter(([name, schema]) => isSecretParameter(name, schema) && schema.secret !== true)
-      .map(([name]) => `${id} ${name}`),
-  );
-  expect(unmarked).toEqual([]);
 });
 
 it('truncates long values', () => {

@@ -3,7 +3,7 @@
  * recorded.
  */
 import { createHmac } from 'node:crypto';
-import { auditedAs, isSecretParameter } from '@ryokan/api/audited.ts';
+import { auditedAs } from '@ryokan/api/audited.ts';
 import { isPrematureConfirmation, messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { hasPrivateKey } from '@ryokan/api/schema/ssh-keys.ts';
@@ -169,8 +169,7 @@ export function withoutSecrets(
       const schema = Object.hasOwn(properties, name) ? properties[name] : undefined;
       // Users paste a private key instead of the public one by mistake, and refused requests are logged too.
       const isPrivateKey = typeof value === 'string' && hasPrivateKey(value);
-      const kind =
-        !schema || isSecretParameter(name, schema) || isPrivateKey ? 'hidden' : auditedAs(name, schema);
+      const kind = !schema || isPrivateKey ? 'hidden' : auditedAs(name, schema);
       const shown = kind === 'hidden' ? hidden : kind === 'digest' ? digestOf(value, key) : shortened(value);
       return [sanitize(name, 64), shown] as const;
     });

@@ -11,12 +11,15 @@ import { type ErrorBody, errorBody } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import { looksSecret, mask } from '@ryokan/api/secrets/secrets.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { usedGuestIdsPath } from '../config-store/documents/used-guest-ids.ts';
 import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
+import { maskConfigLine } from '../guests/core/config/config-secrets.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import type { Services } from '../node/services.ts';
 import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
@@ -197,10 +200,12 @@ function shownChanges(
       const mayRead = before === null ? () => true : readable(path);
       const diff = lines.filter((line) => mayRead(line.slice(1)));
       const hidden = lines.length - diff.length;
-      return { document: path, change, diff: diff.map(withoutSecret), ...(hidden > 0 ? { hidden } : {}) };
+      const masked = parseGuestPath(path) ? maskConfigLine : maskOptionLine;
+      const shown = diff.map((line) => line.charAt(0) + masked(line.slice(1)));
+      return { document: path, change, diff: shown, ...(hidden > 0 ? { hidden } : {}) };
     });
 }
 
-/** Masks the value of options that hold a secret or its hash. */
-const withoutSecret = (line: string): string =>
-  line.replace(/^([+-]\t?(?:cipassword|password|otel-headers):? ).*$/, '$1**********');
+/** The keys of other documents have no schema here, so they are judged by their names. */
+const maskOptionLine = (line: string): string =>
+  line.replace(/^(\t?([\w-]+):? ).*$/, (whole, start, key) => (looksSecret(key) ? start + mask : whole));

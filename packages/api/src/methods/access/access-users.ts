@@ -26,6 +26,7 @@ const settings = {
   comment: Optional(Type.String({ maxLength: 2048 })),
   keys: Optional(
     Type.String({
+      secret: true,
       pattern: '[0-9a-zA-Z!=]{0,4096}',
       description: 'Keys for two-factor authentication with hardware.',
     }),

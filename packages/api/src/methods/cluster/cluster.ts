@@ -175,6 +175,7 @@ const optionFields = {
   ),
   http_proxy: Optional(
     Type.String({
+      secret: 'url-password',
       pattern: 'https?://.*',
       description:
         'HTTP proxy for file downloads, template builds, OCI registries, apt, ACME and webhooks, and for other HTTP servers that cannot be reached directly.',

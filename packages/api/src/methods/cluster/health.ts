@@ -253,7 +253,7 @@ export const healthHeartbeatSet = defineMethod({
   description: 'Makes each node request a URL every minute, so that an outside monitor notices its failure.',
   params: Type.Object({
     url: Type.String({
-      confidential: true,
+      secret: true,
       maxLength: 2048,
       description: 'URL for a GET request. Each node replaces {node} with its name.',
     }),

@@ -113,14 +113,14 @@ const gotifyOptions = {
 
 const pairs = (options: object) => Optional(Type.Array(Type.String({ maxLength: 8192 }), options));
 const webhookOptions = {
-  url: Type.String({ confidential: true, maxLength: 4096, description: 'URL, as a template.' }),
+  url: Type.String({ secret: 'url-path', maxLength: 4096, description: 'URL, as a template.' }),
   method: Enum(['post', 'put', 'get'], { description: 'HTTP method.' }),
   header: pairs({
-    confidential: true,
+    secret: 'header',
     description: 'HTTP headers as `name=NAME,value=BASE64`. The values are templates.',
   }),
   body: Optional(
-    Type.String({ confidential: true, maxLength: 32_768, description: 'Body template, in base64.' }),
+    Type.String({ secret: 'base64', maxLength: 32_768, description: 'Body template, in base64.' }),
   ),
   secret: pairs({
     secret: true,

@@ -249,7 +249,7 @@ const applicationParams = {
     Type.String({
       pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
       maxLength: 8192,
-      confidential: true,
+      secret: true,
       description: 'Replaces the command of an OCI image, and keeps its entrypoint.',
     }),
   ),

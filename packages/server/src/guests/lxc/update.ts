@@ -4,7 +4,7 @@ import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
-import type { ConfigChange } from '../core/config/config-change.ts';
+import { type ConfigChange, unmaskChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
@@ -66,7 +66,13 @@ async function applyUpdate(
   const { properties } = guest.file;
   assertChangeAllowed(properties, options.change);
   const running = isRunning(services.paths, vmid);
-  const set = await prepareValues(services, vmid, options.change.set, properties, context);
+  const set = await prepareValues(
+    services,
+    vmid,
+    unmaskChange(options.change, guest.file).set,
+    properties,
+    context,
+  );
   const file = mergeChange(guest.file, { ...options.change, set }, running, vmid);
   assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);

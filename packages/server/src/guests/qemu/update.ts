@@ -7,7 +7,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
-import type { ConfigChange } from '../core/config/config-change.ts';
+import { type ConfigChange, unmaskChange } from '../core/config/config-change.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
 import { lockForConfigChange } from '../core/guest-lock.ts';
 import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
@@ -64,7 +64,8 @@ export async function updateVm(
   return lockForConfigChange(services, { type: 'qemu', vmid }, options.change, isVolumeKey, async () => {
     const guest = requireChangeableVm(services, vmid, options);
     const running = isRunning(services.paths, vmid);
-    const set = await prepareValues(services, vmid, options.change.set, guest.file.properties, context);
+    const given = unmaskChange(options.change, guest.file).set;
+    const set = await prepareValues(services, vmid, given, guest.file.properties, context);
     const file = recordChanges(
       guest.file,
       mergeChange(guest.file, { ...options.change, set }, running, vmid),
@@ -92,7 +93,8 @@ export async function planUpdate(
   const guest = requireChangeableVm(services, vmid, options);
   planVolumes(options.change.set);
   const running = isRunning(services.paths, vmid);
-  const file = recordChanges(guest.file, mergeChange(guest.file, options.change, running, vmid));
+  const change = unmaskChange(options.change, guest.file);
+  const file = recordChanges(guest.file, mergeChange(guest.file, change, running, vmid));
   await writeGuest(services.store, guest, file, options.author);
   for (const volid of droppedVolumes(guest.file.properties, file.properties))
     if (!referencesVolume(file, volid) && !isForeignVolume(volid, vmid))

@@ -2,8 +2,10 @@
  * Decides which config documents the report and the timeline show, to whom, and which parts of them are
  * hidden. A document whose declaration lacks `shown` is never shown.
  */
+import { isDeclaredSecret } from '@ryokan/api/secrets/secrets.ts';
 import type { Caller } from '../../access/caller.ts';
 import { catalog, identifyDocument } from '../../config-store/catalog/catalog.ts';
+import { secretGuestFields } from '../../guests/core/config/config-secrets.ts';
 
 export type Reader = Pick<Caller, 'user' | 'can' | 'canEverywhere'>;
 
@@ -25,7 +27,7 @@ export function maySeeDocument(reader: Reader, path: string): boolean {
 
 /** Options whose value is free text or a command line. */
 const freeTextKey =
-  /^(?:description|comments?|notes(?:-template)?|consent-text|args|env|entrypoint|cmd|oci-config|sshkeys|boot-test-.*|lxc\.(?:environment|hook|init\.cmd).*|(?:pre-|post-)?(?:up|down))$/;
+  /^(?:description|comments?|notes(?:-template)?|consent-text|sshkeys|boot-test-.*|lxc\.(?:environment|hook|(?:init|execute)\.cmd).*|(?:pre-|post-)?(?:up|down))$/;
 const secretWord = 'pass(?:word|wd|phrase)?|secret|token|psk|keyring|key|credentials?';
 const secretKey = new RegExp(`(?:${secretWord})\\d*$`, 'i');
 const secretMember = new RegExp(`(${secretWord})\\d*=.*`, 'i');
@@ -45,6 +47,7 @@ export function shownLine(path: string, line: string): string {
   const [, start = '', key = ''] = /^(\s*([\w.-]+)(?:\s*[:=]\s*|\s+))\S/.exec(line) ?? [];
   const isOption = /^\s/.test(line);
   if (
+    isDeclaredSecret(secretGuestFields[key]) ||
     freeTextKey.test(key) ||
     secretKey.test(key) ||
     (isOption && key !== '' && identifyDocument(path).kind?.shown?.namesOnly)

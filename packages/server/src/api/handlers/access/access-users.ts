@@ -19,6 +19,7 @@ import {
   userUpdate,
 } from '@ryokan/api/methods/access/access.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { maskSecrets } from '@ryokan/api/secrets/secrets.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { changeToken, createToken, removeToken, requireToken } from '../../../access/auth/api-token.ts';
@@ -52,21 +53,27 @@ function userHandlers(table: HandlerTable, { store }: Services): void {
   table.on(userList, ({ enabled, full = false }, call) => {
     const config = readUserConfig(store);
     const visible = visibleUsers(config, call, ['User.Modify', 'Sys.Audit']);
+    const mayChange = visibleUsers(config, call, ['User.Modify']);
     const memberships = groupsByUser(config);
     return [...config.users]
       .filter(([id, user]) => visible(id) && (enabled === undefined || user.enable === enabled))
       .map(([userid, user]) => ({
         userid,
-        ...userInfo(user),
+        ...userInfo(user, mayChange(userid)),
         'realm-type': findRealm(store, splitUserId(userid).realm)?.type,
         ...(full ? { groups: (memberships.get(userid) ?? []).join(','), tokens: tokensOf(user) } : {}),
       }));
   });
-  table.on(userRead, ({ userid }) => {
+  table.on(userRead, ({ userid }, call) => {
     const config = readUserConfig(store);
     const user = requireUserView(config, userid);
     const tokens = [...user.tokens].map(([id, token]) => [id, tokenInfo(token)] as const);
-    return { ...userInfo(user), groups: [...groupsOf(config, userid)], tokens: Object.fromEntries(tokens) };
+    const mayChange = visibleUsers(config, call, ['User.Modify']);
+    return {
+      ...userInfo(user, mayChange(userid)),
+      groups: [...groupsOf(config, userid)],
+      tokens: Object.fromEntries(tokens),
+    };
   });
   table.on(userCreate, async (params, call) => {
     const { userid, password, groups, ...fields } = params;
@@ -102,14 +109,15 @@ function groupsByUser(config: UserConfigView): Map<string, string[]> {
 }
 
 /** Formats a user for the API. Empty strings are omitted, as clients of the public API expect. */
-function userInfo(user: View<User>) {
+function userInfo(user: View<User>, showsSecrets: boolean) {
   const { firstname, lastname, email, comment, keys } = user;
   const texts = Object.entries({ firstname, lastname, email, comment, keys }).filter(
     ([, text]) => text !== '',
   );
   const given: Partial<Record<'firstname' | 'lastname' | 'email' | 'comment' | 'keys', string>> =
     Object.fromEntries(texts);
-  return { ...given, enable: bit(user.enable), expire: user.expire };
+  const shown = maskSecrets(userUpdate.params.properties, given, () => showsSecrets);
+  return { ...shown, enable: bit(user.enable), expire: user.expire };
 }
 
 function tokenInfo(token: View<Token>) {

@@ -31,6 +31,7 @@ import { authorizeVolumeRead } from '../../../storage/core/volume-access.ts';
 import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackupOwner, requireReadableBackup } from '../../policy/backup-access.ts';
+import { shownConfigText } from '../../policy/guest-secrets.ts';
 import { authorizeBootTest, checkRestore } from '../../policy/restore-access.ts';
 import { checkBackup, effectiveDefaults } from './backup-request.ts';
 import { differentialRestoreHandlers } from './differential-restore.ts';
@@ -65,7 +66,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     const config = await withBackup(storage, volid, (source) =>
       strategyFor(source).restorer.readConfig(source, call.signal),
     );
-    return withoutOrigin(config ?? '');
+    return shownConfigText(call, file.vmid, withoutOrigin(config ?? ''));
   });
   table.onTask(backupBootTest, {
     async check({ volume, 'target-storage': targetStorage, script, 'screen-marker': onScreen }, call) {

@@ -20,6 +20,7 @@ import {
   version,
 } from '@ryokan/api/methods/cluster/cluster.ts';
 import { optionResult } from '@ryokan/api/methods/cluster/cluster-option-results.ts';
+import { maskSecrets, withStoredSecrets } from '@ryokan/api/secrets/secrets.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { clusterId } from '../../../cluster/cluster-id.ts';
 import { datacenterOptionsPath } from '../../../config-store/documents/datacenter-options.ts';
@@ -43,7 +44,6 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import { StreamReply } from '../../dispatcher.ts';
 import { type HandlerTable, SerializedReply } from '../../handler-table.ts';
-import { withMaskedProxy, withStoredProxy } from '../../policy/proxy-password.ts';
 
 /**
  * Options that any logged-in user may read, because the UI needs them. Other options can be sensitive. For
@@ -107,10 +107,11 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
   });
   table.on(nodePeerUpdates, () => new StreamReply(feed.stream()) as never);
   table.on(clusterStatus, () => statusRows(services));
+  const optionFields = clusterOptionsSet.params.properties;
   table.on(clusterOptionsGet, (_params, call) => {
     const { options, digest } = readOptions(store, datacenterOptionsPath);
     const tags = { 'allowed-tags': knownTags(store) };
-    const shown = call.can('/', ['Sys.Modify']) ? options : withMaskedProxy(options);
+    const shown = maskSecrets(optionFields, options, () => call.can('/', ['Sys.Modify']));
     if (call.can('/', ['Sys.Audit'])) return { ...typed(shown), ...tags, digest };
     return {
       ...typed(Object.fromEntries(Object.entries(options).filter(([key]) => publicOptions.has(key)))),
@@ -118,7 +119,7 @@ export function clusterHandlers(table: HandlerTable, services: DaemonServices): 
     };
   });
   table.on(clusterOptionsSet, async ({ delete: removed, digest, ...changes }, call) => {
-    const set = withStoredProxy(changes, readOptions(store, datacenterOptionsPath).options);
+    const set = withStoredSecrets(optionFields, changes, readOptions(store, datacenterOptionsPath).options);
     await changeOptions(store, datacenterOptionsPath, { set, delete: removed, digest }, call.user);
     return null;
   });

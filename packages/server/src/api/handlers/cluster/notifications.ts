@@ -1,10 +1,12 @@
 /** Handlers for notification targets and matchers. */
+
 import {
   endpointIndex,
   gotifyTargets,
   matcherFields,
   matcherFieldValues,
   matchers,
+  modifies,
   notificationIndex,
   notificationTargets,
   notificationTest,
@@ -13,6 +15,7 @@ import {
   targetTypes,
   webhookTargets,
 } from '@ryokan/api/methods/cluster/notifications.ts';
+import { maskSecrets, withStoredSecrets } from '@ryokan/api/secrets/secrets.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import { type Section, sectionsDigest } from '../../../config-store/documents/section-document.ts';
 import {
@@ -30,17 +33,13 @@ import { targetProblem } from '../../../notifications/send.ts';
 import { jobs } from '../../../tasks/jobs/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
-import type { HandlerTable } from '../../handler-table.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { notificationExtensionHandlers } from './notification-extensions.ts';
 
 export function notificationHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings } = services;
   const editor = (author: string) => ({ author, reach: urlReach(services, author) });
-  const withSecretNames = (section: Section) => {
-    const secret = secretNames(secretsOf(store, section));
-    return { ...formatSection(section), ...(secret.length === 0 ? {} : { secret }) };
-  };
   notificationExtensionHandlers(table, services);
   table.on(notificationIndex, () => childrenOf(notificationIndex, 'name'));
   table.on(endpointIndex, () => childrenOf(endpointIndex, 'name'));
@@ -52,19 +51,27 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
     ['matcher', matchers],
   ] as const;
   for (const [type, methods] of kinds) {
-    table.on(methods.list, () =>
+    const fields = methods.create.params.properties;
+    const shown = (section: Section, call: Call) => {
+      const values = maskSecrets(fields, formatSection(section), () =>
+        call.can(modifies.perm, modifies.privs),
+      );
+      const secret = secretNames(secretsOf(store, section));
+      return { ...values, ...(secret.length === 0 ? {} : { secret }) };
+    };
+    table.on(methods.list, (_params, call) =>
       notificationSections(store, type).map((section) => ({
-        ...withSecretNames(section),
+        ...shown(section, call),
         origin: originOf(section),
       })),
     );
-    table.on(methods.get, ({ name }) => ({
-      ...withSecretNames(requireSection(store, type, name)),
+    table.on(methods.get, ({ name }, call) => ({
+      ...shown(requireSection(store, type, name), call),
       digest: sectionsDigest(store, notificationsCfg),
     }));
     table.on(methods.create, async (params, call) => {
       const { name, ...values } = params as Values & { readonly name: string };
-      await createSection(store, type, name, values, editor(call.user));
+      await createSection(store, type, name, withStoredSecrets(fields, values, {}), editor(call.user));
       return null;
     });
     table.on(methods.update, async (params, call) => {
@@ -78,7 +85,8 @@ export function notificationHandlers(table: HandlerTable, services: DaemonServic
         readonly digest?: string;
         readonly delete?: readonly string[];
       };
-      await updateSection(store, type, name, { values, removed, digest }, editor(call.user));
+      const unmasked = withStoredSecrets(fields, values, formatSection(requireSection(store, type, name)));
+      await updateSection(store, type, name, { values: unmasked, removed, digest }, editor(call.user));
       return null;
     });
     table.on(methods.remove, async ({ name, unsubscribe }, call) => {

@@ -15,6 +15,7 @@ import { salvageGuest, writeGuest } from '../../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { shownConfigText, withStoredLines } from '../../policy/guest-secrets.ts';
 
 const methods = { qemu: qemuDocument, lxc: lxcDocument } as const;
 export function repairHandlers(table: HandlerTable, services: DaemonServices): void {
@@ -25,10 +26,10 @@ function handlersOf(table: HandlerTable, services: DaemonServices, driver: Guest
   const { type } = driver;
   const { store, settings } = services;
   const salvage = (vmid: number) => salvageGuest(store, type, settings.node, vmid);
-  table.on(methods[type].read, ({ vmid }) => {
+  table.on(methods[type].read, ({ vmid }, call) => {
     const { text, digest, problems } = salvage(vmid);
     return {
-      text,
+      text: shownConfigText(call, vmid, text),
       digest,
       problems: problems.map(({ line, problem }) => ({ line, ...withTexts({ problem }) })),
     };
@@ -46,7 +47,7 @@ function handlersOf(table: HandlerTable, services: DaemonServices, driver: Guest
           msg`[guest.notDamaged] the configuration of ${driver.label} ${vmid} is not damaged. Change its options instead (PUT …/config)`,
         );
       }
-      const file = readRepaired(text);
+      const file = readRepaired(withStoredLines(text, guest.text));
       const change = repairChange(call, guest.file, file);
       driver.permissions.authorizeChange(services, call, vmid, change);
       if (change.set.lxc !== undefined) driver.config.assertRawLinesValid?.(file.properties, vmid);

@@ -10,6 +10,7 @@ import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
+import { unmaskChange } from '../../../guests/core/config/config-change.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
 import { claimGuest } from '../../../guests/core/guest-store.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
@@ -50,7 +51,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
   table.onTask(lxcCreate, {
     async check(params, call) {
       const { vmid, ostemplate, pool, storage, restore, force } = params;
-      const change = changeOf(params);
+      const change = unmaskChange(changeOf(params));
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       keysOf(params);
       if (restore) return checkContainerRestore(services, params, call);

@@ -40,6 +40,7 @@ import { mountedSpace } from '../../../host/mounted-space.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
+import { shownConfig } from '../../policy/guest-secrets.ts';
 import type { LxcDaemonServices } from './services.ts';
 
 export function lxcHandlers(table: HandlerTable, services: LxcDaemonServices): void {
@@ -50,8 +51,12 @@ export function lxcHandlers(table: HandlerTable, services: LxcDaemonServices): v
 function configHandlers(table: HandlerTable, services: LxcDaemonServices): void {
   const { store, settings } = services;
   const read = (vmid: number) => readGuest(store, 'lxc', settings.node, vmid);
-  table.on(lxcConfigGet, ({ vmid, current, snapshot }) => {
+  const readFor = (call: Call, vmid: number) => {
     const { file, digest } = read(vmid);
+    return { file: shownConfig(call, vmid, file), digest };
+  };
+  table.on(lxcConfigGet, ({ vmid, current, snapshot }, call) => {
+    const { file, digest } = readFor(call, vmid);
     if (snapshot !== undefined) {
       const saved = file.snapshots[snapshot];
       if (!saved)
@@ -61,11 +66,16 @@ function configHandlers(table: HandlerTable, services: LxcDaemonServices): void 
     const values = current ? file.properties : withPending(file.properties, file.pending);
     return { ...typedValues(values), digest };
   });
-  table.on(lxcSnapshotConfig, ({ vmid, snapname }) => typedValues(sectionOf(read(vmid).file, snapname)));
-  table.on(lxcPending, ({ vmid }) => {
+  table.on(lxcSnapshotConfig, ({ vmid, snapname }, call) =>
+    typedValues(sectionOf(readFor(call, vmid).file, snapname)),
+  );
+  table.on(lxcPending, ({ vmid }, call) => {
     const guest = read(vmid);
     const reasons = readPendingReasons(lxcRunPaths(services.paths, vmid).waiting, guest.file);
-    return pendingResponse('lxc', pendingRows(guest, reasons));
+    return pendingResponse(
+      'lxc',
+      pendingRows({ ...guest, file: shownConfig(call, vmid, guest.file) }, reasons),
+    );
   });
   table.on(lxcFeature, async ({ vmid, feature, snapname }) => {
     const { file } = read(vmid);

@@ -16,6 +16,7 @@ import {
 import { qemuEnrollEfiKeys } from '@ryokan/api/methods/qemu/qemu-firmware.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addToPool } from '../../../access/pools.ts';
+import { unmaskChange } from '../../../guests/core/config/config-change.ts';
 import { warnHotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { convertNewTemplateDisks } from '../../../guests/core/copy/template.ts';
 import { assertLocalGuestUnlocked, claimGuest, readGuest } from '../../../guests/core/guest-store.ts';
@@ -65,7 +66,7 @@ function lifecycleHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(qemuCreate, {
     async check(params, call) {
-      const change = parseVmConfigChange(params);
+      const change = unmaskChange(parseVmConfigChange(params));
       const { archive } = params;
       if (params['ha-managed']) call.authorize('/', ['Sys.Console']);
       if (archive !== undefined) return checkVmRestore(services, { ...params, archive }, change, call);

@@ -46,6 +46,7 @@ import { Coalescer } from '../../../util/coalesce.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { assertHotplugged, withUndo } from '../../inline-change.ts';
+import { shownConfig } from '../../policy/guest-secrets.ts';
 import { balloonState } from './balloon-state.ts';
 import type { QemuDaemonServices } from './services.ts';
 
@@ -57,8 +58,12 @@ export function qemuHandlers(table: HandlerTable, services: QemuDaemonServices):
 function configHandlers(table: HandlerTable, services: QemuDaemonServices): void {
   const { store, settings } = services;
   const read = (vmid: number) => readGuest(store, 'qemu', settings.node, vmid);
-  table.on(qemuConfigGet, ({ vmid, current, snapshot }) => {
+  const readFor = (call: Call, vmid: number) => {
     const { file, digest } = read(vmid);
+    return { file: shownConfig(call, vmid, file), digest };
+  };
+  table.on(qemuConfigGet, ({ vmid, current, snapshot }, call) => {
+    const { file, digest } = readFor(call, vmid);
     if (snapshot !== undefined) {
       const saved = file.snapshots[snapshot];
       if (!saved)
@@ -68,13 +73,16 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
     const values = current ? file.properties : withPending(file.properties, file.pending);
     return { ...configResponse('qemu', values), digest };
   });
-  table.on(qemuSnapshotConfig, ({ vmid, snapname }) =>
-    configResponse('qemu', sectionOf(read(vmid).file, snapname)),
+  table.on(qemuSnapshotConfig, ({ vmid, snapname }, call) =>
+    configResponse('qemu', sectionOf(readFor(call, vmid).file, snapname)),
   );
-  table.on(qemuPending, ({ vmid }) => {
+  table.on(qemuPending, ({ vmid }, call) => {
     const guest = read(vmid);
     const reasons = readPendingReasons(qemuRunPaths(services.paths, vmid).waiting, guest.file);
-    return pendingResponse('qemu', pendingRows(guest, reasons));
+    return pendingResponse(
+      'qemu',
+      pendingRows({ ...guest, file: shownConfig(call, vmid, guest.file) }, reasons),
+    );
   });
   const check = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     read(params.vmid);

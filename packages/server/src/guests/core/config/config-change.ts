@@ -10,10 +10,12 @@ import { describeErrors } from '@ryokan/api/property-parser.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { propertyStringFields, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { Static, TSchema } from '@ryokan/api/schema/types.ts';
+import { mask, withStoredSecrets } from '@ryokan/api/secrets/secrets.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { ConfigRules } from '../driver.ts';
 import type { ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';
+import { secretGuestFields } from './config-secrets.ts';
 import { configValueText } from './config-values.ts';
 
 export interface ConfigChange {
@@ -239,9 +241,21 @@ export function configChanges(keySchema: KeySchema) {
   return { mergeChange, applyPending, referencesVolume, inSnapshot, droppedVolumes };
 }
 
-/** Returns a config value as the API shows it, with the cloud-init password masked. */
+/**
+ * Replaces the masks that a client has sent back with the values that they hide. Throws if there is no such value,
+ * as for a new guest, which has no `file`.
+ */
+export function unmaskChange(change: ConfigChange, file?: GuestConfigFile): ConfigChange {
+  const stored: ConfigProperties = { ...file?.properties, ...file?.pending.properties };
+  const set = Object.entries(withStoredSecrets(secretGuestFields, change.set, stored));
+  // A value that was only sent back is not a change, so a stored password is not hashed again.
+  const changed = set.filter(([key, text]) => text === change.set[key] || text !== stored[key]);
+  return { ...change, set: Object.fromEntries(changed) };
+}
+
+/** As in Proxmox VE, not even a user who may change the cloud-init password gets it with the config. */
 export function shownValue(key: string, text: string): string {
-  return key === 'cipassword' ? '**********' : text;
+  return key === 'cipassword' ? mask : text;
 }
 
 /**

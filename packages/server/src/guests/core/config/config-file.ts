@@ -27,6 +27,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { decodeComment, fileLines } from '../../../config-store/documents/file-text.ts';
+import { maskConfigLine } from './config-secrets.ts';
 import { embedDisplayName, extractDisplayName } from './display-name.ts';
 import { decodeGuestValue } from './stored-value.ts';
 
@@ -119,7 +120,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
       continue;
     }
     if (/^\s*\[|^[^:=]*\]$/.test(line)) {
-      fail(msg`[config.damagedHeader] '${shorten(line)}' does not have the form '[section]'`);
+      fail(msg`[config.damagedHeader] '${shorten(maskConfigLine(line))}' does not have the form '[section]'`);
       section = record<string>();
       continue;
     }
@@ -135,7 +136,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
     const colon = line.indexOf(':');
     const key = line.slice(0, colon);
     if (colon < 0 || !keyPattern.test(key))
-      fail(msg`[config.notKeyValue] '${shorten(line)}' does not have the form 'key: value'`);
+      fail(msg`[config.notKeyValue] '${shorten(maskConfigLine(line))}' does not have the form 'key: value'`);
     else if (key === 'description') addNote(section, decodeComment(line.slice(colon + 1).trim()));
     else {
       const value = decodeGuestValue(key, line.slice(colon + 1).trim());

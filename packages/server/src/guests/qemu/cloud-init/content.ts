@@ -2,13 +2,14 @@
 
 import { createHash } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { mask } from '@ryokan/api/secrets/secrets.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { networkData } from './network-data.ts';
 import { networkInterfaces } from './network-interfaces.ts';
 import { networkV1 } from './network-v1.ts';
 import { contextScript } from './open-nebula.ts';
 import type { CloudInitSettings } from './settings.ts';
-import { hiddenPassword, userData } from './user-data.ts';
+import { userData } from './user-data.ts';
 
 export interface CloudInitContent {
   /** File system label that the guest uses to find the image. */
@@ -138,8 +139,7 @@ export type DumpType = 'user' | 'network' | 'meta';
  * password is masked unless `secrets` is true.
  */
 export function dumpCloudInit(settings: CloudInitSettings, type: DumpType, secrets: boolean): string {
-  const shown =
-    secrets || settings.password === undefined ? settings : { ...settings, password: hiddenPassword };
+  const shown = secrets || settings.password === undefined ? settings : { ...settings, password: mask };
   if (settings.type === 'opennebula') return contextScript(shown);
   if (type === 'user') return userData(shown);
   if (type === 'network') return networkConfig(settings);

@@ -1,9 +1,7 @@
 /** Generates the user data in cloud-config format. See https://docs.cloud-init.io/. */
+import { mask } from '@ryokan/api/secrets/secrets.ts';
 import type { CloudInitSettings } from './settings.ts';
 import { yamlScalar } from './yaml.ts';
-
-/** Placeholder for a password that the user is not allowed to see. */
-export const hiddenPassword = '**********';
 
 /**
  * Renders the user data exactly as Proxmox VE does. The instance ID is a hash of this text, so any difference
@@ -20,7 +18,7 @@ export function userData(settings: CloudInitSettings): string {
   if (user !== undefined) lines.push(`user: ${yamlScalar(user)}`);
   if (user === 'root') lines.push('disable_root: False');
   if (password !== undefined) {
-    lines.push(`password: ${password === hiddenPassword ? hiddenPassword : yamlScalar(password)}`);
+    lines.push(`password: ${password === mask ? mask : yamlScalar(password)}`);
   }
   if (settings.allowsSshPassword) lines.push('ssh_pwauth: true');
   if (sshKeys.length > 0) {

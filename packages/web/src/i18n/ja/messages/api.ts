@@ -1,5 +1,7 @@
 /** Japanese messages about API requests and connections. */
 export const api = {
+  'api.maskedSecret':
+    'この値は秘密情報の伏せ字で、対応する保存済みの値がありません。実際の値を入力してください。',
   'api.nestedTooDeep': 'リクエスト本文の配列またはオブジェクトの入れ子が {0} 階層を超えています。',
   'api.noAnswer': 'サーバが応答しません。',
   'api.answerNotKept':
