@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createLinks } from './command-links.ts';
+import { removeOldLinks } from './old-service.ts';
 
 let root: string;
 const at = (...parts: string[]) => join(root, ...parts);
@@ -37,15 +38,20 @@ test('links each command only once', () => {
 test('leaves an unrelated program with the same name alone', () => {
   writeFileSync(at('usr/qm'), 'a mail program');
   symlinkSync('/bin/true', at('local/pct'));
+  removeOldLinks([at('usr/qm'), at('local/pct')]);
   expect(link()).toEqual([]);
   expect(readdirSync(at('local'))).toEqual(['pct']);
 });
 
-test('replaces a link to a checkout that no longer exists', () => {
-  symlinkSync(at('old/bin/qm'), at('local/qm'));
-  expect(link()).toEqual(['pct', 'qm']);
-  expect(readlinkSync(at('local/qm'))).toBe(at('new/dist/cli.cjs'));
-});
+test.each(['old/dist/cli.cjs', 'old/bin/qm'])(
+  'replaces a link to %s in a checkout that no longer exists',
+  (target) => {
+    symlinkSync(at(target), at('local/qm'));
+    removeOldLinks([at('local/qm')]);
+    expect(link()).toEqual(['pct', 'qm']);
+    expect(readlinkSync(at('local/qm'))).toBe(at('new/dist/cli.cjs'));
+  },
+);
 
 test('leaves the links of the Debian package alone', () => {
   symlinkSync('../new/dist/cli.cjs', at('local/qm'));

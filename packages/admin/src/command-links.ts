@@ -27,6 +27,8 @@ function wantedLinks(): CommandLink[] {
   ];
 }
 
+export const commandPaths = (): string[] => wantedLinks().map(({ path }) => path);
+
 /**
  * Creates the links only if this node uses the default data folder. Without `--data`, the commands always
  * talk to that node. Tests and labs have their own data folders, so they never change the machine.
@@ -45,7 +47,7 @@ export function linkCommands(paths: DataPaths): void {
 
 /** Removes the links of a checkout, which would hide the commands of the Debian package. */
 export function unlinkCommands(): void {
-  for (const { path } of wantedLinks()) if (exists(path) && isCheckoutLink(path)) rmSync(path);
+  for (const path of commandPaths()) if (exists(path) && isCheckoutLink(path)) rmSync(path);
 }
 
 /** Returns the paths of the new links. Skips a name that another program uses in one of the `search` folders. */
@@ -71,8 +73,7 @@ const exists = (path: string): boolean => lstatSync(path, { throwIfNoEntry: fals
  */
 function isCheckoutLink(path: string): boolean {
   const target = lstatSync(path).isSymbolicLink() ? readlinkSync(path) : '';
-  // Release cf882228 linked to the checkout's bin/ folder.
-  const endings = ['/cli.cjs', '/ryokan', `/bin/${basename(path)}`];
+  const endings = ['/cli.cjs', '/ryokan'];
   if (!target.startsWith('/') || !endings.some((ending) => target.endsWith(ending))) return false;
   return !existsSync(path) || ['cli.cjs', 'ryokan'].includes(basename(realpathSync(path)));
 }

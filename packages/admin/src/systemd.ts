@@ -61,9 +61,6 @@ export const pathDropIn = (folder: string): string =>
 export function serviceDataDir(folder = unitFolder, hasPackageUnit = isPackaged()): string | undefined {
   const unit = readTextIfPresent(join(folder, 'ryokan.service'));
   if (unit === undefined && !hasPackageUnit) return undefined;
-  // Units of cf882228 pass the data folder as an option.
-  const words = execStartWords(unit ?? '');
-  if (words.includes('--data')) return words[words.indexOf('--data') + 1];
   const dropIn = readTextIfPresent(join(folder, 'ryokan.service.d', 'data.conf')) ?? '';
   const quoted = /^Environment="RYOKAN_DATA=(.*)"$/m.exec(dropIn)?.[1];
   return quoted?.replace(/\\(.)|%(%)/g, '$1$2') ?? defaultDataDir;

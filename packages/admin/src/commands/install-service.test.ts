@@ -6,6 +6,7 @@ import { type DataPaths, dataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { daemonPidFile } from '../node-settings.ts';
+import { oldUnitDataDir } from '../old-service.ts';
 import { dataDropIn, serviceDataDir } from '../systemd.ts';
 import { checkServiceNode } from './install-service.ts';
 
@@ -48,7 +49,7 @@ test('reads the data folder from the unit or its drop-in', () => {
   expect(serviceDataDir(folder)).toBeUndefined();
   const unit = join(folder, 'ryokan.service');
   writeFileSync(unit, 'ExecStart="/opt/old/ryokan" "up" "--data" "/srv/old"\n');
-  expect(serviceDataDir(folder)).toBe('/srv/old');
+  expect(oldUnitDataDir(unit)).toBe('/srv/old');
   writeFileSync(unit, 'ExecStart="/opt/ryokan" serve\n');
   expect(serviceDataDir(folder)).toBe('/var/lib/ryokan');
   mkdirSync(`${unit}.d`);

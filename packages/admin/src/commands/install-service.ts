@@ -5,10 +5,13 @@
 import { rm } from 'node:fs/promises';
 import { runningVmids } from '@ryokan/server/guests/running.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
+import { ownsMachine } from '@ryokan/server/host/node-settings.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { handOverNatBridge } from '@ryokan/server/network/nat-bridge.ts';
+import { commandPaths } from '../command-links.ts';
 import { stopNode } from '../node-service.ts';
 import { firstStartMarker, pathsOf, readReady, runningDaemon } from '../node-settings.ts';
+import { oldUnitDataDir, removeOldLinks } from '../old-service.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
 import { removeShutdownUnit } from '../shutdown-unit.ts';
 import {
@@ -28,7 +31,7 @@ export async function checkInstallService(args: readonly string[]) {
   if (upOptions(args).demo)
     throw new Problem("a service does not take --demo; install it, and then run 'up --demo'", 2);
   if (!isSystemdRunning()) throw new Problem("systemd does not run this machine; use 'ryokan up --detach'");
-  return checkServiceNode(args, serviceDataDir());
+  return checkServiceNode(args, oldUnitDataDir() ?? serviceDataDir());
 }
 
 /**
@@ -58,6 +61,8 @@ export async function checkServiceNode(args: readonly string[], currentDataDir: 
 export async function installService(args: string[]): Promise<number> {
   const plan = await checkInstallService(args);
   const { options, paths, former } = plan;
+  // Only a node with the default data folder gets new links.
+  if (ownsMachine(paths)) removeOldLinks(commandPaths());
   await setUpNode(plan);
   await rm(firstStartMarker, { force: true });
   if (!isPackaged()) for (const name of installedUnits) await writeUnit(name);

@@ -7,12 +7,12 @@ import { rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import { isPackaged } from '@ryokan/server/host/install-layout.ts';
-import { unlinkCommands } from '../command-links.ts';
+import { commandPaths, unlinkCommands } from '../command-links.ts';
 import { pathsOf } from '../node-settings.ts';
+import { oldUnitDataDir, removeOldLinks } from '../old-service.ts';
 import { pinInstalledBuild } from '../pinned-build.ts';
 import { removeShutdownUnit } from '../shutdown-unit.ts';
 import {
-  execStartWords,
   installedUnits,
   isSystemdRunning,
   packageUnitFolder,
@@ -25,6 +25,7 @@ import { note, Problem, parseOptions } from '../terminal.ts';
 export async function takeOver(args: string[]): Promise<number> {
   parseOptions(args, {});
   if (!isPackaged()) throw new Problem("only the Debian package runs 'take-over'");
+  removeOldLinks(commandPaths());
   unlinkCommands();
   await replaceCheckoutUnits(unitFolder);
   await removeShutdownUnit(pathsOf(serviceDataDir()));
@@ -40,9 +41,8 @@ export async function replaceCheckoutUnits(folder: string): Promise<void> {
     const unit = readTextIfPresent(path);
     // A unit that the administrator wrote is a deliberate override.
     if (unit === undefined || !/^# Written by '(?:\.\/)?ryokan install-service'/.test(unit)) continue;
-    // Units of cf882228 pass the data folder as an option. `up` has stored their other options in that folder.
-    const words = execStartWords(unit);
-    if (words.includes('--data')) await writeDataDropIns(pathsOf(words[words.indexOf('--data') + 1]).root);
+    const dataDir = oldUnitDataDir(path);
+    if (dataDir !== undefined) await writeDataDropIns(pathsOf(dataDir).root);
     // If the package was installed before, deb-systemd-helper takes a missing link to mean that the
     // administrator has disabled the unit.
     const link = join(folder, 'multi-user.target.wants', name);

@@ -105,10 +105,9 @@ export function authorizeGrowth(
 }
 
 function membersBelow(services: GuestServices, parent: string): number {
-  const quotas = readQuotas(services.store);
-  return classPools(services.store, quotas)
+  return classPools(services.store)
     .filter((pool) => withParents(pool).includes(parent))
-    .reduce((sum, pool) => sum + (readClass(services, pool, quotas)?.members.length ?? 0), 0);
+    .reduce((sum, pool) => sum + (readClass(services, pool)?.members.length ?? 0), 0);
 }
 
 /** Stores the ceiling and the quota of a pool, and then gives the teacher her role on it. */

@@ -1,14 +1,10 @@
 /** Reads and writes the plan of a class and the records of its members. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readUserConfig } from '../access/access-documents.ts';
 import { splitUserId } from '../access/realms/realm.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { identityOf } from '../guests/core/identity.ts';
-import { isUnfinished } from '../guests/core/quota/footprint.ts';
-import { type PoolQuota, type Quotas, readQuotas } from '../guests/core/quota/quotas.ts';
-import { chargedGuest } from '../guests/core/quota/usage.ts';
+import type { PoolQuota } from '../guests/core/quota/quotas.ts';
 
 export type ClassPlan = NonNullable<ReturnType<typeof catalog.classPlan.read>>;
 export type MemberRecord = NonNullable<ReturnType<typeof catalog.classMember.read>>;
@@ -34,71 +30,29 @@ export const loginOf = ({ record: { user, hash } }: Member): string =>
   hash === undefined ? user : splitUserId(user).name;
 
 export const parentOf = (pool: string): string => pool.slice(0, Math.max(0, pool.lastIndexOf('/')));
-export const hasStoredPlan = (store: ConfigStore, pool: string): boolean =>
-  catalog.classPlan.read(store, nameOf(pool)) !== undefined;
 const nameOf = (pool: string): string => pool.replaceAll('/', '+');
 const memberPath = ({ id, pool }: Member): string => catalog.classMember.path(nameOf(parentOf(pool)), id);
 
-/** Includes the classes of earlier releases. */
-export function classPools(store: ConfigStore, quotas: Quotas = readQuotas(store)): string[] {
-  const stored = catalog.classPlan
+export const classPools = (store: ConfigStore): string[] =>
+  catalog.classPlan
     .list(store)
-    .flatMap(({ path }) => catalog.classPlan.match(path)?.name?.replaceAll('+', '/') ?? []);
-  const earlier = [...quotas].flatMap(([pool, { plan }]) => (plan ? pool : []));
-  return [...new Set([...stored, ...earlier])].sort();
+    .flatMap(({ path }) => catalog.classPlan.match(path)?.name?.replaceAll('+', '/') ?? [])
+    .sort();
+
+export function readClass({ store }: { readonly store: ConfigStore }, pool: string): StoredClass | undefined {
+  const plan = catalog.classPlan.read(store, nameOf(pool));
+  return plan && { pool, plan, members: readClassMembers(store, pool) };
 }
 
-/**
- * Earlier releases keep a class in the quotas of its pools. Whatever only they have recorded is merged in on each
- * read, because such a node may still be in the cluster.
- */
-export function readClass(
-  { store, settings }: { readonly store: ConfigStore; readonly settings: { readonly node: string } },
-  pool: string,
-  quotas: Quotas = readQuotas(store),
-): StoredClass | undefined {
-  const earlier = quotas.get(pool)?.plan;
-  const plan: ClassPlan | undefined =
-    catalog.classPlan.read(store, nameOf(pool)) ??
-    (earlier && {
-      node: settings.node,
-      group: earlier.group,
-      role: earlier.role,
-      images: earlier.templates.map(String),
-      limits: earlier.limits,
-      applied: { limits: earlier.limits },
-      keepsLogin: true,
-    });
-  if (!plan) return undefined;
+export function readClassMembers(store: ConfigStore, pool: string): Member[] {
   const records = new Map<string, MemberRecord>();
   for (const { path, text } of store.list(`${catalog.classMember.prefix}${nameOf(pool)}=`)) {
     const id = catalog.classMember.match(path)?.member;
     const record = id === undefined ? undefined : catalog.classMember.parse(text, nameOf(pool), id);
     if (id !== undefined && record) records.set(id, record);
   }
-  for (const [nested, quota] of quotas) {
-    const id = nested.slice(pool.length + 1);
-    if (quota.owner !== undefined && parentOf(nested) === pool && !records.has(id))
-      records.set(id, earlierMember(store, plan, nested, { ...quota, owner: quota.owner }));
-  }
   const members = [...records].map(([id, record]) => ({ id, pool: `${pool}/${id}`, record }));
-  return { pool, plan, members: members.sort((a, b) => (a.id < b.id ? -1 : 1)) };
-}
-
-function earlierMember(
-  store: ConfigStore,
-  { role }: ClassPlan,
-  pool: string,
-  { owner: user, clones = {}, clonesWithKeys = [] }: PoolQuota & { readonly owner: string },
-): MemberRecord {
-  const { pools } = readUserConfig(store);
-  const guests = Object.entries(clones).flatMap(([image, vmid]): GuestRecord[] => {
-    const guest = chargedGuest(store, vmid);
-    if (!guest || !(guest.record.pool === pool || pools.get(pool)?.vms.has(vmid))) return [];
-    const identity = isUnfinished(guest.file) ? undefined : identityOf(guest.file.properties);
-    return [{ image, vmid, identity, hasKeys: clonesWithKeys.includes(vmid) }];
-  });
-  return { user, guests, roles: [role] };
+  return members.sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 export function requireClass(services: Parameters<typeof readClass>[0], pool: string): StoredClass {

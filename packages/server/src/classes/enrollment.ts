@@ -119,7 +119,7 @@ export async function applyQuotas(
   await savePlan(store, target, { applied: { limits: plan.limits, end: plan.end } }, task.user);
 }
 
-/** Copies the class into the quotas, where `pveum quota list` and the nodes of earlier releases read it. */
+/** Copies the class into the quotas, where `pveum quota list` reads it. */
 export function publishInQuotas({ services: { store }, task }: ClassRun, target: StoredClass): Promise<void> {
   const { group, role, limits, images } = target.plan;
   return editQuotas(store, task.user, (quotas) => {

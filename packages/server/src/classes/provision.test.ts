@@ -5,6 +5,7 @@ import { aclNode } from '../access/user-config.ts';
 import { changeUser, createUser, removeUser } from '../access/users.ts';
 import { claimGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { readQuotas, updateQuota } from '../guests/core/quota/quotas.ts';
+import { classDocuments } from '../upgrade/steps/classes.ts';
 import { provisionClass } from './provision.ts';
 import { classTestbed, root } from './testing/class.fixture.ts';
 
@@ -12,7 +13,8 @@ async function setUp(users: readonly string[]) {
   const bed = await classTestbed(users);
   const run = (request: Partial<Parameters<typeof provisionClass>[1]>) =>
     provisionClass(bed.runAs(root), { poolid: 'class', ...request });
-  return { ...bed, run };
+  const upgrade = () => classDocuments.run(bed.runAs(root).services);
+  return { ...bed, run, upgrade };
 }
 
 const first = { group: 'students', templates: '900', guests: 2 };
@@ -135,7 +137,7 @@ test('keeps the role that an administrator has given one member instead', async 
 });
 
 test('continues a class of an earlier release without a second clone', async () => {
-  const { store, run, guestsOf, addGuest, remove } = await setUp(['ann@pve', 'bob@pve']);
+  const { store, run, upgrade, guestsOf, addGuest, remove } = await setUp(['ann@pve', 'bob@pve']);
   const access =
     'pool:class::::\npool:class/ann::::\nacl:1:/pool/class/ann:ann@pve:PVEPoolUser,PVEVMAdmin:\n';
   await store.commit([], [{ path: 'user.cfg', text: store.get('user.cfg')?.text + access }]);
@@ -147,6 +149,8 @@ test('continues a class of an earlier release without a second clone', async () 
     clones: { 900: 150 },
   }));
   await addGuest(150, 'class/ann');
+  await upgrade();
+  await upgrade();
   await run({});
   expect([guestsOf('ann@pve'), guestsOf('bob@pve')]).toEqual([[150], [100]]);
   expect(readQuotas(store).get('class/bob')).toMatchObject({ owner: 'bob@pve', clones: { 900: 100 } });
@@ -159,7 +163,7 @@ test.each([
   ['ryokan class apply', []],
   ['pveum pool provision', [150]],
 ])("'%s' on a class of an earlier release leaves a former member the guests %j", async (command, guests) => {
-  const { store, run, apply, guestsOf, addGuest } = await setUp(['ann@pve']);
+  const { store, run, upgrade, apply, guestsOf, addGuest } = await setUp(['ann@pve']);
   const access =
     'pool:class::::\npool:class/ann::::\nacl:1:/pool/class/ann:ann@pve:PVEPoolUser,PVEVMAdmin:\n';
   await store.commit([], [{ path: 'user.cfg', text: store.get('user.cfg')?.text + access }]);
@@ -167,6 +171,7 @@ test.each([
   await updateQuota(store, 'class', root, () => ({ plan }));
   await updateQuota(store, 'class/ann', root, () => ({ owner: 'ann@pve', clones: { 900: 150 } }));
   await addGuest(150, 'class/ann');
+  await upgrade();
   await changeUser(store, 'ann@pve', { groups: [] }, root);
   await (command.startsWith('pveum') ? run({}) : apply('class', {}));
   expect(guestsOf('ann@pve')).toEqual(guests);

@@ -9,7 +9,7 @@ import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { applyQuotaChange, updateQuota } from '../guests/core/quota/quotas.ts';
 import { type ClassChange, planChange } from './change.ts';
-import { hasStoredPlan, readClass, type StoredClass, saveMember } from './documents.ts';
+import { readClass, type StoredClass, saveMember } from './documents.ts';
 import { presentMembers } from './ownership.ts';
 import { reconcile, storeChange } from './reconcile.ts';
 import type { ClassRun } from './run.ts';
@@ -39,7 +39,6 @@ export function planProvision(
   });
 }
 
-/** In earlier releases, this command promised that a user who has left the group keeps the permissions. */
 async function keepRolesOfFormerMembers(
   { services: { store }, task }: ClassRun,
   target: StoredClass,
@@ -52,7 +51,7 @@ async function keepRolesOfFormerMembers(
 export async function provisionClass(run: ClassRun, request: Request): Promise<void> {
   const { services, caller, task } = run;
   const change = await planProvision(services, caller, request);
-  if (!hasStoredPlan(services.store, request.poolid)) await keepRolesOfFormerMembers(run, change.next);
+  if (change.before?.keepsFormerRoles) await keepRolesOfFormerMembers(run, change.next);
   const target = await storeChange(run, change);
   await updateQuota(services.store, target.pool, task.user, (quota) => ({
     ...quota,

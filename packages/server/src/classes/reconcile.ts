@@ -34,7 +34,7 @@ export function storeChange(run: ClassRun, { before, next }: ClassChange): Promi
   const work = async () => {
     const users = missingUsers(services, next);
     authorizeGrowth(services, caller, before, next, users.length);
-    await savePlan(services.store, next, {}, task.user);
+    await savePlan(services.store, next, { keepsFormerRoles: undefined }, task.user);
     for (const image of next.plan.images)
       if (
         before &&

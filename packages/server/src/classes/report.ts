@@ -20,13 +20,12 @@ const bit = (value: boolean | undefined): 0 | 1 => (value ? 1 : 0);
 
 export function listClasses(services: GuestServices, isVisible: (pool: string) => boolean): ClassSummary[] {
   const { store } = services;
-  const quotas = readQuotas(store);
-  return classPools(store, quotas)
+  return classPools(store)
     .filter(isVisible)
-    .flatMap((pool) => readClass(services, pool, quotas) ?? [])
+    .flatMap((pool) => readClass(services, pool) ?? [])
     .map((target) => {
       const { roster, keepsLogin, appointsTeacher, applied, ownsPool, ownGroup, ...rest } = target.plan;
-      const { grants, images, templates, ...plan } = rest;
+      const { grants, images, templates, keepsFormerRoles, ...plan } = rest;
       const members = plannedUsers(readUserConfig(store), target.plan).length;
       const ready = memberRows(services, target).filter(({ state }) => state === 'ready').length;
       return {

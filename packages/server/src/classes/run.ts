@@ -33,9 +33,10 @@ export interface ClassRun extends LaunchClient {
   abortShutdowns(node: string, vmid: number): Promise<void>;
 }
 
-/** Earlier releases take the same lock for `pveum pool provision`. */
+export const classLockName = (pool: string): string => `member-pools-${configDigest(pool)}`;
+
 export const withClassLock = <T>({ services, task }: ClassRun, pool: string, work: () => Promise<T>) =>
-  withClusterLock(services.store, `member-pools-${configDigest(pool)}`, work, {
+  withClusterLock(services.store, classLockName(pool), work, {
     node: services.settings.node,
     signal: task.signal,
   });

@@ -19,17 +19,13 @@ interface Stored {
   readonly digest: string;
   /** Expiry in ms since the epoch, by the clock of `node`. */
   readonly until: number;
-  /** The node that created the token. Earlier versions omit it. */
-  readonly node?: string;
+  /** The node that created the token. */
+  readonly node: string;
 }
 
 const digestOf = (token: string): string => createHash('sha256').update(token).digest('hex');
 
-function readTokens(text = '[]'): readonly Stored[] {
-  const stored = catalog.joinTokens.as<Stored | readonly Stored[]>().parse(text) ?? [];
-  // Earlier versions stored a single token instead of a list.
-  return 'digest' in stored ? [stored] : stored;
-}
+const readTokens = (text = '[]'): readonly Stored[] => catalog.joinTokens.parse(text) ?? [];
 
 /** The upper limit keeps a clock that is behind from extending the lifetime. */
 function isCurrent({ until }: Stored): boolean {
@@ -51,7 +47,7 @@ export function assertValidJoinToken(store: ConfigStore, node: string, token: st
     timingSafeEqual(Buffer.from(entry.digest), digest),
   );
   if (stored && isCurrent(stored)) return;
-  if (stored?.node !== undefined && stored.node !== node)
+  if (stored && stored.node !== node)
     throw new RyokanError(
       'unauthenticated',
       msg`[cluster.joinTokenOfOtherNode] this join token has expired, or the clocks of nodes '${stored.node}' and '${node}' differ. Synchronize their time, or run 'pvecm token' on '${node}'`,

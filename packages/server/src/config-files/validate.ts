@@ -52,7 +52,7 @@ function checkOf(path: string): Check | undefined {
   const inspect = kind?.inspect;
   if (!inspect) return (name && textChecks[name]) ?? secretFileChecks.get(path);
   return (text) => {
-    // Earlier releases store an empty list of ended sessions as an empty document.
+    // An empty list of ended sessions is stored as an empty document.
     if (text === '' && kind.onDamage === 'reset') return [];
     const result = inspect(text);
     return result.damage ? [{ line: result.line, reason: result.damage }] : [];

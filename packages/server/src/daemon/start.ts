@@ -18,7 +18,6 @@ import { superviseHolds } from '../ceph/safety/supervisor.ts';
 import { membersPath } from '../cluster/members-document.ts';
 import { detachRestored } from '../cluster/restored-cluster.ts';
 import { backUpDaily, prepareConfigDb } from '../config-store/backups.ts';
-import { recordExistingUses } from '../guests/legacy-approvals.ts';
 import { watchNatBridge } from '../guests/network/nat-watch.ts';
 import { watchPortForwards } from '../guests/network/port-routing.ts';
 import { watchDeviceAccess } from '../guests/qemu/resources/device-watch.ts';
@@ -164,15 +163,9 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     fromComponent('membership', services.membership),
     fromStarter('ticket keys', () => shareTicketKeys(services)),
 
-    // In a cluster, the steps that change documents need etcd. Without a quorum, they run later.
+    // In a cluster, the steps that change documents need etcd. Without a quorum, they run later. They come before
+    // the live state service, which runs the hook scripts of guests that exited while the daemon was down.
     { name: 'data upgrade of the cluster', start: () => upgrade.runDue() },
-    // Must start before the live state service, which runs the hook scripts of guests that exited while the
-    // daemon was down.
-    bestEffort(
-      'approvals',
-      () => recordExistingUses(services),
-      'folders and hook scripts in use could not be recorded; the next start tries again',
-    ),
     // Must start before any service that can start a VM.
     fromStarter('saved bitmaps', () => openSavedBitmaps(services)),
     // Rolls back interrupted tasks. The later steps then see which VMIDs, guests and files are still in use.

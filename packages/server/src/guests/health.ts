@@ -7,7 +7,7 @@ import type { GuestServices } from './core/guest-services.ts';
 import { guestOwner, salvageGuest } from './core/guest-store.ts';
 import type { GuestIndex } from './guest-index.ts';
 import type { GuestNameOf } from './guest-name.ts';
-import { type UseToReview, usesToReview } from './legacy-approvals.ts';
+import { type UseToReview, usesToReview } from './uses-to-review.ts';
 
 export const guestConfigCheck = (guests: Pick<GuestIndex, 'all'>): HealthCheck => ({
   id: 'guest-configs',

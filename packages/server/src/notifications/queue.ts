@@ -8,7 +8,7 @@ import type { Section } from '../config-store/documents/section-document.ts';
 import { errorCode, writeFileAtomic } from '../host/files.ts';
 import { type NotificationEvent, severities } from './match.ts';
 
-/** Times are in milliseconds since the epoch. Earlier releases wrote only `target` and `event`. */
+/** Times are in milliseconds since the epoch. A new entry has only `target` and `event`. */
 export interface QueuedNotification {
   /** Name of a configured target, or an ad hoc target that is not in the config. */
   readonly target: string | Section;

@@ -1,5 +1,10 @@
 /** The data upgrades, in the order in which they run. Add a new one at the end; see README.md. */
 import type { UpgradeStep } from './step.ts';
+import { existingUses } from './steps/approvals.ts';
+import { classDocuments } from './steps/classes.ts';
+import { guestUids } from './steps/guest-uids.ts';
+import { mountParentMode } from './steps/mount-parent.ts';
+import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
 import { relativeStoragePaths } from './steps/storage-paths.ts';
 import { vmLogOwner } from './steps/vm-logs.ts';
 
@@ -7,4 +12,11 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   // The essential steps come first, because the start waits for them without a time limit.
   vmLogOwner,
   relativeStoragePaths,
+  existingUses,
+  mountParentMode(),
+  backupRunRecords,
+  joinTokenRecords,
+  guestUids,
+  clusterUpdateRecord,
+  classDocuments,
 ];

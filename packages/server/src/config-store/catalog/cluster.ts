@@ -4,7 +4,7 @@ import { defineDocument } from './define.ts';
 import { workingState } from './policies.ts';
 
 const membership = { ...workingState, scope: 'membership', onLeave: 'drop' } as const;
-const joinToken = Type.Object({ digest: Type.String(), until: Type.Number() });
+const joinToken = Type.Object({ digest: Type.String(), until: Type.Number(), node: Type.String() });
 
 export const clusterDocuments = {
   members: defineDocument({
@@ -27,12 +27,11 @@ export const clusterDocuments = {
   }),
   unconfirmedNode: defineDocument({ path: 'cluster-unconfirmed/{node}', ...membership }),
   unclaimedNode: defineDocument({ path: 'cluster-unclaimed/{node}', ...membership }),
-  /** The first release stored a single token. */
   joinTokens: defineDocument({
     path: 'priv/join-token.json',
     ...membership,
     secret: true,
-    schema: Type.Union([Type.Array(joinToken), joinToken]),
+    schema: Type.Array(joinToken),
     onDamage: 'reset',
   }),
   clusterId: defineDocument({ path: 'cluster-id', ...workingState, onLeave: 'drop' }),

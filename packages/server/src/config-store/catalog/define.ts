@@ -65,7 +65,7 @@ export interface Policies {
 }
 
 interface JsonFormat {
-  /** The fields that readers rely on. It must accept what every earlier release has written. */
+  /** The fields that readers rely on. A step in upgrade/ must convert the older data that it rejects. */
   readonly schema: TSchema;
   readonly onDamage: DamagePolicy;
   readonly indent?: number;

@@ -2,7 +2,7 @@
  * `priv/approvals.json` lists the exceptions that root@pam has approved. These are hook scripts with their
  * content digest, and host directories that storages or guests use outside the allowed roots. Scripts and
  * directories that were in use before approvals were introduced are recorded once with the `review` flag (see
- * guests/legacy-approvals.ts).
+ * upgrade/steps/approvals.ts).
  */
 
 import { catalog } from '../catalog/catalog.ts';
@@ -42,13 +42,11 @@ export const approvalsDocument = catalog.approvals.as<Partial<Approvals>>();
 
 const noApprovals: Approvals = { storageFolders: {}, guestFolders: {}, hookscripts: {} };
 
-/**
- * Returns the approvals, or undefined if the document does not exist yet. It is created from the existing
- * uses when a version that supports approvals first starts.
- */
+/** Returns undefined until the data upgrade has recorded the existing uses, which in a cluster needs a quorum. */
 export function readApprovals(store: ConfigStore): Approvals | undefined {
   const stored = approvalsDocument.read(store);
-  return stored && { ...noApprovals, ...stored };
+  if (stored) return { ...noApprovals, ...stored };
+  return catalog.upgradeSteps.read(store)?.includes('existing-uses') ? noApprovals : undefined;
 }
 
 export async function changeApprovals(

@@ -5,7 +5,7 @@ import { type DamagePolicy, damagedError, inspectJson } from './json-record.ts';
 
 interface StateFileDeclaration<Place> extends WriteOptions {
   readonly path: (place: Place) => string;
-  /** The fields that readers rely on. It must accept what every earlier release has written. */
+  /** The fields that readers rely on. A step in upgrade/ must convert the older data that it rejects. */
   readonly schema: TSchema;
   readonly onDamage: DamagePolicy;
 }

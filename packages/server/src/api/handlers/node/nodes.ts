@@ -15,7 +15,7 @@ import {
 import { withTexts } from '@ryokan/api/text.ts';
 import { webFingerprintOf } from '../../../certificates/web-certificate.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import { usesToReview } from '../../../guests/legacy-approvals.ts';
+import { usesToReview } from '../../../guests/uses-to-review.ts';
 import { runHealthChecks } from '../../../health/run-checks.ts';
 import { cpuInfo, loadAverage, uptime } from '../../../host/process/procfs.ts';
 import { apiVersion, runningVersion } from '../../../host/version.ts';

@@ -24,7 +24,7 @@ export interface DueBackups {
   readonly vmids: readonly number[];
   /** Start of the run, in seconds since the epoch. */
   readonly since: number;
-  /** Absent in the records of earlier versions. */
+  /** Undefined if the run writes to a folder. */
   readonly storage?: string | undefined;
 }
 
@@ -64,17 +64,17 @@ interface RunRecord {
   readonly upid: string;
   /** The job's ID and recipients. */
   readonly options: Parameters<typeof reportRun>[1];
-  /** Absent in the records of earlier versions. */
-  readonly due?: DueBackups;
+  readonly due: DueBackups;
 }
 
-const folderOf = ({ paths }: BackupServices): string => join(paths.root, 'backup-runs');
+export const runRecordFolder = ({ paths }: Pick<BackupServices, 'paths'>): string =>
+  join(paths.root, 'backup-runs');
 
 /** Waits for a run that has just started. Returns its finished task. */
 export async function waitForRun(services: BackupServices, run: RunRecord): Promise<TaskRow> {
-  const path = join(folderOf(services), `${randomUUID()}.json`);
+  const path = join(runRecordFolder(services), `${randomUUID()}.json`);
   try {
-    await mkdir(folderOf(services), { recursive: true, mode: 0o700 });
+    await mkdir(runRecordFolder(services), { recursive: true, mode: 0o700 });
     await writeFileAtomic(path, JSON.stringify(run), { mode: 0o600 });
   } catch (error) {
     services.log.warn({ err: error, upid: run.upid }, 'a backup run could not be recorded');
@@ -86,14 +86,14 @@ export async function waitForRun(services: BackupServices, run: RunRecord): Prom
 
 /** Waits for the runs that an earlier daemon started, and reports those whose worker died. */
 export async function reportInterruptedRuns(services: BackupServices): Promise<void> {
-  const folder = folderOf(services);
+  const folder = runRecordFolder(services);
   // Listed synchronously, so that the runs which this daemon starts next are not included.
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const report = async (path: string) => {
     const { upid, options, due } = JSON.parse(await readFile(path, 'utf8')) as RunRecord;
     if (services.tasks.get(upid) && (await services.tasks.wait(upid)).status === String(workerEnded)) {
       const problem = msg`[notice.runInterrupted] it was interrupted, for example by a power failure or a reset of the node (${upid})`;
-      if (due) await recordFailedRun(services, due, problem);
+      await recordFailedRun(services, due, problem);
       await reportRun(services, options, { results: [], warnings: [], problem });
     }
     await rm(path, { force: true });

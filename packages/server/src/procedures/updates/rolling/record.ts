@@ -18,7 +18,7 @@ type Status = ResultOf<typeof clusterUpdateStatus>;
 export type Step = Status['nodes'][number]['step'];
 export type GuestMove = Status['nodes'][number]['guests'][number];
 
-/** The identity is missing in the records of earlier releases. */
+/** The identity is undefined if the guest had no config when the move was recorded. */
 export type RecordedMove = GuestMove & { readonly identity?: GuestIdentity | undefined };
 
 export interface RunOptions {

@@ -76,16 +76,6 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
 }
 
 /**
- * Earlier releases created /mnt/pve with mode 0750, so QEMU could not open the files of any storage below it. Any other
- * mode or group was chosen by the administrator and stays.
- */
-export async function repairMountParent(root: string, parent = '/mnt/pve'): Promise<void> {
-  if (!root.startsWith(parent + sep)) return;
-  const { mode, gid } = await lstat(parent);
-  if ((mode & 0o7777) === 0o750 && gid === process.getgid?.()) await chmod(parent, 0o751);
-}
-
-/**
  * Moves a staged file to its final name. Returns false if the name is taken. The move uses a hard link,
  * because a rename would overwrite an existing file. On file systems without hard links, the name is first
  * reserved with an empty file.

@@ -56,7 +56,6 @@ import {
   finalizeFile,
   makeFolder,
   openFoldersToGuestUser,
-  repairMountParent,
   statInside,
   takeImageName,
 } from './dir-files.ts';
@@ -152,8 +151,6 @@ class DirDriver implements StorageDriver {
     if (this.mayCreate('create-base-path')) await makeFolder(root, root, 0o755);
     else await statfs(root);
     await this.fileSystem.remember();
-    // A read-only system disk must not take the storage offline.
-    await repairMountParent(root).catch(() => {});
     if (!this.mayCreate('create-subdirs')) return;
     for (const content of ['images', ...fileContents] as const) {
       if (content === 'backup' && (await this.lacksBackupDisk())) continue;

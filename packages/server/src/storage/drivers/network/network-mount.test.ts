@@ -1,8 +1,7 @@
-import { chmod, mkdtemp, rm, stat } from 'node:fs/promises';
+import { mkdtemp, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { repairMountParent } from '../dir/dir-files.ts';
 import { NetworkMount } from './network-mount.ts';
 
 let folder: string;
@@ -27,16 +26,3 @@ test("creates the parents of a mount point so that QEMU can enter them despite t
   await mount.unmount();
   expect([await modeOf(folder), await modeOf(join(folder, 'pve'))]).toEqual(['700', '755']);
 });
-
-test.each([
-  ['750', '/nas', '751'],
-  ['700', '/nas', '700'],
-  ['750', '-other/nas', '750'],
-])(
-  'a mount parent with mode %s and a storage at PARENT%s ends up with mode %s',
-  async (before, suffix, after) => {
-    await chmod(folder, before);
-    await repairMountParent(folder + suffix, folder);
-    expect(await modeOf(folder)).toBe(after);
-  },
-);

@@ -2,17 +2,18 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { readApprovals } from '../config-store/documents/approvals.ts';
-import { MemoryStore } from '../config-store/memory-store.ts';
-import { createLogger } from '../host/log.ts';
-import { dataPaths } from '../host/paths.ts';
-import { requireAllowedGuestFolder } from '../storage/core/config/allowed-directories.ts';
-import { updateDefinition } from '../storage/core/config/definitions.ts';
-import { defaultStorageConfig } from '../storage/core/config/storage-config.ts';
-import { createStorageManager } from '../storage/core/configured-storages.ts';
-import type { GuestServices } from './core/guest-services.ts';
-import { approveScript } from './core/hookscript.ts';
-import { recordExistingUses, usesToReview } from './legacy-approvals.ts';
+import { readApprovals } from '../../config-store/documents/approvals.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { approveScript } from '../../guests/core/hookscript.ts';
+import { usesToReview } from '../../guests/uses-to-review.ts';
+import { createLogger } from '../../host/log.ts';
+import { dataPaths } from '../../host/paths.ts';
+import { requireAllowedGuestFolder } from '../../storage/core/config/allowed-directories.ts';
+import { updateDefinition } from '../../storage/core/config/definitions.ts';
+import { defaultStorageConfig } from '../../storage/core/config/storage-config.ts';
+import { createStorageManager } from '../../storage/core/configured-storages.ts';
+import { existingUses } from './approvals.ts';
 
 let folder: string;
 let services: GuestServices;
@@ -50,7 +51,7 @@ beforeEach(async () => {
     [],
     Object.entries(configs).map(([path, text]) => ({ path, text })),
   );
-  await recordExistingUses(services);
+  await existingUses.run(services);
 });
 afterEach(() => rm(folder, { recursive: true }));
 
@@ -74,6 +75,18 @@ test('lists existing directories and hook scripts for review until root@pam appr
   const context = { ...services, node: 'pve1', author: 'root@pam' };
   await updateDefinition(context, 'pool', { values: {}, remove: [] });
   expect(await listed()).toEqual(['mapping docs']);
-  await recordExistingUses(services);
+  await existingUses.run(services);
   expect(await listed()).toEqual(['mapping docs']);
+});
+
+test('approves nothing again after the approvals have been deleted', async () => {
+  const writes = [
+    { path: 'upgrade-steps.json', text: JSON.stringify([existingUses.name]) },
+    { path: 'priv/approvals.json', text: null },
+  ];
+  await services.store.commit([], writes);
+  await existingUses.run(services);
+  await expect(requireAllowedGuestFolder(services, join(folder, 'shared'))).rejects.toThrow(
+    /guests cannot use/,
+  );
 });
