@@ -28,7 +28,7 @@ export const gateCgroup2Paths = [
   'test/cluster/',
   'test/journeys/',
   ...integration('cluster', 'containers', 'migration'),
-  ...testFiles('test/integration/node', 'old-data selftest upgrade'),
+  ...testFiles('test/integration/node', 'old-data recorded-formats selftest upgrade'),
 ];
 const containerCode = helpers('images/busybox-template');
 /** These files change or measure limits. A controller that this machine has bound to v1 is missing from v2. */

@@ -69,8 +69,8 @@ export const safetyInvariants: Readonly<Record<string, readonly string[]>> = {
     'firewall-guard host-network',
   ),
   'data and clusters of earlier releases keep working': [
-    ...integration('node', 'old-data upgrade format3-data'),
     ...integration('cluster', 'ha-upgrade'),
+    ...integration('node', 'old-data recorded-formats upgrade'),
   ],
 };
 export const safetyFiles: readonly string[] = Object.values(safetyInvariants).flat();

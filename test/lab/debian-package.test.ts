@@ -1,4 +1,4 @@
-/** Installs the Debian package on a minimal system and over a checkout of release cf882228, and upgrades it under HA. */
+/** Installs the Debian package on a minimal system and over a checkout of the previous release, and upgrades it under HA. */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '@ryokan/server/host/process/exec.ts';
@@ -7,7 +7,7 @@ import { ensurePackages } from '../../scripts/build/debian.ts';
 import { withDebian13 } from '../support/debian13/system.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../support/images/tiny-guest.ts';
-import { oldRelease, releaseCommits } from '../support/node/old-release.ts';
+import { oldRelease } from '../support/node/old-release.ts';
 import { waitFor } from '../support/node/wait.ts';
 import { buildNextVersion, buildPackages } from '../support/package/debian-packages.ts';
 import {
@@ -17,6 +17,7 @@ import {
   tinyGuestHistory,
   waitForBoots,
 } from '../support/package/installed-node.ts';
+import { previousRelease } from '../support/upgrade/previous-release.ts';
 
 let packages = '';
 
@@ -73,10 +74,10 @@ test('installs from the signed repository on a minimal system, without build too
   );
 }, 1_800_000);
 
-test('takes over the service of a checkout of cf882228 with a running VM', async () => {
+test('takes over the service of a checkout of the previous release with a running VM', async () => {
   const mounts = { '/packages': packages };
-  await withDebian13({ root: 'old-node', systemd: true, mounts }, async (system) => {
-    await system.copyIn(await oldRelease(testCacheDir(), releaseCommits.format2), '/opt/old');
+  await withDebian13({ root: 'node', systemd: true, mounts }, async (system) => {
+    await system.copyIn(await oldRelease(testCacheDir(), previousRelease), '/opt/old');
     await system.copyIn((await buildTinyGuest(testCacheDir())).iso, '/root/tiny.iso');
     await system.shell(`
       chmod 755 /opt/old

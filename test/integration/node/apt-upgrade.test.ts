@@ -1,5 +1,5 @@
 /**
- * Upgrades the packages of release ce00d67d with a plain `apt upgrade`, on Debian 13 with systemd. That system has no
+ * Upgrades the packages of the previous release with a plain `apt upgrade`, on Debian 13 with systemd. That system has no
  * loop devices and may have no cgroup controllers, so it runs no container.
  *
  * @module-tag safety
@@ -9,22 +9,23 @@ import { run } from '@ryokan/server/host/process/exec.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { Debian13 } from '../../support/debian13/system.ts';
 import { projectRoot } from '../../support/node/node.ts';
-import { oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';
+import { oldReleaseMissing } from '../../support/node/old-release.ts';
 import { buildPackages, oldPackages } from '../../support/package/debian-packages.ts';
 import { guestStatus, pvesh } from '../../support/package/installed-node.ts';
+import { previousRelease } from '../../support/upgrade/previous-release.ts';
 
 const source =
   'deb [signed-by=/packages/repository/ryokan-archive-keyring.gpg] file:/packages/repository trixie main';
 
-test('apt upgrade installs this build over release ce00d67d and keeps a VM running', async ({ skip }) => {
+test('apt upgrade installs this build over the previous release and keeps a VM running', async ({ skip }) => {
   skip(process.env.RYOKAN_IN_DEBIAN13 !== undefined, 'the Debian 13 test system cannot boot a second system');
-  const missing = await oldReleaseMissing(releaseCommits.format3);
+  const missing = await oldReleaseMissing(previousRelease);
   skip(missing !== undefined, missing);
-  const old = await oldPackages(releaseCommits.format3);
+  const old = await oldPackages(previousRelease);
   const packages = await buildPackages();
   onTestFinished(() => rm(packages, { recursive: true }));
   const system = await Debian13.start({
-    root: 'old-node',
+    root: 'node',
     systemd: true,
     mounts: { '/old': old, '/packages': packages },
   });
@@ -35,7 +36,7 @@ test('apt upgrade installs this build over release ce00d67d and keeps a VM runni
   await system.shell(
     'apt-get install -y /old/*.deb; qm create 100 --memory 32 --scsi0 local:0.01; qm start 100',
   );
-  expect(await system.shell('ryokan --version')).toBe('ryokan 0.1.0');
+  expect(await system.shell('ryokan --version')).toBe('ryokan 0.3.0');
   const { pid } = await guestStatus(system, 'qemu/100');
 
   await system.run(['tee', '/etc/apt/sources.list.d/ryokan.list'], { input: `${source}\n` });

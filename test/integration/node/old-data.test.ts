@@ -1,10 +1,10 @@
 /**
- * Tests upgrading a data directory from release 01b17fb (test/fixtures/old-data). No data may be lost, and
+ * Tests upgrading a data directory of format 1 (test/fixtures/old-data). No data may be lost, and
  * everything created with that release must still work.
  *
  * @module-tag safety
  */
-import { rm } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TOTP, URI } from 'otpauth';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -13,6 +13,7 @@ import { corrections } from '../../fixtures/old-data/corrections.ts';
 import { ApiSession, logIn, tokenSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { type Recorded, readRecorded, unpackOldData } from '../../support/node/old-data.ts';
+import { withoutUids } from '../../support/upgrade/responses.ts';
 import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 
 let root: string;
@@ -40,8 +41,18 @@ const waitForSerial = (vmid: number, text: RegExp) =>
 test('every API response still contains the recorded data', async () => {
   const now = await takeApiSnapshot(admin, Object.keys(recorded.picture), root);
   for (const [path, before] of Object.entries(recorded.picture)) {
-    expect.soft(now[path], path).toEqual(atLeast(corrections[path] ?? withCurrentTypes(path, before)));
+    expect
+      .soft(withoutUids(now[path]), path)
+      .toEqual(atLeast(corrections[path] ?? withCurrentTypes(path, withoutUids(before))));
   }
+});
+
+test('the data upgrades give each guest a uid, and secure the logs of the VMs', async () => {
+  for (const guest of ['qemu/100', 'lxc/200'])
+    expect(await admin.get(`${node.path}/${guest}/config`)).toMatchObject({
+      meta: expect.stringContaining('uid='),
+    });
+  expect(await stat(join(node.dataDir, 'log/qemu'))).toMatchObject({ uid: 0, mode: 0o40700 });
 });
 
 /** Applies the corrections of value types and notes that the upgrade notes list to a recorded guest config. */

@@ -1,9 +1,11 @@
 /**
- * Tests upgrading a node of release 01b17fb (data format 1) while guests are running. The guests must keep
+ * Tests upgrading a node of the previous release while guests are running. The guests must keep
  * running and support all the same operations.
  *
  * @module-tag safety
  */
+
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -11,10 +13,14 @@ import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { ApiSession } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { unpackOldData } from '../../support/node/old-data.ts';
-import { oldRelease, oldReleaseMissing, releaseCommits } from '../../support/node/old-release.ts';
+import { oldRelease, oldReleaseMissing } from '../../support/node/old-release.ts';
+import { waitFor } from '../../support/node/wait.ts';
+import { checksum, Disk, firstImage, newDisk } from '../../support/upgrade/guests.ts';
+import { previousRelease } from '../../support/upgrade/previous-release.ts';
+import { powerOff } from '../../support/vm/power-off.ts';
 import { waitForSerialOutput } from '../../support/vm/serial-shell.ts';
 
-const missing = await oldReleaseMissing(releaseCommits.format1);
+const missing = await oldReleaseMissing(previousRelease);
 
 /**
  * Use a different container ID than old-data.test.ts. That test may run concurrently with the same node name,
@@ -22,6 +28,7 @@ const missing = await oldReleaseMissing(releaseCommits.format1);
  */
 const guests = ['qemu/100', 'qemu/106', 'lxc/202'];
 
+const disk = new Disk(107, 'scsi0');
 let root: string;
 let node: TestNode;
 let admin: ApiSession;
@@ -41,7 +48,7 @@ interface Status {
 describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}`, () => {
   beforeAll(async () => {
     const [checkout, folder] = await Promise.all([
-      oldRelease(testCacheDir(), releaseCommits.format1),
+      oldRelease(testCacheDir(), previousRelease),
       unpackOldData(),
     ]);
     root = folder;
@@ -63,6 +70,7 @@ describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}
     for (const guest of guests) {
       pids.set(guest, (await old.get<Status>(`${before.path}/${guest}/status/current`)).pid);
     }
+    await saveBitmap(before, old);
     session = old.headers;
     await before.down();
     node = await startNode({ name: 'old1', dataDir: join(root, 'data') });
@@ -106,7 +114,37 @@ describe.skipIf(missing !== undefined)(`upgrade${missing ? ` (${missing})` : ''}
     }
     await shows(100, /C- C- /);
   });
+
+  test('backs up incrementally with a bitmap that the old build has saved', async () => {
+    await admin.run('POST', vm(107, '/status/start'));
+    const { log } = await admin.run('POST', `${node.path}/vzdump`, { vmid: 107, storage: 'chunks' });
+    expect(log.join('\n')).toContain(' 4.00 MiB changed');
+    const archives = await admin.get<{ volid: string }[]>(`${node.path}/storage/chunks/content`, {
+      vmid: 107,
+    });
+    const archive =
+      archives
+        .map(({ volid }) => volid)
+        .sort()
+        .at(-1) ?? '';
+    await admin.run('POST', `${node.path}/qemu`, { vmid: 307, archive, unique: 1 });
+    expect(await checksum(firstImage({ data: node.dataDir }, 307))).toBe(disk.expectedChecksum);
+  });
 });
+
+/** Leaves VM 107 powered off, with a write after its backup that only its saved bitmap records. */
+async function saveBitmap(old: TestNode, api: ApiSession): Promise<void> {
+  const path = join(old.dataDir, 'storage/chunks');
+  await old.addStorage({ storage: 'chunks', type: 'dir', path, content: 'backup', deduplicate: 1 });
+  await api.run('POST', `${old.path}/qemu`, { vmid: 107, memory: 32, vga: 'none', scsi0: newDisk });
+  await api.run('POST', `${old.path}/qemu/107/status/start`);
+  await disk.write({ data: old.dataDir });
+  await api.run('POST', `${old.path}/vzdump`, { vmid: 107, storage: 'chunks' });
+  await disk.write({ data: old.dataDir });
+  await powerOff(old, 107);
+  const isSaved = async () => existsSync(join(old.dataDir, 'bitmaps/107/scsi0.qcow2'));
+  await waitFor(isSaved, { timeout: 60, what: 'the saved bitmap' });
+}
 
 /** Returns the config keys with pending changes. */
 async function pending(vmid: number): Promise<string[]> {

@@ -11,10 +11,9 @@ import { Namespaces } from './namespaces.ts';
 /**
  * - `minimal`: a fresh installation with systemd.
  * - `node`: adds Node.js, udev and the packages that a node needs.
- * - `old-node`: adds to `node` the packages that only earlier releases need.
  * - `tests`: adds to `node` the packages that the tests need, and npm.
  */
-export type Debian13Root = 'minimal' | 'node' | 'old-node' | 'tests';
+export type Debian13Root = 'minimal' | 'node' | 'tests';
 
 const buildTimeoutMs = 1_800_000;
 
@@ -29,7 +28,6 @@ export async function debian13Layers(root: Debian13Root): Promise<string[]> {
       // Only the root `tests` builds this checkout, and its npm depends on these headers.
       ...listed('packaging/debian-packages.txt').filter((name) => name !== 'libssl-dev'),
     ]);
-  if (root === 'old-node') return addLayer(root, await debian13Layers('node'), ['umoci']);
   const tests = await addLayer(root, await debian13Layers('node'), listed('test/packages.txt'));
   // test/packages.txt cannot list npm, which comes with Node.js on other machines.
   return addLayer('npm', tests, ['npm']);

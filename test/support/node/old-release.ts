@@ -1,23 +1,9 @@
-/**
- * Builds runnable checkouts of the earlier releases whose API, commands and data directories must stay
- * compatible. Used for upgrade tests and to record a data directory.
- */
+/** Builds a runnable checkout of an earlier release, to test the upgrade from the previous one or to record a data format. */
 import { copyFile, cp, mkdir, readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
 import { projectRoot } from './node.ts';
-
-/** The release that defines each data format. CHANGELOG.md names the same commits. */
-export const releaseCommits = {
-  format1: '01b17fb24e8cb57035b2405b0f6552a88f03abdc',
-  /** Adds clusters, backups, replicas and keys. */
-  format2: 'cf8822282ee5d4c81ba77c623c7e95c379bf0f37',
-  /** Adds guest identities, saved dirty bitmaps, health records and managed Ceph. */
-  format3: 'ce00d67d76550f4c99aef6d5d57025cafa539535',
-  /** Release 0.2.0, with the fixes that followed it. */
-  format4: 'df0cbc99132379f836e5cc10db89249713d6d849',
-} as const;
 
 /**
  * Returns the reason why an old release cannot be built, or undefined if it can. A shallow clone lacks the

@@ -11,9 +11,9 @@ export type Responses = ReadonlyMap<string, unknown>;
 const omitted =
   /\/(events|news|acme\/(meta|tos)|aplinfo|apt|scan|disks|hardware|journal|syslog|report|services|netstat|network|ceph|update|agent)(\/|$)/;
 
-/** Returns the GET paths of a release that need no query. `objects` has values for segments such as `qemu/{vmid}`. */
-export function queryPaths(release: string, objects: Readonly<Record<string, string | number>>): string[] {
-  const file = inProject('scripts', 'data', `interface-${release}.json`);
+/** Returns the GET paths of the previous release that need no query. `objects` has values for segments such as `qemu/{vmid}`. */
+export function queryPaths(objects: Readonly<Record<string, string | number>>): string[] {
+  const file = inProject('scripts', 'data', 'interface-cd879e65.json');
   const { operations, shapes } = JSON.parse(readFileSync(file, 'utf8')) as InterfaceSnapshot;
   return Object.entries(operations).flatMap(([operation, { params }]) => {
     const [verb, template = ''] = operation.split(' ');
@@ -64,4 +64,12 @@ export function responseChanges(before: Responses, after: Responses): string[] {
       return now.some((type) => types.has(type)) ? [] : `${path}: ${field} is ${now.join(' or ')} now`;
     });
   });
+}
+
+/** Removes the uid that an upgrade from format 1 or 2 adds to each guest's `meta`, and the digests that change with it. */
+export function withoutUids(response: unknown): unknown {
+  const text = JSON.stringify(response)?.replace(/meta: rtime=\d+,uid=\w+\\n|,?rtime=\d+,uid=\w+/g, '');
+  const value: unknown = text && JSON.parse(text, (key, field) => (key === 'digest' ? undefined : field));
+  if (!Array.isArray(value)) return value;
+  return value.filter((row) => row?.key !== 'digest' && !(row?.key === 'meta' && row.value === ''));
 }
