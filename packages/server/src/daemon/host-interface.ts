@@ -1,7 +1,6 @@
 /** Provides what scripts for Proxmox VE expect to find on the host. */
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { writeOnlineNodes } from '../config-files/host-views.ts';
-import { publishVm, runningVms } from '../guests/qemu/lifecycle/process.ts';
 import { every } from '../host/every.ts';
 import { linkStorageFolder, setDefaultLxcPath, standardStorageFolder } from '../host/standard-paths.ts';
 import { isWithin } from '../storage/core/config/relative-paths.ts';
@@ -25,8 +24,6 @@ export function provideHostInterface({ paths, storage, peers, membership, log }:
     if (folders.includes(paths.storage) && !isDefined) linkStorageFolder(paths);
   });
   attempt(() => setDefaultLxcPath(paths));
-  // An earlier release may have started these VMs.
-  for (const vmid of runningVms(paths)) publishVm({ paths, log }, vmid);
   let written: string | undefined;
   const update = () => {
     const online = Object.keys(membership.members?.nodes ?? {}).filter((node) => peers.isOnline(node));

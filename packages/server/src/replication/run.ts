@@ -90,7 +90,7 @@ async function prepareGuest(services: GuestServices, guest: LockedGuest, task: T
   await promoteReplica(services, guest.vmid, task);
   const present = guest.config.properties;
   assertGuestUnlocked(present, guest.driver.type);
-  // A guest from an earlier release gets its uid here, in time for the replica to carry it.
+  // A config that was written to /etc/pve gets its uid here, in time for the replica to carry it.
   const properties = withUid(present);
   if (identityOf(properties).uid !== identityOf(present).uid)
     await updateGuestConfigFile(services, guest.vmid, 'replication', (file) => ({ ...file, properties }));

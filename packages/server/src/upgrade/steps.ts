@@ -7,6 +7,7 @@ import { mountParentMode } from './steps/mount-parent.ts';
 import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
 import { relativeStoragePaths } from './steps/storage-paths.ts';
 import { vmLogOwner } from './steps/vm-logs.ts';
+import { vmRunFiles } from './steps/vm-run-files.ts';
 
 export const upgradeSteps: readonly UpgradeStep[] = [
   // The essential steps come first, because the start waits for them without a time limit.
@@ -19,4 +20,5 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   guestUids,
   clusterUpdateRecord,
   classDocuments,
+  vmRunFiles(),
 ];

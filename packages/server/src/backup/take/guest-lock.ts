@@ -41,7 +41,7 @@ export async function whileLocked<T>(
     task.undo(unlockUndo, { vmid });
     await updateGuestConfigFile(services, vmid, task.user, (present) => {
       assertGuestUnlocked(present.properties, type);
-      // A guest from an earlier release gets its uid here, in time for the backup to contain it.
+      // A config that was written to /etc/pve gets its uid here, in time for the backup to contain it.
       return { ...present, properties: { ...withUid(present.properties), lock: 'backup' } };
     });
     try {

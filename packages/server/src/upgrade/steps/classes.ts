@@ -14,15 +14,15 @@ import {
 import { classLockName } from '../../classes/run.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
 import { identityOf } from '../../guests/core/identity.ts';
 import { isUnfinished } from '../../guests/core/quota/footprint.ts';
 import { type PoolQuota, readQuotas } from '../../guests/core/quota/quotas.ts';
 import { chargedGuest } from '../../guests/core/quota/usage.ts';
-import type { Services } from '../../node/services.ts';
 import type { UpgradeStep } from '../step.ts';
 
-type ClassServices = Pick<Services, 'store' | 'settings'>;
+type ClassServices = Pick<GuestServices, 'store' | 'settings'>;
 
 export const classDocuments = {
   name: 'class-documents',

@@ -7,7 +7,10 @@ import { guestUids } from './guest-uids.ts';
 test('gives uids to the idle guests of this node, and to a busy one later', async () => {
   const busy = new Set(['qemu-101']);
   const services = testServices({
-    locks: { with: (_name, work) => work(), holder: (name) => (busy.has(name) ? 'UPID:test' : undefined) },
+    locks: {
+      with: <T>(_name: string, work: () => Promise<T>) => work(),
+      holder: (name) => (busy.has(name) ? 'UPID:test' : undefined),
+    },
   });
   const { store } = services;
   const guests = [

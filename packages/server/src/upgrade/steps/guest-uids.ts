@@ -19,12 +19,17 @@ export const guestUids: UpgradeStep = {
   async run(services) {
     const { store, locks } = services;
     let isComplete = true;
+    const failures: unknown[] = [];
     for (const vmid of usedVmids(store)) {
       const type = guestOwner(store, vmid)?.type;
       if (!type || !needsUid(services, vmid)) continue;
       if (locks.holder(guestLockName(type, vmid)) !== undefined) isComplete = false;
-      else await guestLock(services, type, vmid, {}, () => addUid(services, vmid));
+      else
+        await guestLock(services, type, vmid, {}, () => addUid(services, vmid)).catch((error: unknown) =>
+          failures.push(error),
+        );
     }
+    if (failures.length > 0) throw failures[0];
     return isComplete ? undefined : 'later';
   },
 };
@@ -46,7 +51,7 @@ async function addUid(services: Services, vmid: number): Promise<void> {
     services,
     vmid,
     'upgrade',
-    (file) => ({ ...file, properties: withUid(services.store, file.properties) }),
+    (file) => ({ ...file, properties: withUid(file.properties) }),
     { recordsFact: true },
   );
 }

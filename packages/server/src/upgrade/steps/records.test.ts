@@ -47,10 +47,11 @@ test('records the identity of the guests of an unfinished cluster update once', 
   const { store } = services;
   const path = 'cluster-update.json';
   await registerGuest(store, 'qemu', 'pve2', 100, 'meta: uid=a\n', 'test');
-  const nodes = [{ node: 'pve1', step: 'install', guests: [{ vmid: 100, type: 'qemu' }] }];
+  const nodes = [{ node: 'pve1', step: 'install', expected: {}, guests: [{ vmid: 100, type: 'qemu' }] }];
   await store.commit([], [{ path, text: JSON.stringify({ state: 'failed', nodes }) }]);
   await clusterUpdateRecord.run(services, upgrade);
   expect(readRun(store)?.nodes[0]?.guests[0]?.identity?.uid).toBe('a');
+  expect(readRun(store)?.nodes[0]?.expected).toEqual({ cephDown: [] });
   const completed = store.get(path);
   await clusterUpdateRecord.run(services, upgrade);
   expect(store.get(path)).toEqual(completed);

@@ -49,7 +49,10 @@ export const joinTokenRecords: UpgradeStep = {
   },
 };
 
-/** Records the present identity of the guests that a cluster update has yet to bring back. */
+/**
+ * Records the present identity of the guests that a cluster update has yet to bring back. If the record does not say
+ * which Ceph daemons were down before a reboot, the update waits for all of them.
+ */
 export const clusterUpdateRecord: UpgradeStep = {
   name: 'cluster-update-record',
   changes: 'documents',
@@ -60,6 +63,9 @@ export const clusterUpdateRecord: UpgradeStep = {
       ...run,
       nodes: run.nodes.map((progress) => ({
         ...progress,
+        ...(progress.expected && {
+          expected: { ...progress.expected, cephDown: progress.expected.cephDown ?? [] },
+        }),
         guests: progress.guests.map((move) => (move.identity ? move : withIdentity(store, move))),
       })),
     });

@@ -43,7 +43,7 @@ export interface NodeProgress {
     readonly interfaces: readonly string[];
     readonly connected?: readonly string[];
     /** Ceph daemons that were already down, and need not return. */
-    readonly cephDown?: readonly string[];
+    readonly cephDown: readonly string[];
   };
   installTask?: string | undefined;
   /** The boot that was asked to end, and when. */

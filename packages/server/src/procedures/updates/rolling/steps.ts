@@ -115,8 +115,7 @@ async function cephObstacle(
   { node, expected }: NodeProgress,
 ): Promise<AnyText | undefined> {
   const readiness = await client.getOnce(node, nodeAptReadiness, { node });
-  // A record of an earlier release does not say which daemons were down before.
-  const lost = (readiness['ceph-down'] ?? []).filter((name) => expected?.cephDown?.includes(name) === false);
+  const lost = (readiness['ceph-down'] ?? []).filter((name) => expected?.cephDown.includes(name) === false);
   if (lost.length === 0) return textIn(readiness, 'ceph-recovery');
   return msg`[updates.lostCephDaemons] these Ceph daemons have not returned from the reboot: ${lost.join(', ')}. Start or destroy them`;
 }
