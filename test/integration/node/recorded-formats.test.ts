@@ -97,6 +97,8 @@ describe.each([2, 3, 4, 5])('data format %i', (format) => {
 
   test('answers every query with the same fields and types', async () => {
     const before = new Map(Object.entries({ ...recorded.shapes, ...recorded.values }));
+    // Removed on purpose; see scripts/check/interface/corrections.ts.
+    before.delete(`${base}/resources`);
     expect(before.size).toBeGreaterThan(100);
     // Usage figures appear with the first samples after a start.
     await vi.waitFor(async () => {
