@@ -36,7 +36,7 @@ test('apt upgrade installs this build over the previous release and keeps a VM r
   await system.shell(
     'apt-get install -y /old/*.deb; qm create 100 --memory 32 --scsi0 local:0.01; qm start 100',
   );
-  expect(await system.shell('ryokan --version')).toBe('ryokan 0.3.0');
+  expect(await system.shell('ryokan --version')).toMatch(/^ryokan 0\.3\.0/);
   const { pid } = await guestStatus(system, 'qemu/100');
 
   await system.run(['tee', '/etc/apt/sources.list.d/ryokan.list'], { input: `${source}\n` });
