@@ -4,8 +4,10 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcStoredFields } from '@ryokan/api/schema/lxc-config.ts';
 import { qemuStoredFields } from '@ryokan/api/schema/qemu-config.ts';
 import { netModels } from '@ryokan/api/schema/qemu-net.ts';
+import { maskSecret } from '@ryokan/api/secrets/secrets.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { secretGuestFields } from '../../guests/core/config/config-secrets.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { printable } from '../../util/text/printable.ts';
@@ -157,7 +159,9 @@ function checkedValue(type: GuestType, key: string, text: string): string {
   return text;
 }
 
-export const shown = (key: string, text: string): string => (key === 'cipassword' ? '***' : printable(text));
+/** Notes reach the task log, which auditors read. */
+export const shown = (key: string, text: string): string =>
+  printable(maskSecret(secretGuestFields[key], text));
 
 function changeNote(key: string, before: string | undefined, after: string | undefined): SourceNote {
   if (after !== undefined)
