@@ -27,11 +27,15 @@ import { exitCode, LocalError, UsageError } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 import { runProgram } from '../run-program.ts';
 import type { Session } from '../session.ts';
+import { hasOrdinaryUser } from './containers/sharing.ts';
 
 const vmid = { type: 'integer', format: 'pve-vmid' } as const;
 const vmidHelp = { description: 'The unique ID of the container.' } as const;
 const keepEnv = { type: 'boolean' } as const;
-const keepEnvHelp = { description: 'Pass the environment of this shell.', default: '1' } as const;
+const keepEnvHelp = {
+  description:
+    'Pass the environment of this shell. By default, it is passed unless a user who is not an administrator has access to the container.',
+} as const;
 
 /** `pct enter 100` opens a root shell in the container. */
 const enterCommand: LocalCommand = {
@@ -207,16 +211,27 @@ export const containerCommands: readonly LocalCommand[] = [
   editCommand,
 ];
 
-function attach(
+/** What an interactive program needs, and what reveals nothing about the node. */
+const terminalVariables = ['TERM', 'LANG', 'LC_ALL'];
+
+async function attach(
   session: Session,
   parsed: ParsedArguments,
   command: readonly string[],
   stdio?: StdioOptions,
 ): Promise<number> {
   // `pct push` and `pct pull`, which redirect `stdio`, must not depend on the caller's environment.
-  const keeps = stdio === undefined && singleParam(parsed, 'keep-env') !== '0';
-  const environment = keeps ? '--keep-env' : '--clear-env';
-  return runTool(session, parsed, 'lxc-attach', [environment, ...command], stdio);
+  const choice = stdio === undefined ? singleParam(parsed, 'keep-env') : '0';
+  const keeps =
+    choice === undefined ? !(await hasOrdinaryUser(session, requireVmid(parsed))) : choice !== '0';
+  if (keeps) return runTool(session, parsed, 'lxc-attach', ['--keep-env', ...command], stdio);
+  const terminal = terminalVariables.flatMap((name) =>
+    process.env[name] ? `${name}=${process.env[name]}` : [],
+  );
+  const variables = choice === undefined ? ['HOME=/root', ...terminal] : [];
+  const args = ['--clear-env', ...variables.flatMap((variable) => ['--set-var', variable]), ...command];
+  // lxc-attach itself enters the container, so it gets no environment either.
+  return runTool(session, parsed, 'lxc-attach', args, stdio, {});
 }
 
 /**
@@ -229,15 +244,21 @@ async function runTool(
   program: string,
   args: readonly string[],
   stdio: StdioOptions = 'inherit',
+  env = process.env,
 ): Promise<number> {
-  const id = singleParam(parsed, 'vmid') ?? '';
-  if (!/^\d+$/.test(id)) throw new UsageError(`'${id}' is no VMID`);
+  const id = requireVmid(parsed);
   await assertRunning(session, id);
   const name = ['--name', id, '--lxcpath', `${session.dataDir}/run/lxc`];
   return runProgram(program, [...name, ...args], stdio, {
-    ...process.env,
+    ...env,
     PATH: withStandardFolders(process.env.PATH),
   });
+}
+
+function requireVmid(parsed: ParsedArguments): string {
+  const id = singleParam(parsed, 'vmid') ?? '';
+  if (!/^\d+$/.test(id)) throw new UsageError(`'${id}' is no VMID`);
+  return id;
 }
 
 /** The PATH of a service on Debian 13 lacks /bin and /sbin, where containers such as Alpine have their programs. */
