@@ -1,6 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { editAccess, readShadow, readUserConfig } from '../access/access-documents.ts';
+import { editAccess, readShadow, readTokenSecrets, readUserConfig } from '../access/access-documents.ts';
+import { createToken } from '../access/auth/api-token.ts';
 import * as password from '../access/auth/password.ts';
 import { aclNode } from '../access/user-config.ts';
 import { createUser, removeUser } from '../access/users.ts';
@@ -132,6 +133,22 @@ test('extends one member or all, but not past the ceiling', async () => {
   await expect(extend(4_100_000_000)).rejects.toThrow();
   expect(['ann', 'bob'].map((id) => readQuotas(store).get(`${poolid}/${id}`)?.end)).toEqual([
     3_900_000_000, 3_800_000_000,
+  ]);
+});
+
+test('a new password removes the tokens of the member and names the guests that keep the old one', async () => {
+  const { store, create, target, runAs, addGuest } = await setUp();
+  await create();
+  await addGuest(200, `${poolid}/ann`);
+  for (const user of ['ann@pve', 'bob@pve']) await createToken(store, user, 'ci', {}, root);
+  const run = runAs(sato);
+  const warn = vi.spyOn(run.task, 'warn');
+  const stored = target();
+  await replacePasswords(run, stored, namedMembers(store, stored, ['ann']));
+  expect([...readTokenSecrets(store).keys()]).toEqual(['bob@pve!ci']);
+  expect(warn.mock.calls.map(([text]) => /^guest (\d+) may still/.exec(String(text))?.[1])).toEqual([
+    '100',
+    '200',
   ]);
 });
 

@@ -173,7 +173,7 @@ export const classReset = action(
 );
 export const classPassword = action(
   'password',
-  'Gives the accounts that a class has created new passwords. Guests keep theirs until they are reset.',
+  'Gives the accounts that a class has created new passwords. Removes their API tokens, sets the password in their guests, and warns about each guest that may keep the old one.',
 );
 
 export const classExtend = defineMethod({

@@ -1,4 +1,4 @@
-/** Gives the clone of a container template the user's login. */
+/** Sets the login of root in an existing container, such as the clone of a template. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,6 +7,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../../guests/core/guest-store.ts';
 import { resetIdentity } from '../../guests/lxc/copy/clone.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
+import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 interface Login {
@@ -32,5 +33,38 @@ export function setContainerLogin(
         msg`[launch.loginWhileRunning] SSH keys cannot be added to CT ${vmid} while it is running. Shut it down and repeat the action`,
       );
     return resetIdentity(services, vmid, properties, task, login);
+  });
+}
+
+/** Reads the password from stdin, so that no process list shows it. Some builds of BusyBox have only passwd. */
+const passwordScript =
+  'read -r p; if command -v chpasswd; then echo "root:$p" | chpasswd; else { echo "$p"; echo "$p"; } | passwd root; fi';
+
+/** The container controls its own chpasswd, which may never return. */
+const chpasswdTimeoutMs = 60_000;
+
+/** Replaces the password of root in a running or stopped container of this node. */
+export function setContainerPassword(
+  services: GuestServices,
+  vmid: number,
+  password: string,
+  task: TaskContext,
+): Promise<void> {
+  const { store, settings, paths } = services;
+  return guestLock(services, 'lxc', vmid, task, async () => {
+    const { properties } = readGuest(store, 'lxc', settings.node, vmid).file;
+    assertGuestUnlocked(properties, 'lxc');
+    if (!isRunning(paths, vmid)) return resetIdentity(services, vmid, properties, task, { password });
+    const container = ['--name', String(vmid), '--lxcpath', paths.lxcRun];
+    await run('lxc-attach', [...container, '--clear-env', '--', '/bin/sh', '-c', passwordScript], {
+      input: `${password}\n`,
+      timeout: chpasswdTimeoutMs,
+    }).catch((cause: unknown) => {
+      throw new RyokanError(
+        'failed',
+        msg`[launch.chpasswdFailed] the password could not be changed in CT ${vmid} while it is running. Shut the container down and repeat the action`,
+        { cause },
+      );
+    });
   });
 }

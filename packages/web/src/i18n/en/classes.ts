@@ -49,7 +49,7 @@ export const classes = {
   'classes.ownNetworks': 'Give each member a private network',
   'classes.password': 'Replace passwords',
   'classes.passwordBody':
-    'The accounts get new passwords, which the exported logins contain. Guests keep theirs until they are reset.',
+    'The accounts get new passwords, which the exported logins contain. Their API tokens are removed. The task log names any guest that keeps the old password.',
   'classes.pool': 'Pool',
   'classes.poolHelp': 'A new pool, such as {{example}}.',
   'classes.port': 'SSH port',

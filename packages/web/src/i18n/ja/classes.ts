@@ -50,7 +50,7 @@ export const classes = {
   'classes.ownNetworks': 'メンバーごとにプライベートネットワークを作成する',
   'classes.password': 'パスワードを再発行',
   'classes.passwordBody':
-    'アカウントに新しいパスワードを設定します。ログイン情報のエクスポートで確認できます。ゲストのパスワードは初期化するまで変わりません。',
+    'アカウントに新しいパスワードを設定します。ログイン情報のエクスポートで確認できます。API トークンは削除されます。古いパスワードが残るゲストは、タスクのログに表示されます。',
   'classes.pool': 'プール',
   'classes.poolHelp': '新しいプールの名前です (例: {{example}})。',
   'classes.port': 'SSH ポート',

@@ -9,6 +9,16 @@ export const classes = {
     'プール「{0}」は、ゲスト {1} を作成中のため残しました。そのタスクの終了を待ってから再実行してください',
   'class.endBeyondPool':
     'プール「{0}」はその日時より前に終了します。終了日時は管理者が pveum quota set で変更できます。',
+  'class.passwordKept': 'ゲスト {0} では、{1} の古いパスワードがまだ使える可能性があります: {2}',
+  'class.passwordSet': 'ゲスト {0} に {1} の新しいパスワードを設定しました',
+  'class.passwordNotManaged': 'クラスからはパスワードを設定できません。ゲスト内で変更してください。',
+  'class.passwordAtNextStart':
+    '新しいパスワードは、次回の起動時に cloud-init が設定します。VM をシャットダウンしてから起動してください。',
+  'class.tokenRemoved': 'API トークン {0} を削除しました',
+  'class.keysRemain':
+    '{0} には保存済みの SSH 鍵があり、引き続きゲストにログインできます。すべて本人の鍵かどうか、確認を依頼してください。',
+  'class.passwordRemains':
+    'スナップショットとバックアップには古いパスワードが残っています。ゲスト内のログインセッションと SSH 鍵は、初期化するまで残ります。',
   'class.foreignAccount':
     'このクラス専用のアカウントではありません。パスワードの変更は管理者に依頼してください。',
   'class.formerMember': '「{0}」は元メンバーのため、ゲストは削除のみ可能です。',
