@@ -7,6 +7,18 @@ export const corrections: Readonly<Record<string, string>> = {
   'GET /nodes/{node}/resources is gone':
     'Nodes called it only for peers of a release that is no longer supported.',
   ...Object.fromEntries(
+    ['POST /access/domains', 'PUT /access/domains/{realm}', 'POST /access/domains/{realm}/preview'].flatMap(
+      (operation) =>
+        [
+          'mode has the default "ldap+starttls" now, not "ldap"',
+          'verify has the default true now, not false',
+        ].map((change) => [
+          `${operation}: ${change}`,
+          'Passwords could be intercepted. Existing realms keep working.',
+        ]),
+    ),
+  ),
+  ...Object.fromEntries(
     ['POST /nodes/{node}/lxc', 'PUT /nodes/{node}/lxc/{vmid}/config'].map((operation) => [
       `${operation}: mp[n].backup has the default true now, not undefined`,
       'A backup that silently omits a volume loses its data.',

@@ -234,7 +234,7 @@ describe.skipIf(slapdSkipReason !== '')(
       for (const [field, value] of Object.entries(values)) await page.locator(`#realm-${field}`).fill(value);
       const folded = page.locator('.pf-v6-c-expandable-section').filter({ hasText: /Connection|接続/ });
       await folded.locator('button').first().click();
-      await page.locator('#realm-port').fill(String(directory.tlsPort));
+      await page.locator('#realm-port').fill(String(directory.port));
       await page.locator('#realm-capath').fill(directory.ca);
       await checkPage(page, `add-${language}`);
       const primary = page.locator('.pf-v6-c-modal-box__footer button').first();
@@ -272,7 +272,7 @@ describe.skipIf(slapdSkipReason !== '')(
       await page.locator('.pf-v6-c-modal-box').waitFor({ state: 'detached' });
       expect(await admin.get(`/access/domains/web-${language}`)).toMatchObject({
         comment: 'Directory',
-        verify: 1,
+        capath: directory.ca,
       });
       // The connection test with the wrong password causes an expected 500 response, which the browser logs.
       expect(problems.filter((problem) => !problem.includes('status of 500'))).toEqual([]);

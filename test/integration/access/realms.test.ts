@@ -14,6 +14,7 @@ import {
 } from '../../../packages/server/src/access/access-service.ts';
 import { changeAcl } from '../../../packages/server/src/access/acl.ts';
 import { createToken } from '../../../packages/server/src/access/auth/api-token.ts';
+import { realmTlsCheck } from '../../../packages/server/src/access/health.ts';
 import { initializeAccess } from '../../../packages/server/src/access/initialize.ts';
 import {
   checkDirectoryPassword,
@@ -94,6 +95,7 @@ describe.skipIf(slapdSkipReason !== '')(
     const ldap = (values: RealmValues = {}): RealmValues => ({
       server1: '127.0.0.1',
       port: server.port,
+      mode: 'ldap',
       base_dn: baseDn,
       user_attr: 'uid',
       bind_dn: readerDn,
@@ -200,7 +202,12 @@ describe.skipIf(slapdSkipReason !== '')(
 
       it('binds to Active Directory as name@domain without a search', async () => {
         const settings = directorySettings(
-          draftRealm('ads', 'ad', { server1: '127.0.0.1', port: server.port, domain: 'ryokan.test' }),
+          draftRealm('ads', 'ad', {
+            server1: '127.0.0.1',
+            port: server.port,
+            capath: server.ca,
+            domain: 'ryokan.test',
+          }),
           undefined,
         );
         // OpenLDAP accepts only DNs. The invalid DN error therefore proves that the client sent a user
@@ -254,6 +261,59 @@ describe.skipIf(slapdSkipReason !== '')(
           .catch((caught: unknown) => caught);
         expect(String(error)).toContain('cannot check passwords at the moment');
         expect(String(error)).not.toContain('127.0.0.1');
+      });
+    });
+
+    describe('TLS by default', () => {
+      const logIn = () => checkStoredDirectory(store, requireRealm(store, 'corp'), 'ann', 'ann-password');
+      const change = (values: RealmValues) => changeRealm(store, 'corp', { values, remove: [] }, 'test');
+      const findings = async () => realmTlsCheck(store).run();
+      const fingerprintIn = (text: unknown) => /(?:[0-9A-F]{2}:){31}[0-9A-F]{2}/.exec(String(text))?.[0];
+      const storeOldRealm = (lines: string) => {
+        const text = `ldap: corp\n\tserver1 127.0.0.1\n\tbase_dn ${baseDn}\n\tuser_attr uid\n${lines}\n`;
+        return store.commit([], [{ path: 'domains.cfg', text }]);
+      };
+
+      it.each([undefined, 'ldaps'])(
+        'refuses an untrusted server in mode %s until it is pinned',
+        async (mode) => {
+          await addRealm(ldap({ mode, port: mode ? server.tlsPort : server.port }));
+          const error = await checkDirectory(storedDirectory(store, 'corp')).catch(String);
+          expect(error).toContain('unknown authority');
+          await change({ fingerprint: Array(32).fill('00').join(':') });
+          await expect(logIn()).rejects.toThrow('cannot check passwords');
+          await change({ fingerprint: fingerprintIn(error)?.toLowerCase() });
+          expect(await logIn()).toEqual({ ok: true });
+          expect(await findings()).toEqual([]);
+        },
+      );
+
+      it('keeps an old realm working, with a finding whose command pins the certificate', async () => {
+        await storeOldRealm(`\tport ${server.port}`);
+        await change({ comment: 'unrelated' });
+        expect(await logIn()).toEqual({ ok: true });
+        const [found] = await findings();
+        expect(found).toMatchObject({ id: 'realm-tls-corp', severity: 'warning' });
+        await change({ fingerprint: fingerprintIn(found?.remedy) });
+        expect(await logIn()).toEqual({ ok: true });
+        expect(await findings()).toEqual([]);
+      });
+
+      it('falls back to a plain connection only for an old realm', async () => {
+        // The server does not accept this version, so the handshake fails.
+        await storeOldRealm(`\tport ${server.port}\n\tsslversion tlsv1`);
+        expect(await logIn()).toEqual({ ok: true });
+        expect(await findings()).toMatchObject([{ remedy: expect.stringContaining('Enable StartTLS') }]);
+        await change({ verify: true });
+        await expect(logIn()).rejects.toThrow('cannot check passwords');
+      });
+
+      it('ends the fallback of an old realm once its server has been verified', async () => {
+        await storeOldRealm(`\tport ${server.port}\n\tcapath ${server.ca}`);
+        expect(await logIn()).toEqual({ ok: true });
+        expect(await findings()).toEqual([]);
+        await change({ capath: '/etc/ssl/certs' });
+        await expect(logIn()).rejects.toThrow('cannot check passwords');
       });
     });
 
@@ -396,7 +456,8 @@ describe.skipIf(slapdSkipReason !== '')(
           await client.modify(userDn('temp2'), new Change({ operation: 'delete', modification: noMail }));
         });
 
-        expect((await sync()).changes).toEqual([]);
+        expect((await sync()).changes).toEqual([{ kind: 'user', action: 'disable', id: 'temp1@corp' }]);
+        expect(config().users.get('temp1@corp')).toMatchObject({ enable: false, tokens: { size: 1 } });
         expect(config().acl.get('/')?.users.has('temp1@corp')).toBe(true);
         expect(config().users.has('temp1@corp')).toBe(true);
         await sync({ 'remove-vanished': 'acl' });
@@ -415,6 +476,17 @@ describe.skipIf(slapdSkipReason !== '')(
         await server.change((client) => client.del(userDn('temp2')));
       });
 
+      it('keeps users enabled who exist outside the filter, and keeps the groups if no user is found', async () => {
+        await addRealm(ldap({ ...people, filter: '(uid=ann)' }));
+        for (const user of ['bob@corp', 'cyd@corp']) await createUser(store, user, {}, 'test');
+        expect((await sync()).changes.filter(({ action }) => action === 'disable')).toEqual([]);
+        const before = store.get('user.cfg')?.text;
+        await changeRealm(store, 'corp', { values: { filter: '(uid=nobody)' }, remove: [] }, 'test');
+        await expect(sync()).rejects.toThrow('no user was found');
+        expect((await previewSync(store, storedDirectory(store, 'corp'), optionsOf({}))).changes).toEqual([]);
+        expect(store.get('user.cfg')?.text).toBe(before);
+      });
+
       it('removes nothing when the directory is empty, returns partial results or is unreachable', async () => {
         await addRealm(ldap({ ...people, filter: '(uid=ann)' }));
         await sync();
@@ -425,7 +497,7 @@ describe.skipIf(slapdSkipReason !== '')(
           await expect(syncRealm(store, settings, options, 'test')).rejects.toThrow(text);
           expect(store.get('user.cfg')?.text).toBe(before);
         };
-        await attempt({ filter: '(uid=nobody)' }, /no user was found, so nothing was removed/);
+        await attempt({ filter: '(uid=nobody)' }, /no user was found, so nothing was changed/);
         await attempt({ bind_dn: limitedDn }, /returned only some of the entries/);
         await attempt({ port: 1 }, /refuses connections/);
         await attempt({ filter: '(((' }, /filter is not a valid LDAP filter/);

@@ -120,7 +120,10 @@ const users: Record<string, () => Promise<unknown>> = {
     notify('smtp', { server, mode: 'insecure', 'from-address': 'a@example.com', mailto: ['b@example.com'] }),
   ldap: () =>
     withDirectory(
-      directorySettings(realm('ldap', { server1: server, base_dn: 'dc=test', user_attr: 'uid' }), undefined),
+      directorySettings(
+        realm('ldap', { server1: server, mode: 'ldap', base_dn: 'dc=test', user_attr: 'uid' }),
+        undefined,
+      ),
       { connect: 10_000, answer: 10_000 },
       async () => {},
     ),

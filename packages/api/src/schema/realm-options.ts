@@ -1,6 +1,7 @@
 /**
- * Realm settings, as stored in `domains.cfg` and accepted by /access/domains. Names, limits and defaults
- * match the Proxmox VE API. `order`, `autocreate-limit` and `capath` for OpenID realms are Ryokan extensions.
+ * Realm settings, as stored in `domains.cfg` and accepted by /access/domains. Names and limits match the
+ * Proxmox VE API, and so do the defaults except for `mode` and `verify`. `order`, `fingerprint`, `autocreate-limit` and
+ * `capath` for OpenID realms are Ryokan extensions.
  */
 import { msg } from '../text.ts';
 import { defineFormat, notValid } from './formats.ts';
@@ -30,6 +31,7 @@ const text = (maxLength: number, description: string, more: Record<string, unkno
   Optional(Type.String({ maxLength, description, ...more }));
 const flag = (description: string, defaultValue?: boolean) =>
   Optional(Type.Boolean({ description, ...(defaultValue === undefined ? {} : { default: defaultValue }) }));
+const sha256 = '(?:[A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}';
 const plainWords = '[^\\x00-\\x1F\\x7F <>#"]*';
 
 /** Sync options, shared by sync requests, sync jobs and `sync-defaults-options`. */
@@ -82,12 +84,21 @@ export const realmFields = {
   port: Optional(Type.Integer({ minimum: 1, maximum: 65535, description: 'Port of the server.' })),
   mode: Optional(
     Enum(['ldap', 'ldaps', 'ldap+starttls'], {
-      default: 'ldap',
-      description: 'Connection mode. ldap: unencrypted; passwords can be intercepted.',
+      default: 'ldap+starttls',
+      description:
+        'Connection mode; ldaps is the default on the ports 636 and 3269. ldap: unencrypted; passwords can be intercepted.',
     }),
   ),
   secure: flag('Deprecated: use mode=ldaps.'),
-  verify: flag("Check the server's certificate.", false),
+  verify: flag("Check the server's certificate.", true),
+  fingerprint: Optional(
+    Type.String({
+      pattern: `${sha256}(?:,${sha256})*`,
+      maxLength: 1024,
+      description:
+        'Comma-separated SHA-256 fingerprints of server certificates to accept besides the trusted ones.',
+    }),
+  ),
   capath: Optional(
     Type.String({
       pattern: '/.*',
@@ -198,7 +209,7 @@ const directory = [
   ...(['server1', 'server2', 'port', 'mode', 'secure', 'verify', 'capath', 'cert', 'certkey'] as const),
   ...(['sslversion', 'base_dn', 'user_attr', 'bind_dn', 'password', 'case-sensitive', 'filter'] as const),
   ...(['sync_attributes', 'user_classes', 'group_dn', 'group_name_attr', 'group_filter'] as const),
-  ...(['group_classes', 'sync-defaults-options'] as const),
+  ...(['group_classes', 'sync-defaults-options', 'fingerprint'] as const),
 ] as const;
 
 /** Allowed and required settings for each realm type. */

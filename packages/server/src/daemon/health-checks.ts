@@ -1,7 +1,7 @@
 /** Lists the health checks of a node. */
 
 import { fail2banCheck } from '../access/auth/fail2ban.ts';
-import { initialPasswordCheck } from '../access/health.ts';
+import { initialPasswordCheck, realmTlsCheck } from '../access/health.ts';
 import { nodeDefaultsCheck } from '../backup/core/node-defaults.ts';
 import { certificateCheck } from '../certificates/health.ts';
 import type { EtcdMaintenance } from '../cluster/etcd/maintenance.ts';
@@ -82,6 +82,7 @@ export function healthChecksOf(
     systemMailCheck(store),
     notificationTargetsCheck(store),
     notificationLoginsCheck(store),
+    realmTlsCheck(store),
     notificationDeliveryCheck(store, paths.root),
   ];
 }

@@ -117,7 +117,7 @@ export const accessRealmSync = defineMethod({
   path: '/access/domains/{realm}/sync',
   description:
     'Synchronizes users and groups from a directory, as user@realm and group-realm. All changes are applied at once; if ' +
-    'the directory cannot be read completely, nothing changes.',
+    'the directory cannot be read completely or has no users, nothing changes. Users who were deleted there are disabled.',
   params: Type.Object({
     realm: RealmId(),
     ...syncFields,
@@ -151,7 +151,7 @@ export const accessRealmPreview = defineMethod({
     changes: Type.Array(
       Type.Object({
         kind: Enum(['user', 'group']),
-        action: Enum(['create', 'update', 'remove', 'remove-acl']),
+        action: Enum(['create', 'update', 'disable', 'remove', 'remove-acl']),
         id: Type.String(),
         detail: Optional(Type.String({ description: 'Changed properties or members.' })),
       }),

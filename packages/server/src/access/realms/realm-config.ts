@@ -20,6 +20,8 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { EgressPolicy } from '../../host/net/egress-policy.ts';
 import { readUserConfig } from '../access-documents.ts';
 import { authorizeManageRealm } from '../delegation.ts';
+import { rootUser } from '../user-config.ts';
+import { withRequiredTls, withVerifiedServer } from './required-tls.ts';
 
 export const domainsCfg = catalog.realms.path();
 
@@ -169,6 +171,13 @@ export async function removeRealm(store: ConfigStore, realm: string, author: str
   await store.commit([], secrets, { author });
 }
 
+/** Records that this host has verified `server`, which ends the fallback to a weaker connection. */
+export async function recordVerifiedServer(store: ConfigStore, realm: string, server: string): Promise<void> {
+  await changeSections(store, domainsCfg, { author: rootUser }, (sections) =>
+    sections.map((section) => (section.id === realm ? withVerifiedServer(section, server) : section)),
+  );
+}
+
 export const secretFields = ['password', 'client-key'] as const;
 export type SecretField = (typeof secretFields)[number];
 
@@ -212,14 +221,14 @@ export function draftChange({ realm, type, options }: RealmConfig, change: Realm
 function newSection(realm: string, type: string, values: RealmValues, reach: EgressPolicy): Section {
   const section = withSettings({ type, id: realm, lines: [] }, values, []);
   checkShape(section);
-  return withReach(section, undefined, reach);
+  return withReach(withRequiredTls(section, undefined), undefined, reach);
 }
 
 function changedSection(before: Section, { values, remove, reach = 'any' }: RealmChange): Section {
   assertKnownSettings(remove);
   const section = withSettings(before, values, remove);
   checkShape(section);
-  return withReach(section, before, reach);
+  return withReach(withRequiredTls(section, before), before, reach);
 }
 
 function withSettings(section: Section, values: RealmValues, remove: readonly string[]): Section {

@@ -25,10 +25,14 @@ export async function runSync(
   task.log(msg`[access.realmRead] ${result.url} has ${result.users} users and ${result.groups} groups`);
   for (const line of result.warnings) task.warn(line);
   for (const { kind, action, id, detail } of result.changes)
-    task.log(msg`[access.syncChange] ${changeWords[kind][action]} '${id}'${detail ? ` (${detail})` : ''}`);
+    task.log(
+      msg`[access.syncChange] ${action === 'disable' ? disableWords : changeWords[kind][action]} '${id}'${detail ? ` (${detail})` : ''}`,
+    );
   if (result.changes.length === 0) task.log(msg`[access.syncUpToDate] Users and groups are up to date`);
   if (dryRun) task.log(msg`[access.syncDryRun] Dry run: nothing was changed`);
 }
+
+const disableWords = msg`[access.syncDisablesUser] disable deleted user`;
 
 const changeWords = {
   user: {

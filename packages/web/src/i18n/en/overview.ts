@@ -56,6 +56,7 @@ export const overview = {
   'remedy.network': 'Review interfaces',
   'remedy.notificationHistory': 'Review deliveries',
   'remedy.notifications': 'Edit targets',
+  'remedy.realms': 'Edit realms',
   'remedy.replication': 'Review replicas',
   'remedy.storage': 'Inspect storage',
   'remedy.time': 'Check the clock',

@@ -57,6 +57,7 @@ export const overview = {
   'remedy.network': 'インターフェースを確認',
   'remedy.notificationHistory': '配信履歴を確認',
   'remedy.notifications': '通知先を編集',
+  'remedy.realms': 'レルムを編集',
   'remedy.replication': 'レプリカを確認',
   'remedy.storage': 'ストレージを確認',
   'remedy.time': '時刻を確認',

@@ -3,10 +3,10 @@ import { isIP } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, type SecureVersion, TLSSocket } from 'node:tls';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { joinTexts, msg, type Text } from '@ryokan/api/text.ts';
-import { Client } from 'ldapts';
+import { Client, ResultCodeError } from 'ldapts';
 import { connectDirectly, withTimeLimit } from '../../../host/net/sockets.ts';
 import { certificateAuthorities, readPemSetting } from '../certificate-files.ts';
-import { describeDirectoryError } from './explain.ts';
+import { DirectoryProblem, describeDirectoryError, noStartTls, untrustedCertificate } from './explain.ts';
 import { type DirectorySettings, serverUrl } from './settings.ts';
 
 export interface DirectoryLimits {
@@ -20,6 +20,9 @@ export interface DirectoryConnection {
   readonly client: Client;
   /** URL of the connected server, such as `ldaps://ldap.example:636`. */
   readonly url: string;
+  readonly security: 'verified' | 'unverified' | 'plain';
+  /** SHA-256 fingerprint of the server's certificate, if the connection uses TLS. */
+  readonly fingerprint: string | undefined;
 }
 
 /**
@@ -31,12 +34,11 @@ export async function withDirectory<T>(
   limits: DirectoryLimits,
   work: (connection: DirectoryConnection) => Promise<T>,
 ): Promise<T> {
-  const tls = settings.mode === 'ldap' ? undefined : await tlsOptions(settings);
-  const { client, url } = await connectWithFailover(settings, limits, tls);
+  const connection = await connectWithFailover(settings, limits);
   try {
-    return await work({ client, url });
+    return await work(connection);
   } finally {
-    await client.unbind().catch(() => {});
+    await connection.client.unbind().catch(() => {});
   }
 }
 
@@ -76,14 +78,13 @@ export function directoryError({ realm }: DirectorySettings, url: string, error:
 async function connectWithFailover(
   settings: DirectorySettings,
   limits: DirectoryLimits,
-  tls: ConnectionOptions | undefined,
 ): Promise<DirectoryConnection> {
   const failures: Text[] = [];
   let cause: unknown;
   for (const server of settings.servers) {
     const url = serverUrl(settings, server);
     try {
-      return { client: await open(settings, server, limits, tls), url };
+      return await openWithFallback(settings, server, limits);
     } catch (error) {
       if (error instanceof RyokanError) throw error;
       cause = error;
@@ -97,19 +98,42 @@ async function connectWithFailover(
   );
 }
 
+/** Time for which a login waits until a verified server is recorded. If that fails, the next connection repeats it. */
+const recordWaitMs = 1000;
+
+async function openWithFallback(
+  settings: DirectorySettings,
+  server: string,
+  limits: DirectoryLimits,
+): Promise<DirectoryConnection> {
+  const fallback = settings.fallbacks.get(server);
+  const attempt = { hasConnected: false };
+  const connection = await open(settings, server, limits, attempt).catch((error: unknown) => {
+    // A RyokanError can be about a client certificate, which a plain connection does not need.
+    const mayWorkInPlain = attempt.hasConnected || error instanceof RyokanError;
+    if (fallback !== 'plain' || !mayWorkInPlain) throw error;
+    return open({ ...settings, mode: 'ldap' }, server, limits, attempt);
+  });
+  if (fallback && connection.security === 'verified' && settings.onVerified)
+    await withTimeout(recordWaitMs, settings.onVerified(server)).catch(() => {});
+  return connection;
+}
+
 async function open(
   settings: DirectorySettings,
   server: string,
   limits: DirectoryLimits,
-  tls: ConnectionOptions | undefined,
-): Promise<Client> {
+  attempt: { hasConnected: boolean },
+): Promise<DirectoryConnection> {
+  const { mode, port, reach } = settings;
   const url = serverUrl(settings, server);
-  const serverTls = tls && { ...tls, host: server, ...(isIP(server) ? {} : { servername: server }) };
-  const isLdaps = settings.mode === 'ldaps';
-  const endpoint = { server, port: settings.port, reach: settings.reach };
+  const tls = mode === 'ldap' ? undefined : await tlsOptions(settings, server);
   const socket = await withTimeLimit(limits.connect, undefined, (signal) =>
-    connectDirectly(endpoint, signal, isLdaps ? tls : undefined),
+    connectDirectly({ server, port, reach }, signal, mode === 'ldaps' ? tls : undefined),
   );
+  attempt.hasConnected = true;
+  let secure = socket instanceof TLSSocket ? socket : undefined;
+  const serverTls = { ...tls, host: server, ...(isIP(server) ? {} : { servername: server }) };
   // Allow only one connection. The client would otherwise reconnect automatically without StartTLS and send
   // the next password in cleartext.
   const client = new Client({
@@ -117,11 +141,14 @@ async function open(
     timeout: limits.answer,
     strictDN: false,
     createConnection: once(() => socket),
-    createSecureConnection: once(socket instanceof TLSSocket ? () => socket : connectTls),
+    createSecureConnection: once(() => {
+      secure ??= connectTls({ ...serverTls, socket });
+      return secure;
+    }),
   });
   try {
-    await withTimeout(limits.connect, establish(client, settings.mode, serverTls));
-    return client;
+    await withTimeout(limits.connect, establish(client, mode));
+    return { client, url, ...checkCertificate(settings, server, secure) };
   } catch (error) {
     await client.unbind().catch(() => {});
     socket.destroy();
@@ -129,16 +156,27 @@ async function open(
   }
 }
 
-/**
- * Proves that the server responds. Sends StartTLS or reads the root
- * DSE, which needs no authentication.
- */
-async function establish(
-  client: Client,
-  mode: DirectorySettings['mode'],
-  tls: ConnectionOptions | undefined,
-): Promise<void> {
-  if (mode === 'ldap+starttls') await client.startTLS(tls);
+/** Throws DirectoryProblem if the settings do not allow sending a password to this server. */
+function checkCertificate(
+  { verify, fingerprints, fallbacks }: DirectorySettings,
+  server: string,
+  socket: TLSSocket | undefined,
+): Pick<DirectoryConnection, 'security' | 'fingerprint'> {
+  if (!socket) return { security: 'plain', fingerprint: undefined };
+  const fingerprint = socket.getPeerCertificate().fingerprint256;
+  if (socket.authorized || fingerprints.includes(fingerprint)) return { security: 'verified', fingerprint };
+  if (!verify || fallbacks.has(server)) return { security: 'unverified', fingerprint };
+  throw new DirectoryProblem((url) =>
+    untrustedCertificate(url, String(socket.authorizationError), fingerprint),
+  );
+}
+
+/** Proves that the server responds. Sends StartTLS or reads the root DSE, which needs no authentication. */
+async function establish(client: Client, mode: DirectorySettings['mode']): Promise<void> {
+  if (mode === 'ldap+starttls')
+    await client.startTLS().catch((error: unknown) => {
+      throw error instanceof ResultCodeError ? new DirectoryProblem(noStartTls) : error;
+    });
   else
     await client
       .search('', { scope: 'base', attributes: ['1.1'], filter: '(objectClass=*)' })
@@ -184,13 +222,19 @@ const versions: Readonly<Record<string, SecureVersion>> = {
   tlsv1_3: 'TLSv1.3',
 };
 
-async function tlsOptions(settings: DirectorySettings): Promise<ConnectionOptions> {
+async function tlsOptions(settings: DirectorySettings, server: string): Promise<ConnectionOptions> {
   const { realm, verify, capath, cert, certkey, sslversion } = settings;
   const version = sslversion === undefined ? undefined : versions[sslversion];
   const read = (path: string, setting: string) => readPemSetting(realm, path, setting);
+  const needsAuthorities = verify && settings.fingerprints.length === 0 && !settings.fallbacks.has(server);
+  const ca = await certificateAuthorities(realm, capath).catch((error: unknown) => {
+    if (needsAuthorities) throw error;
+    return [];
+  });
   return {
-    rejectUnauthorized: verify,
-    ...(verify ? { ca: await certificateAuthorities(realm, capath) } : {}),
+    // `checkCertificate` decides, because it also knows the fingerprints.
+    rejectUnauthorized: false,
+    ca,
     ...(cert === undefined ? {} : { cert: await read(cert, 'cert') }),
     ...(cert === undefined ? {} : { key: await read(certkey ?? cert, 'certkey') }),
     ...(version === undefined ? {} : { minVersion: version, maxVersion: version }),

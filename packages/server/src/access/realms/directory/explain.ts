@@ -45,22 +45,40 @@ const resultTexts: Readonly<Record<number, Text>> = {
 
 const serverProblem = (url: string, problem: Text): Text => msg`[access.directoryProblem] ${url} ${problem}`;
 
+/** A server that was reached, but must not receive a password. */
+export class DirectoryProblem extends Error {
+  constructor(readonly describe: (url: string) => Text) {
+    super(String(describe('the directory')));
+  }
+}
+
+export const noStartTls = (url: string): Text =>
+  msg`[access.directoryNoStartTls] ${url} does not offer StartTLS. Enable TLS on the server, or set mode to ldaps. With mode ldap, passwords are sent unencrypted`;
+
+/** `code` is the OpenSSL or Node.js error code of the verification. */
+export function untrustedCertificate(url: string, code: string, fingerprint: string): Text {
+  return msg`[access.directoryPin] ${certificateProblem(url, code)}. If this certificate is the right one, you can instead set fingerprint to ${fingerprint}`;
+}
+
+function certificateProblem(url: string, code: string): Text {
+  if (untrusted.has(code))
+    return msg`[access.directoryUntrusted] ${url} has a certificate from an unknown authority. Set capath to the CA certificate`;
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return msg`[access.directoryOtherName] ${url} has a certificate for other names. Set server1 to a name in the certificate`;
+  const known = networkTexts[code];
+  return known ? serverProblem(url, known) : msg`[access.directoryOther] ${url}: ${code}`;
+}
+
 /** Returns a message such as `<url> refuses connections. …` for the error. */
 export function describeDirectoryError(url: string, error: unknown): Text {
+  if (error instanceof DirectoryProblem) return error.describe(url);
   if (error instanceof ResultCodeError) {
     const known = resultTexts[error.code];
     return known
       ? serverProblem(url, known)
       : msg`[access.directoryError] ${url} returned an error: ${textOf(error)}`;
   }
-  const code = errorCode(error);
-  if (untrusted.has(code)) {
-    return msg`[access.directoryUntrusted] ${url} has a certificate from an unknown authority. Set capath to the CA certificate`;
-  }
-  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    return msg`[access.directoryOtherName] ${url} has a certificate for other names. Set server1 to a name in the certificate`;
-  }
-  const known = networkTexts[code];
+  const known = networkTexts[errorCode(error)];
   if (known) return serverProblem(url, known);
   return msg`[access.directoryOther] ${url}: ${textOf(error)}`;
 }

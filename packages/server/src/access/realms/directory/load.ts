@@ -4,4 +4,5 @@
 export const loadDirectoryModules = async () => ({
   ...(await import('./sync.ts')),
   ...(await import('./settings.ts')),
+  ...(await import('./tls-findings.ts')),
 });

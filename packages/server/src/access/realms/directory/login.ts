@@ -8,12 +8,12 @@ import { msg } from '@ryokan/api/text.ts';
 import { EqualityFilter, InvalidCredentialsError, type SearchOptions, SizeLimitExceededError } from 'ldapts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
-import { type RealmConfig, realmSecret } from '../realm-config.ts';
+import type { RealmConfig } from '../realm-config.ts';
 import type { Verdict } from '../verdict.ts';
 import { bindService, type DirectoryConnection, directoryError, withDirectory } from './connection.ts';
 import { refusalReason } from './explain.ts';
 import { searchBase } from './read.ts';
-import { type DirectorySettings, directorySettings } from './settings.ts';
+import { type DirectorySettings, storedSettings } from './settings.ts';
 
 /**
  * Timeouts in ms. They are short enough that a client with a 15 s timeout still gets a response when both
@@ -34,8 +34,7 @@ export async function checkStoredDirectory(
   password: string,
 ): Promise<Verdict> {
   try {
-    const settings = directorySettings(config, realmSecret(store, config.realm, 'password'));
-    return await checkDirectoryPassword(settings, name, password);
+    return await checkDirectoryPassword(storedSettings(store, config), name, password);
   } catch (cause) {
     throw new RyokanError(
       'failed',

@@ -1,7 +1,7 @@
 /** Reads a directory's users and groups with paged searches. Never returns a partial result. */
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { type Entry, type Filter, FilterParser } from 'ldapts';
+import { type Entry, EqualityFilter, type Filter, FilterParser, OrFilter } from 'ldapts';
 import { sanitizeNameForLog } from '../../user-name.ts';
 import { allValuesOf, firstAttributeValue } from './attribute-values.ts';
 import { bindService, type DirectoryConnection, directoryError, withDirectory } from './connection.ts';
@@ -27,8 +27,17 @@ export interface DirectoryContent {
   readonly url: string;
   readonly users: readonly DirectoryUser[];
   readonly groups: readonly DirectoryGroup[];
+  /** The known names that the directory does not have, even outside the filter of the sync. */
+  readonly deletedNames: readonly string[];
   /** Describes which entries were skipped and why. */
   readonly warnings: readonly AnyText[];
+}
+
+interface ReadRequest {
+  readonly groups: boolean;
+  /** Names of local users to check for deletion. */
+  readonly knownNames?: readonly string[];
+  readonly signal?: AbortSignal;
 }
 
 /** Timeouts in ms. A page from a large directory can be slow to arrive. */
@@ -43,10 +52,7 @@ const memberAttributes = ['member', 'uniqueMember', 'memberUid'] as const;
  * Reads all users and, if requested, all groups. Users are always needed because groups list their members by
  * DN. Throws RyokanError 'failed' on error.
  */
-export function readDirectory(
-  settings: DirectorySettings,
-  want: { readonly groups: boolean; readonly signal?: AbortSignal },
-): Promise<DirectoryContent> {
+export function readDirectory(settings: DirectorySettings, want: ReadRequest): Promise<DirectoryContent> {
   return withDirectory(settings, limits, async (connection) => {
     await bindService(connection, settings);
     try {
@@ -94,7 +100,7 @@ export async function searchBase(
 async function readAll(
   connection: DirectoryConnection,
   settings: DirectorySettings,
-  want: { readonly groups: boolean; readonly signal?: AbortSignal },
+  want: ReadRequest,
 ): Promise<DirectoryContent> {
   const base = await searchBase(connection, settings);
   const warnings: AnyText[] = [];
@@ -110,7 +116,51 @@ async function readAll(
     else users.push({ dn: entry.dn, name, properties: propertiesOf(entry, settings) });
   }
   const groups = want.groups ? await readGroups(connection, settings, base, want.signal) : [];
-  return { url: connection.url, users, groups, warnings };
+  const found = new Set(users.map(({ name }) => name));
+  const missing = users.length === 0 ? [] : (want.knownNames ?? []).filter((name) => !found.has(name));
+  const deletedNames = await findDeleted(connection, settings, missing, want.signal);
+  return { url: connection.url, users, groups, deletedNames, warnings };
+}
+
+const namesPerSearch = 100;
+
+/**
+ * Returns the names that no login can find. The filter and the classes of a sync do not limit logins, and in Active
+ * Directory base_dn does not either, so a user who is missing from a sync may still exist.
+ */
+async function findDeleted(
+  connection: DirectoryConnection,
+  settings: DirectorySettings,
+  names: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<string[]> {
+  if (names.length === 0) return [];
+  const { type, userAttr, domain, baseDn } = settings;
+  const isAd = type === 'ad';
+  const base = await searchBase(connection, isAd ? { ...settings, baseDn: '' } : settings).catch(
+    (error: unknown) => {
+      if (baseDn === '' || !(error instanceof RyokanError)) throw error;
+      return baseDn;
+    },
+  );
+  const attributes = isAd ? [...new Set([userAttr, 'sAMAccountName', 'userPrincipalName'])] : [userAttr];
+  const spellings = (name: string) => (isAd ? [name, `${name}@${domain}`] : [name]);
+  const present = new Set<string>();
+  for (let start = 0; start < names.length; start += namesPerSearch) {
+    const values = names.slice(start, start + namesPerSearch).flatMap(spellings);
+    const filters = attributes.flatMap((attribute) =>
+      values.map((value) => new EqualityFilter({ attribute, value })),
+    );
+    for await (const { dn: _, ...entry } of entries(
+      connection,
+      base,
+      new OrFilter({ filters }),
+      attributes,
+      signal,
+    ))
+      for (const value of Object.values(entry).flat()) present.add(String(value).toLowerCase());
+  }
+  return names.filter((name) => !spellings(name).some((value) => present.has(value.toLowerCase())));
 }
 
 async function readGroups(

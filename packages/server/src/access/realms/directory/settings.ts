@@ -1,10 +1,12 @@
-/** Parses the settings of ldap and ad realms and applies the Proxmox VE defaults. */
+/** Parses the settings of ldap and ad realms and applies the defaults. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
-import { type RealmConfig, realmReach } from '../realm-config.ts';
+import { type RealmConfig, realmReach, realmSecret, recordVerifiedServer } from '../realm-config.ts';
+import { isTlsRequired } from '../required-tls.ts';
 
 export interface DirectorySettings {
   readonly realm: string;
@@ -16,6 +18,12 @@ export interface DirectorySettings {
   readonly port: number;
   readonly mode: 'ldap' | 'ldaps' | 'ldap+starttls';
   readonly verify: boolean;
+  /** Uppercase SHA-256 fingerprints of certificates that are accepted besides the trusted ones. */
+  readonly fingerprints: readonly string[];
+  /** Servers that may still be used with less than verified TLS, and the least that is accepted. See required-tls.ts. */
+  readonly fallbacks: ReadonlyMap<string, 'plain' | 'unverified'>;
+  /** Called when a server in `fallbacks` has been verified. */
+  readonly onVerified?: (server: string) => Promise<void>;
   /** CA certificate file or directory on the node. */
   readonly capath: string;
   readonly cert: string | undefined;
@@ -64,6 +72,9 @@ export function directorySettings(config: RealmConfig, password: string | undefi
   if (servers.length === 0)
     throw new RyokanError('failed', msg`[access.noServer] realm '${realm}' has no server; set server1`);
   const list = (key: string, defaultValue: string) => splitList(options.get(key) ?? defaultValue);
+  const fingerprints = splitList(options.get('fingerprint')?.toUpperCase() ?? '');
+  const isUndecided = mode !== 'ldap' && fingerprints.length === 0;
+  const fallback = fallbackOf(options);
   return {
     realm,
     reach: realmReach(config),
@@ -71,7 +82,13 @@ export function directorySettings(config: RealmConfig, password: string | undefi
     servers,
     port: Number(options.get('port') ?? defaultPorts[mode]),
     mode,
-    verify: options.get('verify') === '1',
+    verify: options.get('verify') !== '0' || fingerprints.length > 0,
+    fingerprints,
+    fallbacks: new Map(
+      servers.flatMap((server) =>
+        isUndecided && fallback && !isTlsRequired(options, server) ? [[server, fallback] as const] : [],
+      ),
+    ),
     capath: options.get('capath') ?? '/etc/ssl/certs',
     cert: options.get('cert'),
     certkey: options.get('certkey'),
@@ -92,9 +109,28 @@ export function directorySettings(config: RealmConfig, password: string | undefi
   };
 }
 
+/** Returns the settings of a stored realm, including its bind password. Throws like `directorySettings`. */
+export function storedSettings(store: ConfigStore, config: RealmConfig): DirectorySettings {
+  return {
+    ...directorySettings(config, realmSecret(store, config.realm, 'password')),
+    onVerified: (server) => recordVerifiedServer(store, config.realm, server),
+  };
+}
+
+/** The second one is the global catalog of Active Directory. */
+const ldapsPorts: readonly string[] = ['636', '3269'];
+
 function modeOf(options: ReadonlyMap<string, string>): DirectorySettings['mode'] {
-  const mode = options.get('mode') ?? (options.get('secure') === '1' ? 'ldaps' : 'ldap');
-  return mode === 'ldaps' || mode === 'ldap+starttls' ? mode : 'ldap';
+  const mode = options.get('mode');
+  if (mode === 'ldap' || mode === 'ldaps' || mode === 'ldap+starttls') return mode;
+  const isLdaps = options.get('secure') === '1' || ldapsPorts.includes(options.get('port') ?? '');
+  return isLdaps ? 'ldaps' : 'ldap+starttls';
+}
+
+/** Returns what the options mean in Proxmox VE, if that is less than they mean here. */
+function fallbackOf(options: ReadonlyMap<string, string>): 'plain' | 'unverified' | undefined {
+  if (!options.has('mode') && options.get('secure') !== '1') return 'plain';
+  return options.has('verify') ? undefined : 'unverified';
 }
 
 /** Parses a sync_attributes value such as `email=mail,firstname=givenName`. */

@@ -17,6 +17,7 @@ async function sync(store: MemoryStore, remove: { entries: boolean; acl: boolean
     url: '',
     users: [{ name: 'ann', dn: 'uid=ann', properties: new Map() }],
     groups: names.map((name) => ({ name, memberDns: ['uid=ann'], memberNames: [] })),
+    deletedNames: [],
     warnings: [],
   };
   const options = {

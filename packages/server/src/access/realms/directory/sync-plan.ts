@@ -3,7 +3,7 @@
  * and a real sync produce the same result.
  */
 
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { AccessState } from '../../access-documents.ts';
 import { newUser, type User, type UserConfig } from '../../user-config.ts';
 import { groupOf, type LocalGroup, sanitizeNameForLog, userIdOf } from '../../user-name.ts';
@@ -28,7 +28,7 @@ export interface SyncOptions {
 
 export interface SyncChange {
   readonly kind: 'user' | 'group';
-  readonly action: 'create' | 'update' | 'remove' | 'remove-acl';
+  readonly action: 'create' | 'update' | 'disable' | 'remove' | 'remove-acl';
   readonly id: string;
   /** Names of the changed properties, or the number of members added and removed. */
   readonly detail?: string;
@@ -39,7 +39,10 @@ export interface SyncResult {
   readonly warnings: readonly AnyText[];
 }
 
-/** Updates `state` to match the directory and returns the changes. */
+export const noUserFound = (realm: string): Text =>
+  msg`[access.syncFoundNoUser] realm '${realm}': no user was found, so nothing was changed; check base_dn, filter, user_classes and the permissions of bind_dn`;
+
+/** Updates `state` to match the directory and returns the changes. A result without usable users changes nothing. */
 export function applySync(
   state: AccessState,
   realm: string,
@@ -48,7 +51,9 @@ export function applySync(
 ): SyncResult {
   const sync = new Sync(state, realm, options);
   sync.readUsers(content.users);
-  if (options.scope !== 'groups') sync.users();
+  if (!sync.hasUsers)
+    return { changes: [], warnings: [...content.warnings, ...sync.warnings, noUserFound(realm)] };
+  if (options.scope !== 'groups') sync.users(content.deletedNames);
   if (options.scope !== 'users') sync.groups(content.groups);
   return { changes: sync.changes, warnings: [...content.warnings, ...sync.warnings] };
 }
@@ -89,7 +94,11 @@ class Sync {
     }
   }
 
-  users(): void {
+  get hasUsers(): boolean {
+    return this.found.size > 0;
+  }
+
+  users(deletedNames: readonly string[]): void {
     for (const [id, { properties }] of this.found) {
       const known = this.config.users.get(id);
       if (known) this.updateUser(id, known, properties);
@@ -104,6 +113,13 @@ class Sync {
       (id) => id.endsWith(`@${this.realm}`) && !this.found.has(id),
     );
     for (const id of vanished) this.removeVanished('user', id);
+    // Tokens and sessions do not ask the directory, so they would outlive the account.
+    for (const id of deletedNames.map((name) => `${name}@${this.realm}`)) {
+      const user = this.config.users.get(id);
+      if (!user?.enable) continue;
+      user.enable = false;
+      this.changes.push({ kind: 'user', action: 'disable', id });
+    }
   }
 
   private updateUser(id: string, user: User, properties: ReadonlyMap<SyncedProperty, string>): void {

@@ -2,14 +2,14 @@
  * Syncs a directory realm. Reads the whole directory first, then updates users and groups in one transaction.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { normalizeBoolean } from '../../../config-store/documents/file-text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import { copyOfAccess, editAccess } from '../../access-documents.ts';
-import { type RealmConfig, realmSecret, realms, requireRealm } from '../realm-config.ts';
+import { copyOfAccess, editAccess, readUserConfig } from '../../access-documents.ts';
+import { splitUserId } from '../realm.ts';
+import { type RealmConfig, realms, requireRealm } from '../realm-config.ts';
 import { type DirectoryContent, readDirectory } from './read.ts';
-import { type DirectorySettings, directorySettings } from './settings.ts';
-import { applySync, type SyncOptions, type SyncResult } from './sync-plan.ts';
+import { type DirectorySettings, storedSettings } from './settings.ts';
+import { applySync, noUserFound, type SyncOptions, type SyncResult } from './sync-plan.ts';
 
 export interface SyncPreview extends SyncResult {
   readonly url: string;
@@ -31,12 +31,12 @@ export interface SyncRequest {
  * 'not-found', 'unsupported' or 'failed'.
  */
 export function storedDirectory(store: ConfigStore, realm: string): DirectorySettings {
-  return directorySettings(requireRealm(store, realm), realmSecret(store, realm, 'password'));
+  return storedSettings(store, requireRealm(store, realm));
 }
 
 /**
  * Reads the directory and updates users and groups to match. Throws RyokanError 'failed', without changing
- * anything, if the directory cannot be read completely or if it returns no users while removal is enabled.
+ * anything, if the directory cannot be read completely or if it returns no users.
  */
 export async function syncRealm(
   store: ConfigStore,
@@ -45,9 +45,9 @@ export async function syncRealm(
   author: string,
   signal?: AbortSignal,
 ): Promise<SyncPreview> {
-  const content = await read(settings, options, signal);
-  assertNotRemovingAllUsers(settings, content, options);
+  const content = await read(store, settings, options, signal);
   const { realm } = settings;
+  if (content.users.length === 0) throw new RyokanError('failed', noUserFound(realm));
   const result = await editAccess(store, author, (state) => applySync(state, realm, content, options));
   return withCounts(content, result);
 }
@@ -59,13 +59,19 @@ export async function previewSync(
   options: SyncOptions,
   signal?: AbortSignal,
 ): Promise<SyncPreview> {
-  const content = await read(settings, options, signal);
+  const content = await read(store, settings, options, signal);
   const result = applySync(copyOfAccess(store), settings.realm, content, options);
   return withCounts(content, result);
 }
 
-const read = (settings: DirectorySettings, { scope }: SyncOptions, signal?: AbortSignal) =>
-  readDirectory(settings, { groups: scope !== 'users', ...(signal ? { signal } : {}) });
+function read(store: ConfigStore, settings: DirectorySettings, { scope }: SyncOptions, signal?: AbortSignal) {
+  const enabled = [...readUserConfig(store).users].flatMap(([id, { enable }]) => {
+    const { name, realm } = splitUserId(id);
+    return enable && realm === settings.realm ? name : [];
+  });
+  const knownNames = scope === 'groups' ? [] : enabled;
+  return readDirectory(settings, { groups: scope !== 'users', knownNames, ...(signal ? { signal } : {}) });
+}
 
 const withCounts = (content: DirectoryContent, result: SyncResult): SyncPreview => ({
   ...result,
@@ -73,18 +79,6 @@ const withCounts = (content: DirectoryContent, result: SyncResult): SyncPreview 
   users: content.users.length,
   groups: content.groups.length,
 });
-
-function assertNotRemovingAllUsers(
-  { realm }: DirectorySettings,
-  { users }: DirectoryContent,
-  { removeEntries, removeAcl }: SyncOptions,
-): void {
-  if (users.length > 0 || !(removeEntries || removeAcl)) return;
-  throw new RyokanError(
-    'failed',
-    msg`[access.syncFoundNoUser] realm '${realm}': no user was found, so nothing was removed; check base_dn, filter, user_classes and the permissions of bind_dn`,
-  );
-}
 
 /** Merges the request parameters with the realm's defaults. */
 export function syncOptions(store: ConfigStore, { options }: RealmConfig, request: SyncRequest): SyncOptions {

@@ -31,6 +31,7 @@ import {
   secretFields,
   storeSecrets,
 } from '../../../access/realms/realm-config.ts';
+import { requiredTlsKey } from '../../../access/realms/required-tls.ts';
 import { runSync } from '../../../access/realms/sync-task.ts';
 import { validateRealm } from '../../../access/realms/validation.ts';
 import type { Services } from '../../../node/services.ts';
@@ -135,7 +136,9 @@ type FormattedRealm = { type: string; digest: string; comment?: string; default?
 
 /** Formats realm settings for the API. Converts numeric values to numbers and omits secrets. */
 function formatRealm({ type, options }: RealmConfig, digest: string): FormattedRealm {
-  const entries = [...options].filter(([key]) => !secretFields.includes(key as SecretField));
+  const entries = [...options].filter(
+    ([key]) => key !== requiredTlsKey && !secretFields.includes(key as SecretField),
+  );
   const typed = entries.map(([key, value]) => [key, isNumeric(key) ? Number(value) : value] as const);
   return { ...Object.fromEntries(typed), type, digest };
 }

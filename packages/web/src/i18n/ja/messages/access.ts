@@ -103,7 +103,7 @@ export const access = {
   'access.syncAttribute':
     'レルム「{0}」: sync_attributes で「{1}」は設定できません。設定できるのは {2} です。',
   'access.syncFoundNoUser':
-    'レルム「{0}」: ユーザーが 1 人も見つからなかったため、何も削除しませんでした。base_dn、filter、user_classes と bind_dn の権限を確認してください。',
+    'レルム「{0}」: ユーザーが 1 人も見つからなかったため、何も変更しませんでした。base_dn、filter、user_classes と bind_dn の権限を確認してください。',
   'access.theGroup': 'グループ「{0}」',
   'access.theUser': 'ユーザー「{0}」',
   'access.policyPrivsep':
@@ -222,6 +222,19 @@ export const access = {
   'access.directoryUntrusted':
     '{0} の証明書は不明な認証局のものです。capath に CA 証明書を設定してください。',
   'access.directoryOtherName': '{0} の証明書は別の名前のものです。server1 に証明書の名前を設定してください。',
+  'access.directoryNoStartTls':
+    '{0} は StartTLS に対応していません。サーバで TLS を有効にするか、mode を ldaps に設定してください。mode を ldap にすると、パスワードは暗号化されずに送信されます。',
+  'access.directoryPin':
+    '{0}この証明書が正しいものであれば、代わりに fingerprint に {1} を設定することもできます。',
+  'access.realmUnprotected':
+    'レルム「{0}」は検証済みの TLS を必須としていないため、パスワードを盗聴されるおそれがあります。',
+  'access.realmTlsChosen':
+    'ディレクトリが TLS に対応している場合は、pveum realm modify {0} --delete {1} --check-connection 1 を実行してください。',
+  'access.realmTlsEnable':
+    'ディレクトリサーバで StartTLS を有効にしてください。有効にすると、レルムは自動的に使用します。',
+  'access.realmTlsPin':
+    'フィンガープリントをディレクトリの証明書と照合してから、pveum realm modify {0} --fingerprint {1} を実行してください。capath に CA 証明書を設定する方法もあります。',
+  'access.syncDisablesUser': '削除されたユーザーを無効化',
   'access.directoryOther': '{0}: {1}',
   'access.directoryFailed':
     'ディレクトリから正常な応答がないため、レルム「{0}」は現在パスワードを確認できません。管理者はノードのログで原因を確認できます。',

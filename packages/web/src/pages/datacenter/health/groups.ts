@@ -61,7 +61,14 @@ const checksByImpact = [
   'cluster-links',
   'sites',
   ...['fail2ban', 'notification-logins', 'notification-templates', 'system-mail'],
-  ...['firewall', 'initial-password', 'notification-delivery', 'notification-targets', 'certificates'],
+  ...[
+    'firewall',
+    'initial-password',
+    'realm-tls',
+    'notification-delivery',
+    'notification-targets',
+    'certificates',
+  ],
 ];
 const severities = ['danger', 'warning', 'unknown', 'info'];
 

@@ -58,6 +58,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'notification-targets': ['remedy.notifications', '/datacenter/notifications'],
   'notification-templates': ['remedy.notifications', '/datacenter/notifications'],
   'notification-delivery': ['remedy.notificationHistory', '/datacenter/notifications?part=history'],
+  'realm-tls': ['remedy.realms', '/datacenter/realms'],
   'initial-password': ['account.changePassword', '/datacenter/users'],
 };
 

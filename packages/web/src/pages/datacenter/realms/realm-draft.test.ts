@@ -2,8 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { createParams, draftOf, fieldGroups, isComplete, newDraft, updateParams } from './realm-draft.ts';
 
 describe('realm draft', () => {
-  it('defaults to LDAPS with certificate verification', () => {
-    expect(newDraft('ldap').values).toMatchObject({ mode: 'ldaps', verify: true });
+  it('leaves the mode and the verification to the server', () => {
+    expect(createParams(newDraft('ldap'))).not.toHaveProperty('mode');
+    expect(createParams(newDraft('ldap'))).not.toHaveProperty('verify');
   });
 
   it('is complete only with a valid name and all required fields', () => {

@@ -43,7 +43,7 @@ const directory: readonly (readonly [Group, readonly RealmField[]])[] = [
   ],
   ['users', ['sync_attributes', 'filter', 'user_classes', 'case-sensitive']],
   ['groups', ['group_dn', 'group_filter', 'group_classes', 'group_name_attr']],
-  ['connection', ['port', 'capath', 'cert', 'certkey', 'sslversion', 'order', 'tfa']],
+  ['connection', ['port', 'fingerprint', 'capath', 'cert', 'certkey', 'sslversion', 'order', 'tfa']],
 ];
 const openid: typeof directory = [
   [
@@ -72,9 +72,9 @@ export function fieldGroups(type: string): FieldGroup[] {
   return groups.map(([name, fields]) => ({ name, fields: fields.filter((field) => allowed.has(field)) }));
 }
 
-/** Returns a new draft with secure defaults that work with most servers. */
+/** Returns a new draft with values that suit most servers. The connection security is left to the server's defaults. */
 export function newDraft(type: AddableType): RealmDraft {
-  const directory = { mode: 'ldaps', verify: true, 'case-sensitive': true };
+  const directory = { 'case-sensitive': true };
   const attributes = { sync_attributes: 'email=mail,firstname=givenName,lastname=sn' };
   const values: Readonly<Record<AddableType, Values>> = {
     ldap: { ...directory, ...attributes, user_attr: 'uid' },
@@ -103,7 +103,7 @@ export const isSecret = (field: RealmField): boolean => field === 'password' || 
 export const isFixed = (field: RealmField): boolean => Object.hasOwn(fixedRealmFields, field);
 export const isRequired = (type: string, field: RealmField): boolean =>
   Object.hasOwn(realmFieldsByType, type) && realmFieldsByType[type as 'ldap'].required.includes(field);
-const defaultOf = (field: RealmField): boolean => schemaOf(field).default === true;
+export const defaultOf = (field: RealmField): boolean => schemaOf(field).default === true;
 
 /** Returns true if the realm name is valid and all required fields are filled in. */
 export function isComplete({ realm, type, values }: RealmDraft): boolean {

@@ -3,6 +3,7 @@ import type { RealmField } from '@ryokan/api/schema/realm-options.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { type PlainKey, useT } from '../../../i18n/index.ts';
 import {
+  defaultOf,
   fieldGroups,
   isFixed,
   isFlag,
@@ -20,7 +21,7 @@ import {
 
 /** Options for the fields that are rendered as a dropdown. */
 const choices: Readonly<Partial<Record<RealmField, readonly string[]>>> = {
-  mode: ['ldaps', 'ldap+starttls', 'ldap'],
+  mode: ['', 'ldaps', 'ldap+starttls', 'ldap'],
   sslversion: ['', 'tlsv1_3', 'tlsv1_2'],
   tfa: ['', 'type=oath'],
 };
@@ -71,7 +72,13 @@ function RealmFieldInput({ field, draft, onChange, existing }: FieldsProps & { f
   const options = choices[field];
   if (isFlag(field)) {
     return (
-      <CheckField id={id} label={label} value={value === true} onChange={set} {...(help ? { help } : {})} />
+      <CheckField
+        id={id}
+        label={label}
+        value={(value ?? defaultOf(field)) === true}
+        onChange={set}
+        {...(help ? { help } : {})}
+      />
     );
   }
   const text = typeof value === 'string' ? value : '';
@@ -102,6 +109,6 @@ const isTechnical = (field: RealmField): boolean => !isSecret(field) && field !=
 function helpOf(field: RealmField, { values }: RealmDraft, existing: boolean): PlainKey | undefined {
   if (existing && isSecret(field)) return 'realms.secretHelp';
   if (field === 'mode' && values.mode !== 'ldap') return undefined;
-  if (field === 'verify' && values.verify === true) return undefined;
+  if (field === 'verify' && values.verify !== false) return undefined;
   return realmFieldHelpKeys[field];
 }

@@ -21,6 +21,7 @@ export const realmFieldLabels: Partial<LabelKeys<RealmField>> = {
   default: 'realms.field.default',
   domain: 'word.domain',
   filter: 'realms.field.filter',
+  fingerprint: 'realms.field.fingerprint',
   group_classes: 'realms.field.group_classes',
   group_dn: 'realms.field.group_dn',
   group_filter: 'realms.field.group_filter',
@@ -61,6 +62,7 @@ export const realmFieldHelpKeys: Partial<LabelKeys<RealmField>> = {
 /** Labels for options that are not displayed as their raw API value. */
 export const realmChoiceLabels: Readonly<Partial<Record<RealmField, Partial<LabelKeys<string>>>>> = {
   mode: {
+    '': 'realms.choice.mode.',
     ldap: 'realms.choice.mode.ldap',
     ldaps: 'realms.choice.mode.ldaps',
     'ldap+starttls': 'realms.choice.mode.ldap+starttls',
@@ -95,16 +97,19 @@ export const removeVanishedLabels: LabelKeys<'entry' | 'acl' | 'properties'> = {
   properties: 'realms.vanished.properties',
 };
 
-type Action = 'create' | 'update' | 'remove' | 'remove-acl';
+type Action = 'create' | 'update' | 'disable' | 'remove' | 'remove-acl';
 export const syncChangeLabels: Readonly<Record<'user' | 'group', LabelKeys<Action>>> = {
   user: {
     create: 'realms.user.create',
+    disable: 'realms.user.disable',
     remove: 'realms.user.remove',
     'remove-acl': 'realms.user.remove-acl',
     update: 'realms.user.update',
   },
   group: {
     create: 'realms.group.create',
+    // A sync never disables a group.
+    disable: 'realms.group.update',
     remove: 'realms.group.remove',
     'remove-acl': 'realms.group.remove-acl',
     update: 'realms.group.update',
