@@ -7,13 +7,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { DriverHost, StorageDriver } from '../core/driver.ts';
+import * as device from './device.ts';
 import { createLvmDriver } from './lvm/lvm.ts';
 import { SharedMappings } from './lvm/lvm-mappings.ts';
 import { createLvmThinDriver } from './lvm/lvm-thin.ts';
 import { createZfsDriver } from './zfspool.ts';
 
-// The fake commands create no devices.
-vi.mock('./device.ts', () => ({ deviceExists: async () => true, grantDeviceToGuestUser: async () => {} }));
+beforeEach(() => {
+  // The fake commands create no devices.
+  vi.spyOn(device, 'deviceExists').mockResolvedValue(true);
+  vi.spyOn(device, 'grantDeviceToGuestUser').mockResolvedValue();
+  return () => vi.restoreAllMocks();
+});
 
 const GiB = 1024 ** 3;
 let folder: string;

@@ -9,11 +9,16 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import type { DriverHost } from '../../core/driver.ts';
 import { canSkipZeros } from '../../core/volumes.ts';
+import * as device from '../device.ts';
 import { createLvmDriver } from './lvm.ts';
 import { createLvmThinDriver } from './lvm-thin.ts';
 
-// The fake commands create no devices.
-vi.mock('../device.ts', () => ({ deviceExists: async () => true, grantDeviceToGuestUser: async () => {} }));
+beforeEach(() => {
+  // The fake commands create no devices.
+  vi.spyOn(device, 'deviceExists').mockResolvedValue(true);
+  vi.spyOn(device, 'grantDeviceToGuestUser').mockResolvedValue();
+  return () => vi.restoreAllMocks();
+});
 
 const disk = 'vm-100-disk-0';
 const mib = 1024 ** 2;
