@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { findCycles, typeCycleProblems } from './cycles.ts';
+import { findCycles } from './cycles.ts';
 
 const cyclesIn = (files: Record<string, string>) =>
   findCycles(Object.entries(files).map(([path, text]) => ({ path, text })));
@@ -13,12 +13,15 @@ test('reports a cycle through several files', () => {
   expect(cycles).toEqual([['a.ts', 'b.ts', 'sub/c.ts', 'a.ts']]);
 });
 
-test.each(["import type { A } from './a.ts';", "const load = () => import('./a.ts');"])(
-  'ignores an import that is not evaluated at load time: %s',
-  (text) => {
-    expect(cyclesIn({ 'a.ts': "import { b } from './b.ts';", 'b.ts': text })).toEqual([]);
-  },
-);
+test('reports a cycle through a type import', () => {
+  const files = { 'a.ts': "import { b } from './b.ts';", 'b.ts': "import type { A } from './a.ts';" };
+  expect(cyclesIn(files)).toEqual([['a.ts', 'b.ts', 'a.ts']]);
+});
+
+test('ignores a dynamic import', () => {
+  const files = { 'a.ts': "import { b } from './b.ts';", 'b.ts': "const load = () => import('./a.ts');" };
+  expect(cyclesIn(files)).toEqual([]);
+});
 
 test('accepts two files that import the same file', () => {
   const cycles = cyclesIn({
@@ -27,20 +30,4 @@ test('accepts two files that import the same file', () => {
     'c.ts': '',
   });
   expect(cycles).toEqual([]);
-});
-
-const typeCycle = [
-  { path: 'packages/server/src/ha/a.ts', text: "import { b } from './b.ts';" },
-  { path: 'packages/server/src/ha/b.ts', text: "import type { A } from './a.ts';" },
-];
-
-test('reports a cycle through a type import in the server, unless it is listed', () => {
-  expect(typeCycleProblems(typeCycle, [])).toEqual([expect.stringMatching(/a\.ts -> .*b\.ts -> .*a\.ts$/)]);
-  expect(typeCycleProblems(typeCycle, ['ha/b.ts -> ha/a.ts'])).toEqual([]);
-});
-
-test('reports a listed type import that no longer exists', () => {
-  expect(typeCycleProblems(typeCycle.slice(0, 1), ['ha/b.ts -> ha/a.ts'])).toEqual([
-    expect.stringContaining("remove 'ha/b.ts -> ha/a.ts'"),
-  ]);
 });

@@ -4,36 +4,17 @@
  */
 import { isTestCode, loadTimeImportsOf, resolveImport, type SourceFile, staticImportsOf } from './imports.ts';
 
-const serverFolder = 'packages/server/src/';
+/** Returns each cycle as a list of paths that starts and ends with the same file. Type imports count, except in tests. */
+export const findCycles = (files: readonly SourceFile[]): string[][] => cyclesIn(graphOf(files));
 
-/** Returns each cycle that exists at run time, as a list of paths that starts and ends with the same file. */
-export const findCycles = (files: readonly SourceFile[]): string[][] =>
-  cyclesIn(graphOf(files, loadTimeImportsOf));
+const importsOf = ({ path, text }: SourceFile) =>
+  (isTestCode(path) ? loadTimeImportsOf : staticImportsOf)(text);
 
-/** Returns one line for each cycle in the server that `known` does not list, and for each entry that is obsolete. */
-export function typeCycleProblems(files: readonly SourceFile[], known: readonly string[]): string[] {
-  const graph = graphOf(
-    files.filter(({ path }) => path.startsWith(serverFolder) && !isTestCode(path)),
-    staticImportsOf,
-  );
-  const obsolete: string[] = [];
-  for (const entry of known) {
-    const [importer = '', imported = ''] = entry.split(' -> ').map((path) => serverFolder + path);
-    if (!graph.get(importer)?.delete(imported)) obsolete.push(entry);
-  }
-  return [
-    ...cyclesIn(graph).map((cycle) => `import cycle, counting types: ${cycle.join(' -> ')}`),
-    ...obsolete.map(
-      (entry) => `scripts/check/known-type-cycles.ts: remove '${entry}', which no longer exists`,
-    ),
-  ];
-}
-
-const graphOf = (files: readonly SourceFile[], specifiersOf: (text: string) => string[]) =>
+const graphOf = (files: readonly SourceFile[]) =>
   new Map(
-    files.map(({ path, text }) => [
-      path,
-      new Set(specifiersOf(text).flatMap((specifier) => resolveImport(path, specifier) ?? [])),
+    files.map((file) => [
+      file.path,
+      new Set(importsOf(file).flatMap((specifier) => resolveImport(file.path, specifier) ?? [])),
     ]),
   );
 

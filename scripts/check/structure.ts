@@ -4,12 +4,11 @@ import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { filesBelow } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
-import { findCycles, typeCycleProblems } from './cycles.ts';
+import { findCycles } from './cycles.ts';
 import { deletionProblems, deletionsPage } from './deletions.ts';
 import { maxFilesPerFolder, oversizedFolders } from './folder-size.ts';
 import { checkImports, type DeclaredDependencies } from './import-rules.ts';
 import type { SourceFile } from './imports.ts';
-import { knownTypeCycles } from './known-type-cycles.ts';
 import { sharedHelperProblems } from './shared-helpers.ts';
 
 /** Returns one line per problem, or undefined if there is none. */
@@ -22,7 +21,6 @@ export async function structureProblems(): Promise<string | undefined> {
     ...deletionProblems(files, readFileSync(inProject(deletionsPage), 'utf8')),
     ...sharedHelperProblems([...files, ...sourceFiles('test')]),
     ...findCycles(files).map((cycle) => `import cycle: ${cycle.join(' -> ')}`),
-    ...typeCycleProblems(files, knownTypeCycles),
     ...oversizedFolders(files.map(({ path }) => path)).map(
       ([folder, count]) =>
         `${folder} has ${count} source files; split it (the limit is ${maxFilesPerFolder})`,

@@ -3,7 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from 'vitest';
 import type { ContainerSetup } from '../../../packages/server/src/guests/lxc/setup/container-setup.ts';
-import { type SetUpOptions, setUpContainer } from '../../../packages/server/src/guests/lxc/setup/setup.ts';
+import type { SetUpOptions } from '../../../packages/server/src/guests/lxc/setup/options.ts';
+import { setUpContainer } from '../../../packages/server/src/guests/lxc/setup/setup.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { makeTree } from './file-tree.ts';
 

@@ -5,15 +5,54 @@ import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
-import type { ConfigChange } from './config/config-change.ts';
-import type { ConfigProperties, GuestConfigFile } from './config/config-file.ts';
+import type { ConfigChange, ConfigProperties, GuestConfigFile } from './config/config-file.ts';
 import type { HotplugProblems } from './config/hotplug-result.ts';
-import type { ClonePlan, CloneRequest, CloneTargets } from './copy/clone.ts';
-import type { CopyPlan, FillOptions, NewVolume } from './copy/volume-copy.ts';
+import type { CloneSize } from './copy/clone-size.ts';
+import type { CopyPlan, FillOptions, NewVolume } from './copy/copy-plan.ts';
 import type { GuestLock } from './guest-lock.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
 import type { GuestType, StoredGuest } from './guest-store.ts';
 import type { ConfigSummary } from './summary.ts';
+
+export interface CloneTargets {
+  readonly copies: readonly DiskCopy[];
+  /** Limit in bytes per second. */
+  readonly rateLimit: number | undefined;
+}
+
+/** A planned disk copy and its target volume. */
+export interface DiskCopy {
+  readonly plan: CopyPlan;
+  readonly target: NewVolume;
+}
+
+export interface ClonePlan {
+  /** Config to clone, either the current one or that of a snapshot, with the requested size. */
+  readonly properties: ConfigProperties;
+  readonly template: boolean;
+  readonly full: boolean;
+  readonly disks: readonly GuestDisk[];
+  /** One entry per disk for a full clone. Empty for a linked clone. */
+  readonly copies: readonly CopyPlan[];
+}
+
+export interface CloneRequest extends CloneSize {
+  readonly vmid: number;
+  readonly newid: number;
+  /** Name of a new VM. */
+  readonly name?: string | undefined;
+  /** Host name of a new container. */
+  readonly hostname?: string | undefined;
+  readonly description?: string | undefined;
+  readonly full?: boolean | undefined;
+  readonly storage?: string | undefined;
+  readonly format?: string | undefined;
+  readonly snapname?: string | undefined;
+  /** The node that gets the clone. Defaults to this node. */
+  readonly target?: string | undefined;
+  /** Lets a running container whose storage has no snapshots be frozen for the whole copy. */
+  readonly mayFreeze?: boolean;
+}
 
 export interface GuestDriver {
   readonly type: GuestType;

@@ -25,7 +25,7 @@ import { createCloudInitDrive } from '../qemu/cloud-init/drive.ts';
 import { createVm } from '../qemu/lifecycle/create.ts';
 import { updateVm } from '../qemu/update.ts';
 import { rescanDisks } from '../rescan.ts';
-import type { ConfigChange } from './config/config-change.ts';
+import type { ConfigChange } from './config/config-file.ts';
 import { parseConfigFile } from './config/config-file.ts';
 import { checkMove } from './copy/move-request.ts';
 import { planTemplateConversion } from './copy/template.ts';

@@ -3,7 +3,7 @@ import type { DataPaths } from '../../host/paths.ts';
 import type { LockOptions } from '../../tasks/locks.ts';
 import { guestLockName } from '../../tasks/locks.ts';
 import { NodeDb } from '../../tasks/node-db.ts';
-import type { ConfigChange } from './config/config-change.ts';
+import type { ConfigChange } from './config/config-file.ts';
 import type { GuestServices } from './guest-services.ts';
 import type { GuestType } from './guest-store.ts';
 

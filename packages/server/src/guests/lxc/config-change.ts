@@ -3,7 +3,8 @@
  * all guest types.
  */
 import { lxcConfigFields, lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
-import { type ConfigChange, configChanges, readChange } from '../core/config/config-change.ts';
+import { configChanges, readChange } from '../core/config/config-change.ts';
+import type { ConfigChange } from '../core/config/config-file.ts';
 import { salvageVolume, volumeKind } from './volumes/volume-value.ts';
 
 /**

@@ -2,7 +2,7 @@ import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, test } from 'vitest';
 import type { Caller } from '../../access/caller.ts';
 import { testServices } from '../../node/testing/services.ts';
-import type { ConfigChange } from '../core/config/config-change.ts';
+import type { ConfigChange } from '../core/config/config-file.ts';
 import { authorizeLxcCreate } from './permissions.ts';
 
 const token = partial<Caller>({ isRoot: false, can: () => true, authorize: () => {} });

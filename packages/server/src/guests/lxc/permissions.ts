@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
 import { authorizeForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
-import type { ConfigChange } from '../core/config/config-change.ts';
+import type { ConfigChange } from '../core/config/config-file.ts';
 import type { PermissionRules } from '../core/driver.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';

@@ -1,7 +1,12 @@
 import type { ParameterError } from '@ryokan/api/errors.ts';
 import { describe, expect, test } from 'vitest';
-import { type ConfigChange, pendingRows } from '../core/config/config-change.ts';
-import { type GuestConfigFile, newConfigFile, parseConfigFile } from '../core/config/config-file.ts';
+import { pendingRows } from '../core/config/config-change.ts';
+import {
+  type ConfigChange,
+  type GuestConfigFile,
+  newConfigFile,
+  parseConfigFile,
+} from '../core/config/config-file.ts';
 import {
   applyPending,
   droppedVolumes,

@@ -11,8 +11,8 @@ import {
 } from '@ryokan/api/schema/qemu-config.ts';
 import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { type ConfigChange, configChanges, readChange, withPending } from '../core/config/config-change.ts';
-import type { GuestConfigFile } from '../core/config/config-file.ts';
+import { configChanges, readChange, withPending } from '../core/config/config-change.ts';
+import type { ConfigChange, GuestConfigFile } from '../core/config/config-file.ts';
 import { listedBootDevices, withoutBootDevice } from './command-line/boot-order.ts';
 import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from './drive-value.ts';
 

@@ -3,7 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { lxcDocument, qemuDocument } from '@ryokan/api/methods/guests/guest-repair.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
+import type { ConfigChange } from '../../../guests/core/config/config-file.ts';
 import {
   type ConfigProperties,
   type GuestConfigFile,

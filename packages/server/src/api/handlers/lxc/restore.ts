@@ -7,7 +7,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
 import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
-import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
+import type { ConfigChange } from '../../../guests/core/config/config-file.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { authorizeLxcCreate } from '../../../guests/lxc/permissions.ts';

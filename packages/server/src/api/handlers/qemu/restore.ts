@@ -13,7 +13,7 @@ import {
   restoreLive,
 } from '../../../backup/restore/vm/live-restore.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
-import type { ConfigChange } from '../../../guests/core/config/config-change.ts';
+import type { ConfigChange } from '../../../guests/core/config/config-file.ts';
 import { authorizeTagChange } from '../../../guests/core/permissions.ts';
 import { isVolumeKey, parseVmConfigChange } from '../../../guests/qemu/config-change.ts';
 import { authorizeVmCreate } from '../../../guests/qemu/permissions.ts';

@@ -14,18 +14,9 @@ import { mask, withStoredSecrets } from '@ryokan/api/secrets/secrets.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { isForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { ConfigRules } from '../driver.ts';
-import type { ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';
+import type { ConfigChange, ConfigProperties, GuestConfigFile, PendingSection } from './config-file.ts';
 import { secretGuestFields } from './config-secrets.ts';
 import { configValueText } from './config-values.ts';
-
-export interface ConfigChange {
-  /** New values, as strings. */
-  readonly set: ConfigProperties;
-  readonly delete: readonly string[];
-  readonly revert: readonly string[];
-  /** Also remove the volumes of the keys listed in `delete`. */
-  readonly force: boolean;
-}
 
 /**
  * Describes the config keys of one guest type. `configChanges` builds its functions from this description.

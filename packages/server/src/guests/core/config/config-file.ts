@@ -31,6 +31,15 @@ import { maskConfigLine } from './config-secrets.ts';
 import { embedDisplayName, extractDisplayName } from './display-name.ts';
 import { decodeGuestValue } from './stored-value.ts';
 
+export interface ConfigChange {
+  /** New values, as strings. */
+  readonly set: ConfigProperties;
+  readonly delete: readonly string[];
+  readonly revert: readonly string[];
+  /** Also remove the volumes of the keys listed in `delete`. */
+  readonly force: boolean;
+}
+
 /** Config values by key. Notes are stored under `description` and raw LXC lines under `lxc`. */
 export type ConfigProperties = Readonly<Record<string, string>>;
 

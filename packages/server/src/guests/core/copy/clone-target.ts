@@ -3,10 +3,9 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { isForNode, isOn, isShared } from '../../../storage/core/config/storage-config.ts';
-import type { GuestDriver } from '../driver.ts';
+import type { ClonePlan, CloneRequest, GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { storagesIn } from '../owned-volumes.ts';
-import type { ClonePlan, CloneRequest } from './clone.ts';
 
 export function assertCloneTarget(
   services: GuestServices,

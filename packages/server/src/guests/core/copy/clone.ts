@@ -13,7 +13,15 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { withoutTakenAddresses } from '../../network/clone-addresses.ts';
 import type { ConfigProperties, GuestConfigFile } from '../config/config-file.ts';
 import { newConfigFile } from '../config/config-file.ts';
-import type { GuestDisk, GuestDriver, VolumeOperations } from '../driver.ts';
+import type {
+  ClonePlan,
+  CloneRequest,
+  CloneTargets,
+  DiskCopy,
+  GuestDisk,
+  GuestDriver,
+  VolumeOperations,
+} from '../driver.ts';
 import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
@@ -22,44 +30,11 @@ import { handOver } from '../ownership.ts';
 import { reserveConfig } from '../quota/reserve.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
-import { type CloneSize, withSize } from './clone-size.ts';
+import { withSize } from './clone-size.ts';
 import { assertCloneTarget } from './clone-target.ts';
+import type { CopyPlan, NewVolume } from './copy-plan.ts';
 import { readingDisksOf } from './tolerated-fences.ts';
-import {
-  allocateCopyTarget,
-  assertSpaceForCopies,
-  type CopyPlan,
-  type NewVolume,
-  planCopy,
-} from './volume-copy.ts';
-
-export interface CloneRequest extends CloneSize {
-  readonly vmid: number;
-  readonly newid: number;
-  /** Name of a new VM. */
-  readonly name?: string | undefined;
-  /** Host name of a new container. */
-  readonly hostname?: string | undefined;
-  readonly description?: string | undefined;
-  readonly full?: boolean | undefined;
-  readonly storage?: string | undefined;
-  readonly format?: string | undefined;
-  readonly snapname?: string | undefined;
-  /** The node that gets the clone. Defaults to this node. */
-  readonly target?: string | undefined;
-  /** Lets a running container whose storage has no snapshots be frozen for the whole copy. */
-  readonly mayFreeze?: boolean;
-}
-
-export interface ClonePlan {
-  /** Config to clone, either the current one or that of a snapshot, with the requested size. */
-  readonly properties: ConfigProperties;
-  readonly template: boolean;
-  readonly full: boolean;
-  readonly disks: readonly GuestDisk[];
-  /** One entry per disk for a full clone. Empty for a linked clone. */
-  readonly copies: readonly CopyPlan[];
-}
+import { allocateCopyTarget, assertSpaceForCopies, planCopy } from './volume-copy.ts';
 
 /**
  * Creates the clone under the already claimed VMID `newid`. Registers an undo for everything it creates. `adapt` can
@@ -246,18 +221,6 @@ async function createLinkedClones(
     task.signal.throwIfAborted();
   }
   return created;
-}
-
-/** A planned disk copy and its target volume. */
-export interface DiskCopy {
-  readonly plan: CopyPlan;
-  readonly target: NewVolume;
-}
-
-export interface CloneTargets {
-  readonly copies: readonly DiskCopy[];
-  /** Limit in bytes per second. */
-  readonly rateLimit: number | undefined;
 }
 
 /** Allocates the empty target volumes of a full clone. */

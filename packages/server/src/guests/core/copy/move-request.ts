@@ -7,9 +7,9 @@ import type { Caller } from '../../../access/caller.ts';
 import { authorizeForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
+import type { CopyPlan } from './copy-plan.ts';
 import type { MoveRequest } from './move.ts';
 import { planReassign, type ReassignRequest } from './reassign.ts';
-import type { CopyPlan } from './volume-copy.ts';
 
 interface MoveParams {
   readonly vmid: number;

@@ -21,16 +21,11 @@ import {
 import { withoutForeignReferences } from '../owned-volumes.ts';
 import { recordVolumeSize, reserveDiskSpace } from '../quota/reserve.ts';
 import type { LimitFor } from './bandwidth.ts';
+import type { CopyPlan, NewVolume } from './copy-plan.ts';
 import { dropStaleEntry, findUnusedEntries } from './stale-entries.ts';
 import { toleratingFailedFences } from './tolerated-fences.ts';
 import { awaitQuorumUndo, dropMissingVolumeUndo, settleCopyUndo } from './undo-names.ts';
-import {
-  allocateCopyTarget,
-  assertSpaceForCopies,
-  type CopyPlan,
-  type NewVolume,
-  planCopy,
-} from './volume-copy.ts';
+import { allocateCopyTarget, assertSpaceForCopies, planCopy } from './volume-copy.ts';
 import { dropVolume, moveToVolume } from './volume-switch.ts';
 
 export interface MoveRequest {

@@ -7,10 +7,10 @@ import { testTask } from '../../../node/testing/services.ts';
 import { qemuDriver } from '../../qemu/driver.ts';
 import { readGuest, registerGuest } from '../guest-store.ts';
 import { assertCanSnapshot } from '../snapshots/snapshot.ts';
+import type { CopyPlan, NewVolume } from './copy-plan.ts';
 import { moveVolume, switchConfig } from './move.ts';
 import { planReassign, reassignDisk } from './reassign.ts';
 import { planTemplateConversion } from './template.ts';
-import type { CopyPlan, NewVolume } from './volume-copy.ts';
 
 test('refuses to reassign, snapshot or convert a disk only while it depends on the backup of a live restore', async () => {
   const bed = await Testbed.make();

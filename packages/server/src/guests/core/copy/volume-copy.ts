@@ -6,8 +6,6 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageFormat, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { MustWait } from '../../../host/process/pause-when-full.ts';
-import type { VolumeFormat } from '../../../storage/core/driver.ts';
 import type { Volume } from '../../../storage/core/manager.ts';
 import { staysSparse } from '../../../storage/core/volumes.ts';
 import { noSpace } from '../../../storage/images/image-names.ts';
@@ -16,22 +14,7 @@ import { fillImage, imageSizeOf } from '../../../storage/images/qemu-img.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
-
-/** Source, target and format of one disk copy. */
-export interface CopyPlan {
-  /** Config key, used in messages. */
-  readonly key: string;
-  readonly source: Volume;
-  /** Snapshot to copy instead of the current state. */
-  readonly snapshot?: string | undefined;
-  /** Target storage. */
-  readonly storage: string;
-  /** Name of the target volume. By default, it gets the first free name. */
-  readonly name?: string | undefined;
-  readonly format: VolumeFormat;
-  /** Size in bytes, or 0 for a directory without a size limit. */
-  readonly size: number;
-}
+import type { CopyPlan, FillOptions, NewVolume } from './copy-plan.ts';
 
 /**
  * Chooses the target storage and format for a disk copy. Throws if the storage cannot hold disks of this
@@ -99,12 +82,6 @@ export async function bytesToCopy(services: GuestServices, volume: Volume): Prom
   return Math.min(used, volume.size);
 }
 
-export interface NewVolume {
-  readonly volid: string;
-  /** Size in bytes, or 0 for a directory without a size limit. */
-  readonly size: number;
-}
-
 /**
  * Allocates the empty target volume of a copy. `onPlaced` is called as soon as the volume has its final name,
  * so that the caller can register an undo.
@@ -135,17 +112,6 @@ export async function allocateCopyTarget(
   context.log(msg`[storage.volumeCreated] created volume '${volid}'`);
   const { size } = await services.storage.info(volid);
   return { volid, size: size || wantedSize };
-}
-
-export interface FillOptions {
-  /** Rate limit in bytes per second. */
-  readonly rateLimit?: number | undefined;
-  readonly signal: AbortSignal;
-  readonly onProgress: (fraction: number) => void;
-  /** Pauses the copy while the target storage is almost full. */
-  readonly mustWait?: MustWait;
-  /** True if a guest has the source open. Only valid when copying a snapshot. */
-  readonly inUse?: boolean;
 }
 
 /** Copies an image into its target volume, using whichever QEMU access method each storage provides. */

@@ -17,7 +17,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
 import { allAttributeOptions } from '../../../host/tar-attributes.ts';
-import type { FillOptions } from '../../core/copy/volume-copy.ts';
+import type { FillOptions } from '../../core/copy/copy-plan.ts';
 import { LostAttributes } from '../template/attributes.ts';
 
 export interface TreeCopy {

@@ -7,12 +7,8 @@ import { stat } from 'node:fs/promises';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { openForSync } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
-import {
-  type CopyPlan,
-  type FillOptions,
-  fillImageVolume,
-  type NewVolume,
-} from '../../core/copy/volume-copy.ts';
+import type { CopyPlan, FillOptions, NewVolume } from '../../core/copy/copy-plan.ts';
+import { fillImageVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { fileSystemOf } from '../volumes/file-system.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';

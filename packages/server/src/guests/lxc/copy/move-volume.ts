@@ -4,6 +4,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
+import type { CopyPlan } from '../../core/copy/copy-plan.ts';
 import {
   type MoveRequest,
   type MoveWork,
@@ -12,7 +13,6 @@ import {
   planVolumeMove,
   readForMove,
 } from '../../core/copy/move.ts';
-import type { CopyPlan } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { lxcDriver } from '../driver.ts';

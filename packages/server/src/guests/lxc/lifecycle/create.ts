@@ -10,7 +10,7 @@ import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
-import type { ConfigChange } from '../../core/config/config-change.ts';
+import type { ConfigChange } from '../../core/config/config-file.ts';
 import { newConfigFile } from '../../core/config/config-file.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 import { readGuest, writeGuest } from '../../core/guest-store.ts';

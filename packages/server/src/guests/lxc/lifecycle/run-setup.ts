@@ -8,7 +8,8 @@ import { setUpNames } from '../application/names.ts';
 import { defaultHostname, type LxcConfig } from '../config.ts';
 import { parseNetDevice } from '../net-device.ts';
 import { nestingWarning } from '../setup/nesting.ts';
-import { type SetUpOptions, setUpContainer, writeIfPossible } from '../setup/setup.ts';
+import type { SetUpOptions } from '../setup/options.ts';
+import { setUpContainer, writeIfPossible } from '../setup/setup.ts';
 import { ContainerTree } from '../setup/tree.ts';
 
 export interface ContainerSetupRequest {

@@ -9,7 +9,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { cryptPassword } from '../../../host/crypt-password.ts';
 import { run } from '../../../host/process/exec.ts';
 import { shortName } from './names.ts';
-import type { SetUpOptions } from './setup.ts';
+import type { SetUpOptions } from './options.ts';
 import type { SetupFiles } from './setup-files.ts';
 
 export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Promise<void> {

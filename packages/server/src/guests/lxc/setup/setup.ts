@@ -4,31 +4,15 @@
  * written again only if its setting has changed, so the owner's edits stay. A `.pve-ignore.<file>` marker next to a
  * file protects it from all changes.
  */
-import { type AnyText, msg } from '@ryokan/api/text.ts';
+
+import { msg } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
-import type { IdRange } from '../../../host/process/user-namespace.ts';
-import type { ContainerSetup } from './container-setup.ts';
 import { detectSystem } from './detect.ts';
 import { distributionOf } from './distributions.ts';
 import { setUpLogin } from './login.ts';
+import type { SetUpOptions } from './options.ts';
 import { SetupFiles } from './setup-files.ts';
 import { ContainerTree } from './tree.ts';
-
-export interface SetUpOptions {
-  /** Mount point of the container's root file system. The container must be stopped. */
-  readonly root: string;
-  readonly ids: readonly IdRange[];
-  readonly config: ContainerSetup;
-  /** Root password in clear text. Only its hash is written to the container. */
-  readonly password?: string;
-  /** Lines to add to root's authorized_keys file. */
-  readonly sshKeys?: string;
-  /** Set if the container has just been created from a template or copied, so that it gets its own identity. */
-  readonly origin?: 'new' | 'clone';
-  readonly log: (line: AnyText) => void;
-  /** Called for a new container whose root user has neither a password nor an SSH key. */
-  readonly onNoLogin?: () => void;
-}
 
 /**
  * Runs the setup. Rejects with RyokanError if something in the root file system prevents a file from being

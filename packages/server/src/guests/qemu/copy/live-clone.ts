@@ -5,7 +5,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { mustWaitFor } from '../../../storage/copy/waiting-for-space.ts';
 import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import type { CopyPlan, NewVolume } from '../../core/copy/volume-copy.ts';
+import type { CopyPlan, NewVolume } from '../../core/copy/copy-plan.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { whileFrozen } from '../agent/fsfreeze.ts';
 import { addDiskKey } from '../disk-key.ts';

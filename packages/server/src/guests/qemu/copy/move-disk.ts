@@ -6,6 +6,7 @@ import { writeFileAtomic } from '../../../host/files.ts';
 import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { LimitFor } from '../../core/copy/bandwidth.ts';
+import type { CopyPlan } from '../../core/copy/copy-plan.ts';
 import {
   type MoveRequest,
   type MoveWork,
@@ -16,7 +17,7 @@ import {
   readForMove,
   switchConfig,
 } from '../../core/copy/move.ts';
-import { allocateCopyTarget, type CopyPlan } from '../../core/copy/volume-copy.ts';
+import { allocateCopyTarget } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { driveNodes } from '../command-line/devices/block.ts';

@@ -10,8 +10,7 @@ import {
 } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import type { ConfigChange } from '../../core/config/config-change.ts';
-import type { ConfigProperties } from '../../core/config/config-file.ts';
+import type { ConfigChange, ConfigProperties } from '../../core/config/config-file.ts';
 import { newConfigFile } from '../../core/config/config-file.ts';
 import { generateUniqueMac } from '../../core/config/mac-address.ts';
 import { assertOwnDisk } from '../../core/copy/template.ts';

@@ -14,7 +14,8 @@ import { createS3Driver } from '../../drivers/backup-only.ts';
 import { addChunk } from '../datastore.ts';
 import { DynamicIndex } from '../index-file.ts';
 import { verifyBackup } from '../verify.ts';
-import { BucketDatastore, type BucketOptions } from './bucket-datastore.ts';
+import type { BucketOptions } from './bucket-access.ts';
+import { BucketDatastore } from './bucket-datastore.ts';
 import { S3Client } from './client.ts';
 
 const objects = new Map<string, Buffer>();

@@ -15,7 +15,6 @@ import { cachedInOperation } from '../../../util/operation-cache.ts';
 import { encodeBlob } from '../blob.ts';
 import { openChunk } from '../chunk-store.ts';
 import { damagedFolder, missingChunk } from '../damage.ts';
-import type { DatastoreKeys } from '../data-key.ts';
 import type {
   Datastore,
   GarbageCollectionResult,
@@ -49,33 +48,17 @@ import {
   withFreeName,
   withoutManifest,
 } from '../snapshots.ts';
+import type { BucketOptions } from './bucket-access.ts';
 import { bucketContents } from './bucket-contents.ts';
 import { BucketLock, type LockWait } from './bucket-lock.ts';
 import { ChunkLookup } from './chunk-lookup.ts';
-import { isWriteRefused, maxConcurrentRequests, type ObjectStore, type S3Client } from './client.ts';
+import { isWriteRefused, maxConcurrentRequests, type ObjectStore } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
-import type { IndexCacheOptions } from './index-cache/files.ts';
 import { type BackupFiles, chunkKey, isUnfinished, splitByBackup, startedMarkerFile } from './layout.ts';
 import { ListedInfos } from './listed-infos.ts';
 import { discardedBackup, NewBucketBackup, nameTaken } from './new-backup.ts';
 import type { StoredObject } from './responses.ts';
 import { findBucketRisks } from './settings.ts';
-
-export interface BucketOptions extends DatastoreKeys {
-  /** Key prefix such as `ryokan/`, or an empty string. */
-  readonly prefix: string;
-  readonly immutableDays?: number | undefined;
-  /** Client with fewer retries, so that neither an outage nor one failing manifest stalls a listing for minutes. */
-  readonly queryClient?: S3Client;
-  /** Without it, garbage collection downloads all indexes. */
-  readonly indexCache?: IndexCacheOptions | undefined;
-  /** Identifies this node to other clusters. See `BucketLockOptions.holderId`. */
-  readonly holderId?: string;
-  /** Overrides the expiry of the lock in the bucket, for tests. */
-  readonly lockExpiryMs?: number;
-  /** Runs `work` under the lock of the cluster. See `DriverHost`. */
-  exclusive<T>(work: (assertHeld?: () => void) => Promise<T>): Promise<T>;
-}
 
 /** Marker file indicating that backups were removed since the last garbage collection. */
 const gcNeededMarkerFile = '.collect';

@@ -26,7 +26,7 @@ import {
 } from '../manifest.ts';
 import { assertNoChunkLost } from '../quarantine.ts';
 import { immutableFor, infoFrom, snapshotTime } from '../snapshots.ts';
-import type { BucketDatastore, BucketOptions } from './bucket-datastore.ts';
+import type { BucketAccess, BucketOptions } from './bucket-access.ts';
 import type { ChunkLookup } from './chunk-lookup.ts';
 import { chunkKey, startedMarkerFile } from './layout.ts';
 
@@ -54,7 +54,7 @@ export class NewBucketBackup implements NewBackup {
   private readonly lookup: ChunkLookup;
 
   constructor(
-    private readonly store: BucketDatastore,
+    private readonly store: BucketAccess,
     private readonly request: NewBackupRequest,
     private readonly earlierNames: readonly string[],
     private readonly options: BucketOptions,

@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
 import { addChunk, type Datastore, type NewBackup, type NewBackupRequest } from '../../datastore.ts';
 import { DynamicIndex } from '../../index-file.ts';
-import { BucketDatastore, type BucketOptions } from '../bucket-datastore.ts';
+import type { BucketOptions } from '../bucket-access.ts';
+import { BucketDatastore } from '../bucket-datastore.ts';
 import type { ObjectStore } from '../client.ts';
 import type { StoredObject } from '../responses.ts';
 
