@@ -140,7 +140,10 @@ test('1,000 guests get their backup and snapshot jobs without a request per gues
       .getByRole('dialog')
       .getByText(/finished for \d{3} guests/)
       .waitFor();
-    expect(requests.filter((line) => /^P\w+ \/cluster/.test(line))).toHaveLength(2);
+    const changes = requests.filter((line) => /^P\w+ \/cluster/.test(line));
+    expect(changes).toHaveLength(2);
+    // A list of today's VMIDs would leave out later guests.
+    expect(changes.join()).not.toContain('vmid');
     expect(requests.length).toBeLessThan(50);
   });
 });

@@ -39,8 +39,7 @@ test('the storage wizard checks each step and submits only the options that it s
     await page.fill('#storage-path', '/mnt/archive');
     await submitDialog(page);
     await page.check('#storage-content-backup');
-    await page.fill('#storage-keep-daily', '7');
-    await page.check('#storage-deduplicate');
+    for (const rule of ['weekly', 'monthly']) await page.fill(`#storage-keep-${rule}`, '');
     await page.selectOption('#storage-encryption', 'new');
     await page.uncheck('#storage-deduplicate');
     await page.uncheck('#storage-nodes');
@@ -70,6 +69,7 @@ test('the storage wizard saves "Keep all", so that the retention of the node doe
     await page.fill('#storage-path', '/mnt/archive');
     await submitDialog(page);
     await page.check('#storage-content-backup');
+    for (const rule of ['daily', 'weekly', 'monthly']) await page.fill(`#storage-keep-${rule}`, '');
     await submitDialog(page);
     await page.getByText('Keep all', { exact: true }).waitFor();
     const [request] = await Promise.all([

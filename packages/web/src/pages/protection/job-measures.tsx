@@ -29,14 +29,23 @@ import type { GuestRow } from './protection-rows.ts';
 
 const backupSchedule = '22:00';
 
-const jobFor = (guests: readonly GuestRow[], schedule: string) => ({
-  vmid: guests.map(({ vmid }) => vmid).join(','),
-  schedule,
-});
+/** For *Protect all*, the guests that exist now. New jobs then also cover the guests that are created later. */
+type AllGuests = readonly GuestRow[] | undefined;
+
+function jobFor(guests: readonly GuestRow[], schedule: string, all: AllGuests) {
+  const listOf = (rows: readonly GuestRow[]) => rows.map(({ vmid }) => vmid).join(',');
+  if (!all) return { vmid: listOf(guests), schedule };
+  return {
+    all: true,
+    exclude: listOf(all.filter((guest) => !guests.includes(guest))) || undefined,
+    schedule,
+  };
+}
 
 export function useBackupMeasure(
   rows: readonly GuestRow[],
   jobs: readonly BackupJob[],
+  all: AllGuests,
 ): Measure & { storage: string } {
   const t = useT();
   const can = useCan();
@@ -48,7 +57,7 @@ export function useBackupMeasure(
     )
     .filter(({ nodes }) => gaps.some(({ node }) => nodes.includes(node)));
   // A job in another mode would interrupt the guests that are added to it.
-  const liveJobs = jobs.filter(({ mode = 'snapshot' }) => mode === 'snapshot');
+  const liveJobs = jobs.filter(({ mode = 'snapshot', vmid }) => mode === 'snapshot' && !(all && vmid));
   const choices = storages.flatMap((place) =>
     [
       ...liveJobs.filter((job) => job.storage === place.storage && changeToInclude(job, ...gaps)),
@@ -115,7 +124,7 @@ export function useBackupMeasure(
       job
         ? requestToAdd(job, guests)
         : requestOf(backupJobCreate, {
-            ...jobFor(guests, backupSchedule),
+            ...jobFor(guests, backupSchedule, all),
             storage,
             mode: 'snapshot',
             'prune-backups': retention || undefined,
@@ -130,6 +139,7 @@ export function useTestMeasure(
   rows: readonly GuestRow[],
   jobs: readonly BackupJob[],
   planned: ReturnType<typeof useBackupMeasure>,
+  all: AllGuests,
 ): Measure {
   const can = useCan();
   const tested = new Set(
@@ -158,7 +168,7 @@ export function useTestMeasure(
     jobs: [...new Set(guests.map(storageOf))].map((storage) => {
       const members = guests.filter((guest) => storageOf(guest) === storage);
       return requestOf(backupJobCreate, {
-        ...jobFor(members, 'sun 4:00'),
+        ...jobFor(members, 'sun 4:00', members.length === guests.length ? all : undefined),
         storage,
         'boot-test': 'all',
         'test-only': true,
@@ -167,7 +177,7 @@ export function useTestMeasure(
   };
 }
 
-export function useSnapshotMeasure(rows: readonly GuestRow[]): Measure {
+export function useSnapshotMeasure(rows: readonly GuestRow[], all: AllGuests): Measure {
   const t = useT();
   const can = useCan();
   const gaps = rows.filter(({ facts }) => !facts?.scheduled);
@@ -190,7 +200,7 @@ export function useSnapshotMeasure(rows: readonly GuestRow[]): Measure {
     checks: isOnZfs ? [{ state: 'warning', text: t('bulk.onlyNewest') }] : [],
     jobs: [
       requestOf(snapshotJobCreate, {
-        ...jobFor(guests, '*/6:00'),
+        ...jobFor(guests, '*/6:00', all),
         id,
         retention: 'keep-last=4,keep-daily=3',
       }),

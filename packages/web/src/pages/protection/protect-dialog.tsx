@@ -15,9 +15,11 @@ import { refreshProtection, useProtectionRows } from './protection-rows.ts';
 /** Sets up what the guests lack, and leaves their existing protection as it is. */
 export default function ProtectDialog({
   vmids,
+  isAll,
   onClose,
 }: {
   vmids: ReadonlySet<number>;
+  isAll: boolean;
   onClose: () => void;
 }) {
   const t = useT();
@@ -25,10 +27,11 @@ export default function ProtectDialog({
   const { data: jobs = [], isFetchedAfterMount, error } = useCall(backupJobs, {}, { staleTime: 0 });
   const selected = rows.filter(({ vmid }) => vmids.has(vmid)).sort((a, b) => a.vmid - b.vmid);
   const runnable = selected.filter(({ template }) => !template);
-  const backup = useBackupMeasure(selected, jobs);
+  const all = isAll ? selected : undefined;
+  const backup = useBackupMeasure(selected, jobs, all);
   const replica = useReplicaMeasure(runnable);
   const ha = useHaMeasure(runnable, replica);
-  const local = [backup, useTestMeasure(runnable, jobs, backup), useSnapshotMeasure(runnable)];
+  const local = [backup, useTestMeasure(runnable, jobs, backup, all), useSnapshotMeasure(runnable, all)];
   const measures: Measure[] = isCluster ? [...local, replica, ha] : local;
   const changed = new Set(measures.flatMap(({ guests }) => guests));
   const submit = async () => {

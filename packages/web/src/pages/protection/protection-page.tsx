@@ -28,7 +28,7 @@ export default function ProtectionPage() {
   const { rows, isLoading, error } = useProtectionRows();
   const key = useCall(recoveryKeyInfo, {});
   const bulk = useBulkSelection(['backup', 'snapshot']);
-  const [chosen, setChosen] = useState<ReadonlySet<number>>();
+  const [chosen, setChosen] = useState<{ vmids: ReadonlySet<number>; isAll: boolean }>();
   useEffect(() => {
     let timer: ReturnType<typeof setTimeout> | undefined;
     // A bulk action ends many tasks in a row.
@@ -38,9 +38,11 @@ export default function ProtectionPage() {
     });
   }, []);
   if (isLoading || (key.isLoading && !key.isFetched)) return <Loading />;
-  const protect = (guests: readonly GuestRow[], label: string) => {
+  const protect = (guests: readonly GuestRow[], label: string, isAll = false) => {
     const vmids = new Set(guests.filter(({ standby }) => !standby).map(({ vmid }) => vmid));
-    return mayProtect && vmids.size > 0 && <Button onClick={() => setChosen(vmids)}>{label}</Button>;
+    return (
+      mayProtect && vmids.size > 0 && <Button onClick={() => setChosen({ vmids, isAll })}>{label}</Button>
+    );
   };
   return (
     <div className="ry-sections">
@@ -64,7 +66,7 @@ export default function ProtectionPage() {
             </>
           ),
         }}
-        actions={protect(rows, t('protect.all'))}
+        actions={protect(rows, t('protect.all'), true)}
         empty={
           <Empty of="guests" title={t('coverage.none')}>
             {t('coverage.noneBody')}
@@ -72,7 +74,7 @@ export default function ProtectionPage() {
         }
       />
       <Suspense fallback={null}>
-        {chosen ? <ProtectDialog vmids={chosen} onClose={() => setChosen(undefined)} /> : null}
+        {chosen ? <ProtectDialog {...chosen} onClose={() => setChosen(undefined)} /> : null}
       </Suspense>
     </div>
   );

@@ -7,6 +7,7 @@ import {
   newDraft,
   withoutHiddenChanges,
   withRetentionCount,
+  wizardDraft,
 } from './storage-definition.ts';
 
 const nfs = { storage: 'nas', type: 'nfs', content: 'images,iso', server: 'nas.example', disable: 1 };
@@ -90,4 +91,11 @@ it('changes one retention count, replaces keep-all, and keeps all backups withou
   expect(withRetentionCount('keep-last=3,keep-daily=7', 'keep-last', '5')).toBe('keep-last=5,keep-daily=7');
   expect(withRetentionCount('keep-all=1', 'keep-daily', '7')).toBe('keep-daily=7');
   expect(withRetentionCount('keep-last=3', 'keep-last', '')).toBe('keep-all=1');
+});
+
+it('starts the wizard with a retention, and with deduplication for a folder', () => {
+  const retention = { 'prune-backups': 'keep-daily=7,keep-weekly=4,keep-monthly=6' };
+  for (const type of ['dir', 'nfs'])
+    expect(wizardDraft(type).values).toEqual({ ...retention, deduplicate: true });
+  expect(wizardDraft('s3').values).toEqual(retention);
 });

@@ -2,6 +2,7 @@
  * Converts between a storage definition and its form state. The available options come from the API's storage
  * type metadata.
  */
+
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { storageList } from '@ryokan/api/methods/storage/storage.ts';
 import {
@@ -11,6 +12,7 @@ import {
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { FieldValue, FieldValues } from '../../../forms/schema-field.tsx';
+import { proposedRetention } from '../backup/retention-estimate.ts';
 
 export type StorageDefinition = ResultOf<typeof storageList>[number] & Readonly<Record<string, unknown>>;
 
@@ -61,10 +63,17 @@ export const newDraft = (type: string): StorageDraft => ({
 /** A storage without a retention follows /etc/vzdump.conf, so keeping all backups must be stored explicitly. */
 const keepAll = 'keep-all=1';
 
-/** Returns the values that the wizard starts with. */
+const wizardRetention = Object.entries(proposedRetention)
+  .map((rule) => rule.join('='))
+  .join(',');
+
+/** Returns the values that the wizard starts with. A backup server prunes with its own jobs, and may forbid it to clients. */
 export const wizardDraft = (type: string): StorageDraft => ({
   ...newDraft(type),
-  values: { 'prune-backups': keepAll },
+  values: {
+    'prune-backups': type === 'pbs' ? keepAll : wizardRetention,
+    ...(formOptions(type, true).includes('deduplicate') ? { deduplicate: true } : {}),
+  },
 });
 
 /**
