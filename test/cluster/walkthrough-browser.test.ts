@@ -145,6 +145,8 @@ async function createVm(): Promise<void> {
 }
 
 async function scheduleBackups(): Promise<void> {
+  // The checklist asks for a job only if the default one is gone.
+  await first.cli(['pvesh', 'delete', '/cluster/backup/default-backup']);
   await followChecklist('Schedule backups');
   await button('Add backup job').click();
   await expect.poll(() => dialog().getByLabel('Storage', { exact: true }).inputValue()).toBe('backups');

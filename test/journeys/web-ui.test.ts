@@ -84,7 +84,7 @@ test('protects both guests in one dialog, and then finds no gap', { timeout }, a
   expect(await accessibilityFindings(page)).toEqual([]);
   await submit('finished for 2 guests');
   expect(await admin.get('/cluster/backup')).toMatchObject([
-    { vmid: '100,101', storage: 'local' },
+    { id: 'default-backup', all: 1, storage: 'local' },
     { vmid: '100,101', storage: 'local', 'boot-test': 'all' },
   ]);
   expect(await admin.get('/cluster/jobs/snapshot')).toMatchObject([{ vmid: '100,101' }]);
@@ -112,5 +112,5 @@ test('removes a selection, except for the guest that is protected from removal',
   await page.fill('#confirm-count', '1');
   await submit('finished for 1 guest');
   expect(await admin.get('/cluster/guest-protection')).toMatchObject([{ vmid: 101 }]);
-  expect(await admin.get('/cluster/backup')).toMatchObject([{ vmid: '101' }, { vmid: '101' }]);
+  expect(await admin.get('/cluster/backup')).toMatchObject([{ all: 1 }, { vmid: '101' }]);
 });

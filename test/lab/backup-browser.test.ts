@@ -134,6 +134,7 @@ test('restores over the guest after confirmation and keeps the old disk as unuse
 });
 
 test('a test-only job checks the newest backups, and the page shows guests that were never boot-tested', async () => {
+  await admin.call('DELETE', '/cluster/backup/default-backup');
   await page.goto(`${node.url}/datacenter/backups`);
   await page.getByRole('button', { name: 'Add backup job' }).click();
   const dialog = page.getByRole('dialog');

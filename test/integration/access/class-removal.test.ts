@@ -111,7 +111,7 @@ test("keeps a guest in the administrator's backup job after a reset, also under 
   await earlier.act('remove');
   await act('reset');
   expect(await currentVmid()).toBe(earlier.vmid);
-  expect(await admin.get('/cluster/backup')).toMatchObject([{ id: 'nightly', vmid: String(earlier.vmid) }]);
+  expect(await admin.get('/cluster/backup/nightly')).toMatchObject({ vmid: String(earlier.vmid) });
 });
 
 test("removes a member's template whose linked clone has a lower VMID", async () => {

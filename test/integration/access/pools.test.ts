@@ -228,6 +228,8 @@ describe('cluster', () => {
   });
 
   test("reports guests without a backup job, the node's address and the datacenter options", async () => {
+    expect(await admin.get('/cluster/backup-info/not-backed-up')).toEqual([]);
+    await admin.call('DELETE', '/cluster/backup/default-backup');
     const guests = await admin.get<{ vmid: number; type: string; name: string }[]>(
       '/cluster/backup-info/not-backed-up',
     );

@@ -257,6 +257,7 @@ test('boot-tests a backup and removes the temporary guest afterwards', async () 
   expect((await readdir(join(node.dataDir, 'storage/images'))).sort()).toEqual(['440']);
   const { screenshot = '' } = await admin.get<{ screenshot?: string }>(`${node.path}/vzdump/boot-test/440`);
   expect(Buffer.from(screenshot, 'base64').toString('latin1', 1, 4)).toBe('PNG');
+  await admin.call('DELETE', '/cluster/backup/default-backup');
   const [state] = await admin.get<object[]>('/cluster/backup-info/guests');
   expect(state).toMatchObject({
     vmid: 440,

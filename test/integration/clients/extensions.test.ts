@@ -131,7 +131,7 @@ describe('dry-run', () => {
       expect.arrayContaining(['modify domains.cfg', 'create priv/realm/corp.pw']),
     );
     const job = { realm: 'pve', schedule: 'daily' };
-    expect(await changed('POST', '/cluster/jobs/realm-sync/j1', job)).toEqual(['create jobs.cfg']);
+    expect(await changed('POST', '/cluster/jobs/realm-sync/j1', job)).toEqual(['modify jobs.cfg']);
     const storage = await dryRun('POST', '/storage', {
       storage: 's1',
       type: 'dir',

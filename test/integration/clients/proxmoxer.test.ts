@@ -246,7 +246,7 @@ describe('monitoring', () => {
     ['/nodes/proxmoxer1/subscription', expect.objectContaining({ status: 'notfound' })],
     ['/cluster/replication', []],
     ['/cluster/ha/resources', []],
-    ['/cluster/backup', []],
+    ['/cluster/backup', [expect.objectContaining({ id: 'default-backup', all: 1 })]],
     ['/cluster/backup-info/not-backed-up', expect.any(Array)],
   ])('responds to GET %s', async (path, expected) => {
     expect(await admin.get(path)).toEqual(expected);

@@ -37,6 +37,7 @@ test('reports the single vote of two nodes, and a third node whose clock is ahea
 });
 
 test('records a finding once, although every node has announced it and the coordinator has failed', async () => {
+  await second.cli('pvesh', 'delete', '/cluster/backup/default-backup');
   await second.cli('qm', 'create', '100', '--memory', '32', '--scsi0', 'local:0.01');
   for (const node of [second, third, first]) await expectFindings(node, ['warning backups-no-job']);
   await first.kill('daemon');

@@ -32,6 +32,8 @@ const expectSeverity = (id: string, severity: string | undefined) =>
 
 test('follows the backups of a guest from the first job to a lost archive, across a restart', async () => {
   await admin.run('POST', `${node.path}/qemu`, { vmid: 100, memory: 32, scsi0: 'local:0.01' });
+  await expectSeverity('backups-same-disk-local', 'warning');
+  await admin.call('DELETE', '/cluster/backup/default-backup');
   await expectSeverity('backups-no-job', 'warning');
   await admin.call('POST', '/cluster/backup', { vmid: '100', storage: 'local', schedule: '2060-01-01' });
   await expectSeverity('backup-100', 'info');

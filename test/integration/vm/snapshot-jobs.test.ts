@@ -64,6 +64,7 @@ test('prunes its own snapshots, except one that the user keeps, and counts as no
   await node.cli('qm', 'setsnapshot', '100', first?.name ?? '', '--expire', 'never');
   for (let run = 0; run < 3; run++) expect(await runJob()).toBe('OK');
   expect((await snapshots()).map(({ job }) => job)).toEqual([undefined, 'often', 'often']);
+  await admin.call('DELETE', '/cluster/backup/default-backup');
   expect(await admin.get('/cluster/backup-info/not-backed-up')).toHaveLength(2);
   expect((await node.cli('snapshot-job', 'list')).stdout).toContain('keep-last=2');
 });

@@ -30,6 +30,7 @@ import { templateHandlers } from '../api/handlers/storage/templates.ts';
 import { volumeHandlers } from '../api/handlers/storage/volumes.ts';
 import { backupUndos } from '../backup/backup-undos.ts';
 import { releaseRestoredBackups } from '../backup/core/guest-state.ts';
+import { endExclusions } from '../backup/take/job-changes.ts';
 import { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
@@ -182,7 +183,10 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     },
     afterRestoreRolledBack: (vmid) => releaseRestoredBackups(store, vmid),
     beforeRestore: (vmid, guest, task) => preserveReplicasOfLostDisks(services, vmid, guest, task),
-    beforeConfigRemoval: (vmid, author) => requestReplicaRemoval(store, vmid, author),
+    async beforeConfigRemoval(vmid, author) {
+      await requestReplicaRemoval(store, vmid, author);
+      await endExclusions(store, vmid, author);
+    },
   };
   guestUndos(undos, services);
   migrationUndos(undos, services);

@@ -9,6 +9,7 @@ import { realmSyncJobType } from '../access/realms/sync-job.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { replicationParts } from '../api/handlers/migration/replication.ts';
 import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
+import { watchDefaultJob } from '../backup/take/default-job-storage.ts';
 import { withRunRecords } from '../backup/take/job-runs/records.ts';
 import { backupJobType } from '../backup/take/jobs.ts';
 import { startUnpackedDiskCleanup } from '../backup/vm/unpacked-disk.ts';
@@ -235,6 +236,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
         log,
       ),
     ),
+    fromStarter('default backup job', () => watchDefaultJob(services)),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
     fromStarter('import queue', () => scheduleImports(services, () => isShuttingDown(paths))),
     fromStarter('container restarts', () => superviseRestarts(services, daemon.live.outages)),

@@ -1,11 +1,13 @@
 /** Determines which retention rules prune the backups of a guest on a storage of this node. */
+
 import { keepsAll, type Retention } from '@ryokan/api/retention.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
+import { isDefaultJob } from '../backup/core/default-job.ts';
 import { jobSectionType, selectionIn, selectionOf } from '../backup/core/job-selection.ts';
 import { retentionOf } from '../backup/core/options.ts';
 import { planRun } from '../backup/core/run-plan.ts';
-import { sectionValue } from '../config-store/documents/section-document.ts';
+import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner, readGuest } from '../guests/core/guest-store.ts';
 import { backendId, isShared } from '../storage/core/config/storage-config.ts';
@@ -34,7 +36,7 @@ export function upcomingPrunes(
     .map((other) => other.storage);
   const defaults = planRun({});
   const { fallbackRetention } = defaults.options;
-  const ofJobs = jobs(store, jobSectionType).flatMap((job): UpcomingPrune[] => {
+  const prunesOf = (job: Section): UpcomingPrune[] => {
     const option = (key: string) => sectionValue(job, key);
     const atMs = isEnabled(job) ? nextRun(job, Date.now()) : undefined;
     if (atMs === undefined || option('test-only') === '1' || option('dumpdir')) return [];
@@ -45,7 +47,11 @@ export function upcomingPrunes(
       const retention = retentionOf(storages, name, option('prune-backups'), fallbackRetention);
       return { atMs, retention: option('remove') === '0' ? {} : retention };
     });
-  });
+  };
+  const all = jobs(store, jobSectionType);
+  // The default job does not keep adopted backups from the other jobs.
+  const ofOthers = all.filter(({ id }) => !isDefaultJob(id)).flatMap(prunesOf);
+  const ofJobs = ofOthers.length > 0 ? ofOthers : all.flatMap(prunesOf);
   const manual = aliases.map((name) => ({
     atMs: Date.now(),
     retention: retentionOf(storages, name, undefined, fallbackRetention),

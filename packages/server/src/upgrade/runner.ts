@@ -104,7 +104,8 @@ export class UpgradeRunner {
     const { name } = step;
     const postponed = this.#postponed.get(name);
     try {
-      if ((await step.run(this.services, { isUpgrade: this.#isUpgrade(step) })) !== 'later') return true;
+      const context = { isUpgrade: this.#isUpgrade(step), isNewInstallation: this.#isNewInstallation(step) };
+      if ((await step.run(this.services, context)) !== 'later') return true;
       this.#postponed.set(name, { retryAt: performance.now() + retryMs });
     } catch (error) {
       if (step.isEssential && !this.#hasStarted) throw error;
@@ -124,6 +125,13 @@ export class UpgradeRunner {
     if (this.record.steps[name] === 'new') return false;
     if (changes === 'files') return this.record.steps[name] === undefined;
     return !catalog.upgradeSteps.read(this.services.store)?.includes(name);
+  }
+
+  /** The node's own record stays `new` if a full disk has prevented its update. */
+  #isNewInstallation({ name }: UpgradeStep): boolean {
+    return (
+      this.record.steps[name] === 'new' && !catalog.upgradeSteps.read(this.services.store)?.includes(name)
+    );
   }
 
   async #recordDone(done: readonly UpgradeStep[]): Promise<void> {

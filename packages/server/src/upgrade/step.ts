@@ -7,6 +7,8 @@ export interface StepContext {
    * a cluster that this node has joined. False on a new installation and when the step is repeated.
    */
   readonly isUpgrade: boolean;
+  /** Set until the step has completed once on a new installation, unless a restore or a join comes first. */
+  readonly isNewInstallation?: boolean;
 }
 
 export interface UpgradeStep {

@@ -1,7 +1,9 @@
 /** The data upgrades, in the order in which they run. Add a new one at the end; see README.md. */
+
 import type { UpgradeStep } from './step.ts';
 import { existingUses } from './steps/approvals.ts';
 import { classDocuments } from './steps/classes.ts';
+import { defaultBackupJob } from './steps/default-job.ts';
 import { guestUids } from './steps/guest-uids.ts';
 import { mountParentMode } from './steps/mount-parent.ts';
 import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
@@ -21,4 +23,5 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   clusterUpdateRecord,
   classDocuments,
   vmRunFiles(),
+  defaultBackupJob,
 ];

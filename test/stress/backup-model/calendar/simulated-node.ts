@@ -58,6 +58,8 @@ export async function startSimulatedNode(firstDay: number, cleanups: (() => unkn
     if (status !== 'OK')
       throw new Error([call[1], status, ...(upid ? await client.taskLog(upid) : [])].join('\n'));
   };
+  // The clock passes a night at each step, and the model accounts only for its own jobs.
+  await run('DELETE', '/cluster/backup/default-backup');
   const templates = join(node.dataDir, 'storage/template/cache');
   mkdirSync(templates, { recursive: true });
   await writeBusyboxTemplate(join(templates, 'busybox.tar.gz'));

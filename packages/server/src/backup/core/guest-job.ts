@@ -1,4 +1,5 @@
 /** Lets a backup on request follow the job that protects its guest. */
+
 import { type BackupOptions, backupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
@@ -11,6 +12,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { isForNode, isOn } from '../../storage/core/config/storage-config.ts';
 import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
+import { isDefaultJob } from './default-job.ts';
 import { jobSectionType, selectionIn, selectionOf, vmidsIn } from './job-selection.ts';
 import type { RunOptions } from './node-defaults.ts';
 import { defaultOptions } from './options.ts';
@@ -47,6 +49,7 @@ export function guestJobOptions(services: Services, request: GuestJobRequest): B
       may(storage, 'Datastore.AllocateSpace') &&
       !(isRestorePoint && sectionValue(job, 'script')),
   );
+  usable.sort((a, b) => Number(isDefaultJob(a.job.id)) - Number(isDefaultJob(b.job.id)));
   // `local` is usually on the disk of the guest.
   const chosen = usable.find(({ storage }) => storage !== defaultOptions.storage) ?? usable[0];
   if (!chosen) return {};

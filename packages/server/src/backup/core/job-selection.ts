@@ -90,3 +90,11 @@ export interface BackupGuest {
   readonly type: GuestType;
   readonly vmid: number;
 }
+
+export const isGuestJob = (job: Section): job is Section & { readonly type: string } =>
+  job.type === 'vzdump' || job.type === 'snapshot';
+
+export function selectsOnly(job: Section, vmid: number): boolean {
+  const listed = vmidsIn(sectionValue(job, 'vmid'));
+  return listed.size === 1 && listed.has(vmid) && sectionValue(job, 'pool') === undefined;
+}

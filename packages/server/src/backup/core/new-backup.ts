@@ -17,14 +17,16 @@ export function beginSnapshot(
   services: GuestServices,
   storage: string,
   datastore: Datastore,
-  request: NewBackupRequest,
+  { job, ...request }: NewBackupRequest & { readonly job?: string | undefined },
   task: TaskContext,
 ): Promise<NewBackup> {
   const { store, settings, storage: storages } = services;
   const failed = new FailedVerifications({ store, node: settings.node }, storages.config(storage));
   const damaged = failed.sourcesOfDamage().map((name) => name.slice('backup/'.length));
   const space =
-    datastore instanceof FolderDatastore ? new TargetSpace(services, storage, datastore.place) : undefined;
+    datastore instanceof FolderDatastore
+      ? new TargetSpace(services, storage, datastore.place, job)
+      : undefined;
   const onWait = () =>
     task.log(
       msg`[backup.waitsForOtherSite] waiting for another node or cluster that has locked storage '${storage}'`,

@@ -79,7 +79,7 @@ export async function copyBackups(
   const { storage } = services;
   const { datastore } = await storage.driver(request.from);
   if (!datastore) throw notCopyable(request.to);
-  if (!datastore.isTarget)
+  if (!datastore.isTarget && !request.areDeduplicated)
     task.warn(
       msg`[backup.archivesNotCopied] storage '${request.from}' stores new backups as archives, which are not copied. Set 'deduplicate' on that storage`,
     );

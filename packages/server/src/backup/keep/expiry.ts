@@ -5,8 +5,10 @@
  * its own. A backup without a series has no recorded origin, or its job no longer exists. Any prune may remove such a
  * backup, but only if every rule that might be meant for it agrees.
  */
+
 import { keepsAll, markBackups, type Retention, type RetentionCandidate } from '@ryokan/api/retention.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
+import { isDefaultJob } from '../core/default-job.ts';
 import { type JobRules, keepAll } from '../core/job-rules.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 
@@ -72,6 +74,8 @@ export function expiredBackups(
 
   const claims: Claim[] = [[retention, membersOf(undefined, ...covered)]];
   for (const job of rules.jobs.filter(({ id, selectsGuest }) => selectsGuest && id !== ownJob)) {
+    // The default job is younger than the record of origins, so none of these backups can be its own.
+    if (isDefaultJob(job.id)) continue;
     // A job that makes no new backups would hold the old ones forever, so those of the other jobs count for it.
     const counted = job.isActive ? membersOf(undefined, job.id) : backups;
     if (job.writesHere) claims.push(...claim(job.retention, counted));

@@ -65,4 +65,6 @@ export interface BackupCopyRequest {
   readonly vmids?: ReadonlySet<number> | undefined;
   /** Stores encrypted backups without encryption if the target has no key. */
   readonly decrypt?: boolean | undefined;
+  /** The new backups are deduplicated, whatever the storage writes by default. */
+  readonly areDeduplicated?: boolean;
 }

@@ -1,4 +1,5 @@
 /** Creates and changes the jobs that select guests: backup jobs and snapshot jobs. */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
@@ -16,7 +17,8 @@ import {
   removeJob,
   requireJob,
 } from '../../tasks/jobs/jobs.ts';
-import { conflictIn, hasSelection, vmidsIn } from '../core/job-selection.ts';
+import { withoutOutdatedComment } from '../core/default-job.ts';
+import { conflictIn, hasSelection, isGuestJob, selectsOnly, vmidsIn } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 
 interface JobChange {
@@ -54,7 +56,7 @@ export async function updateGuestJob(
 ): Promise<void> {
   const removed = Object.fromEntries(removedKeys.map((key) => [key, undefined]));
   const edit = (job: Section) => {
-    const changed = withSettings(withValues(job, removed), settings);
+    const changed = withoutOutdatedComment(withSettings(withValues(job, removed), settings), job);
     check?.(changed, job);
     assertJobComplete(changed);
     return changed;
@@ -70,26 +72,26 @@ export async function updateGuestJob(
 
 /** Removes a destroyed guest from the `vmid` and `exclude` lists of all jobs. Removes a job that listed only this guest. */
 export async function purgeFromJobs(store: ConfigStore, vmid: number, author: string): Promise<void> {
-  const lists = (job: Section, key: string) => vmidsIn(sectionValue(job, key)).has(vmid);
-  const others = (job: Section, key: string) =>
-    [...vmidsIn(sectionValue(job, key))].filter((id) => id !== vmid);
-  const without = (job: Section, key: string) => {
-    if (!lists(job, key)) return job;
-    const rest = others(job, key);
-    return withValues(job, { [key]: rest.length > 0 ? [rest.join(',')] : undefined });
-  };
+  for (const job of jobs(store).filter(isGuestJob))
+    if (selectsOnly(job, vmid)) await removeJob(store, job.type, job.id, author);
+  await removeFromLists(store, 'vmid', vmid, author);
+  await endExclusions(store, vmid, author);
+}
+
+/** An exclusion that outlived its guest would leave out the next guest with that VMID. */
+export const endExclusions = (store: ConfigStore, vmid: number, author: string): Promise<void> =>
+  removeFromLists(store, 'exclude', vmid, author);
+
+async function removeFromLists(store: ConfigStore, key: string, vmid: number, author: string): Promise<void> {
+  const listed = (job: Section) => [...vmidsIn(sectionValue(job, key))];
   const edit = (job: Section) => {
-    const changed = without(without(job, 'vmid'), 'exclude');
+    const rest = listed(job).filter((id) => id !== vmid);
+    const changed = withValues(job, { [key]: rest.length > 0 ? [rest.join(',')] : undefined });
     // `exclude` alone selects all other guests, which must continue when the list becomes empty.
-    return hasSelection(changed) ? changed : withValues(changed, { all: ['1'] });
+    return key !== 'exclude' || hasSelection(changed) ? changed : withValues(changed, { all: ['1'] });
   };
-  for (const job of jobs(store)) {
-    const { type } = job;
-    if (type !== 'vzdump' && type !== 'snapshot') continue;
-    if (lists(job, 'vmid') && others(job, 'vmid').length === 0 && sectionValue(job, 'pool') === undefined)
-      await removeJob(store, type, job.id, author);
-    else if (lists(job, 'vmid') || lists(job, 'exclude')) await changeJob(store, type, job.id, edit, author);
-  }
+  for (const job of jobs(store).filter(isGuestJob))
+    if (listed(job).includes(vmid)) await changeJob(store, job.type, job.id, edit, author);
 }
 
 /** Replaces each key of `vmids` with its value in the `vmid` and `exclude` lists of all jobs. */
@@ -105,11 +107,8 @@ export async function renumberInJobs(
     [...new Set(listed(job, key).map((id) => vmids.get(id) ?? id))].join(',');
   const edit = (job: Section) =>
     withValues(job, Object.fromEntries(keysOf(job).map((key) => [key, [replaced(job, key)]])));
-  for (const job of jobs(store)) {
-    const { type } = job;
-    if ((type === 'vzdump' || type === 'snapshot') && keysOf(job).length > 0)
-      await changeJob(store, type, job.id, edit, author);
-  }
+  for (const job of jobs(store).filter(isGuestJob))
+    if (keysOf(job).length > 0) await changeJob(store, job.type, job.id, edit, author);
 }
 
 /** Throws if `createGuestJob` would reject the schedule or the guest selection. */

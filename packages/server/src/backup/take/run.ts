@@ -2,6 +2,7 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
+import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { clusterClient } from '../../cluster/rpc/cluster-client.ts';
 import { guestOwner } from '../../guests/core/guest-store.ts';
@@ -233,7 +234,8 @@ async function copyTo(
   let problem: AnyText | undefined;
   try {
     await assertBackupsCopyable(services, { from, to });
-    await copyBackups(services, { from, to, vmids, decrypt }, task);
+    const areDeduplicated = results.every(({ volid }) => volid === undefined || isDeduplicated(volid));
+    await copyBackups(services, { from, to, vmids, decrypt, areDeduplicated }, task);
   } catch (error) {
     task.signal.throwIfAborted();
     problem = textOf(error);

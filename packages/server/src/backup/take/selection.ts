@@ -10,6 +10,7 @@ import { hasStandbyMark } from '../../guests/core/config/standby-mark.ts';
 import { guestOwner, guestPath, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import { jobs } from '../../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { isDefaultJob } from '../core/default-job.ts';
 import {
   type BackupGuest,
   conflictIn,
@@ -79,6 +80,8 @@ export function selectsNoGuest(
   options: BackupRunRequest,
   user = 'root@pam',
 ): boolean {
+  // The default job exists before the first guest.
+  if (options.all && isDefaultJob(options['job-id'])) return false;
   const selected = selectedGuests(services, options, nodeOfJob(services, options));
   return !selected.some((guest) => mayBackUp(services, user, guest));
 }

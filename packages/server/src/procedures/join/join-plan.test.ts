@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { defaultJob } from '../../backup/core/default-job.ts';
+import { formatSections } from '../../config-store/documents/section-document.ts';
 import { ownDocuments, sharedDocuments } from './documents/rules.ts';
-import { planJoin } from './join-plan.ts';
+import { noRenames, planJoin } from './join-plan.ts';
 import { documentsOf } from './join-task.ts';
-import { renameStorages } from './merged-documents.ts';
+import { mergeJobs, renameStorages } from './merged-documents.ts';
 import { checkClock, checkVotes } from './preflight.ts';
 import { volumesNamedAfter } from './rename-volumes.ts';
 
@@ -125,6 +127,20 @@ describe('merging the config of a joining node', () => {
     expect(merged('mapping/usb.cfg')).toMatch(/node=pve1.*\n.*node=pve2/);
   });
 });
+
+it.each([
+  ['local', '01:10', true, false],
+  ['usb', '01:10', false, false],
+  ['usb', '01:10', true, true],
+  ['local', '12:00', false, true],
+])(
+  'a default job on %s at %s, on a node with guests: %s, joins the cluster: %s',
+  (storage, schedule, hasGuests, joins) => {
+    const text = formatSections([defaultJob(schedule, { storage, hasRetention: false })]);
+    const joining = documents({ 'jobs.cfg': text, ...(hasGuests ? { 'vmlist/200': 'qemu pve2\n' } : {}) });
+    expect(mergeJobs({ ...parts, own: joining }, noRenames)?.includes('default-backup') ?? false).toBe(joins);
+  },
+);
 
 it('renames storages in volume IDs but not in descriptions or MAC addresses', () => {
   const storages = new Map([['AA', 'x']]);

@@ -6,12 +6,13 @@
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { adminUser } from '../../access/initialize.ts';
 import { type Group, parseUserConfig, type User, type UserConfig } from '../../access/user-config.ts';
+import { firstStorage, isUnchangedDefaultJob } from '../../backup/core/default-job.ts';
 import { cephJoinBlockers } from '../../ceph/config/join.ts';
 import { acmeJoinNotes } from '../../certificates/acme/join.ts';
 import { readMembers } from '../../cluster/members-document.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { readOptions } from '../../config-store/documents/options-document.ts';
-import { parseSections, type Section } from '../../config-store/documents/section-document.ts';
+import { parseSections, type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestOwner, guestPath, usedVmids } from '../../guests/core/guest-store.ts';
 import { metricServers } from '../../metrics/exporters/config.ts';
@@ -90,6 +91,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
   notes.push(
     ...acmeJoinNotes(parts),
     ...realmNotes(parts),
+    ...defaultJobNotes(parts),
     ...networks.notes,
     ...datacenterNotes(parts),
     ...widenedAccessNotes(parts, renames),
@@ -301,6 +303,24 @@ export function jobsOf(store: Documents): Section[] {
   return [...stored, ...jobs.filter((job) => !stored.some(({ id }) => id === job.id))];
 }
 
+/**
+ * Returns the jobs that the node brings into the cluster. Its default job stays behind, unless the user has changed it,
+ * or has added a storage for the backups of its guests.
+ */
+export function broughtJobs(own: Documents): Section[] {
+  const hasGuests = own.list('vmlist/').length > 0;
+  const isChosen = (job: Section) => hasGuests && sectionValue(job, 'storage') !== firstStorage;
+  return jobsOf(own).filter((job) => !isUnchangedDefaultJob(job) || isChosen(job));
+}
+
+function defaultJobNotes({ own, cluster }: PlanParts): Text[] {
+  const isDropped = broughtJobs(own).length < jobsOf(own).length && own.list('vmlist/').length > 0;
+  if (!isDropped || jobsOf(cluster).some(isUnchangedDefaultJob)) return [];
+  return [
+    msg`[join.defaultJob] The default backup job of this node is not transferred. After the join, check that a job of the cluster covers its guests`,
+  ];
+}
+
 function planJobs(
   parts: PlanParts,
   { vmids, storages }: Pick<Renames, 'vmids' | 'storages'>,
@@ -318,7 +338,7 @@ function planJobs(
   const theirs = new Map(jobsOf(cluster).map((clusterJob) => [clusterJob.id, JSON.stringify(clusterJob)]));
   const names = new Set([...theirs.keys(), ...jobsOf(own).map(({ id }) => id)]);
   const renames = new Map<string, string>();
-  for (const job of jobsOf(own)) {
+  for (const job of broughtJobs(own)) {
     const inCluster = theirs.get(job.id);
     if (inCluster === undefined || (inCluster === JSON.stringify(job) && !namesRenamed(job))) continue;
     const name = freeName(job.id, node, names);

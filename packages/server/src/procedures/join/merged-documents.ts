@@ -26,7 +26,15 @@ import {
 } from '../../config-store/documents/section-document.ts';
 import { formatStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { broughtRealms, conflictingRealms } from './documents/realms.ts';
-import { isRejoin, isWithinNode, jobsOf, ownStoragesOf, type Renames, storagesOf } from './join-plan.ts';
+import {
+  broughtJobs,
+  isRejoin,
+  isWithinNode,
+  jobsOf,
+  ownStoragesOf,
+  type Renames,
+  storagesOf,
+} from './join-plan.ts';
 import { renameStorageInOption } from './joined-backups.ts';
 import type { Documents, PlanParts } from './plan-parts.ts';
 
@@ -74,7 +82,7 @@ export function mergeStorages({ node, own, cluster }: Parts, { storages }: Renam
 }
 
 export function mergeJobs({ node, own, cluster }: Parts, renames: Renames): string | undefined {
-  const mine = jobsOf(own).map((job): Section => {
+  const mine = broughtJobs(own).map((job): Section => {
     const lines = job.lines.map(([key, value]): [string, string] => {
       if (key !== 'vmid' && key !== 'exclude')
         return [key, renameStorageInOption(key, value, renames.storages)];

@@ -17,9 +17,10 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { placeDefaultJob } from '../../../backup/take/default-job-storage.ts';
 import { managedLogin, renewedLogin } from '../../../ceph/pools/storages.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import type { Services } from '../../../node/services.ts';
 import { acceptDisk, assertFolderStorage } from '../../../storage/core/activation/accept-disk.ts';
@@ -81,6 +82,8 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
           assertDeviceNotAttached(services, device),
         );
     });
+    // The daemon follows every change of the storages, but the caller should see the result at once.
+    if (!isInDryRun()) await placeDefaultJob(services);
     return { storage, type, ...shown };
   });
 

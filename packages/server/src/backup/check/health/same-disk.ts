@@ -1,14 +1,23 @@
 /** Health findings for guests that one disk failure would destroy together with their backups. */
+
 import { msg } from '@ryokan/api/text.ts';
+import { sectionValue } from '../../../config-store/documents/section-document.ts';
 import { type Finding, finding } from '../../../host/health-check.ts';
+import { firstStorage, isDefaultJob } from '../../core/default-job.ts';
 import type { Protection } from '../protection/protection.ts';
 
 export function sameDiskFindings(protections: readonly Protection[]): Finding[] {
   const byStorage = new Map<string, number[]>();
-  for (const { guest, storagesAtRisk } of protections)
-    for (const storage of storagesAtRisk)
+  for (const protection of protections) {
+    const { guest, storagesAtRisk } = protection;
+    for (const storage of new Set([
+      ...storagesAtRisk,
+      ...(reliesOnSystemDisk(protection) ? [firstStorage] : []),
+    ]))
       byStorage.set(storage, [...(byStorage.get(storage) ?? []), guest.vmid]);
+  }
   return [...byStorage].map(([storage, vmids]) => {
+    if (storage === firstStorage && protections.some(reliesOnSystemDisk)) return systemDiskFinding(vmids);
     const text = msg`[health.sameDisk] Backups on storage '${storage}' are on the same disk or Ceph cluster as their guests.`;
     return finding(`backups-same-disk-${storage}`, 'warning', text, {
       subject: `storage/${storage}`,
@@ -17,3 +26,23 @@ export function sameDiskFindings(protections: readonly Protection[]): Finding[] 
     });
   });
 }
+
+/** True before the first backup too, so that the user does not take the default job for enough protection. */
+const reliesOnSystemDisk = ({ jobs }: Protection): boolean =>
+  jobs.length > 0 &&
+  jobs.every(
+    (job) =>
+      isDefaultJob(job.id) && sectionValue(job, 'storage') === firstStorage && !sectionValue(job, 'copy-to'),
+  );
+
+const systemDiskFinding = (vmids: readonly number[]): Finding =>
+  finding(
+    `backups-same-disk-${firstStorage}`,
+    'warning',
+    msg`[health.defaultJobOnSystemDisk] The default backup job writes to storage 'local'. Its backups will not survive a failure of the system disk.`,
+    {
+      subject: `storage/${firstStorage}`,
+      guests: vmids,
+      remedy: msg`[health.defaultJobOnSystemDiskRemedy] Add a backup storage on another disk or machine. In a cluster, it must be shared. The job moves there, unless you have changed it.`,
+    },
+  );

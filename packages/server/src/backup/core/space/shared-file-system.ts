@@ -2,6 +2,7 @@
 
 import { resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isBaseVolume } from '../../../guests/core/copy/base-volume.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
 import { realPathWithoutBlocking } from '../../../storage/core/activation/network-paths.ts';
@@ -14,23 +15,33 @@ const resolveTimeoutMs = 2000;
 export type SpaceServices = Pick<GuestServices, 'storage' | 'paths' | 'settings'>;
 
 /** A storage that allows disks but has none does not count, so that a dedicated backup disk can be used completely. */
-export async function isSharedFileSystem(
-  { storage: storages, paths, settings }: SpaceServices,
-  folder: string,
-): Promise<boolean> {
+export async function isSharedFileSystem(services: SpaceServices, folder: string): Promise<boolean> {
   const mounts = await readMounts();
   const own = poolOf(mounts, await realPathOf(folder));
-  for (const path of ['/', '/var/log', paths.root])
+  for (const path of ['/', '/var/log', services.paths.root])
     if (poolOf(mounts, await realPathOf(path)) === own) return true;
-  for (const config of storages.configs()) {
-    if (isOn(config.properties.disable) || !isForNode(config, settings.node)) continue;
-    if ((await poolOfStorage(mounts, config)) !== own) continue;
-    for (const content of ['images', 'rootdir'] as const) {
-      const disks = await storages.list(config.storage, { content }).catch(() => undefined);
-      if (disks?.length !== 0) return true;
-    }
-  }
+  for await (const disks of diskListsIn(services, mounts, own)) if (disks?.length !== 0) return true;
   return false;
+}
+
+/** Returns by how many bytes the thin disks of guests can still grow in the file system of `folder`. */
+export async function guestGrowthBytes(services: SpaceServices, folder: string): Promise<number> {
+  const mounts = await readMounts();
+  const growth = new Map<string, number>();
+  for await (const disks of diskListsIn(services, mounts, poolOf(mounts, await realPathOf(folder))))
+    for (const { volid, size, used } of disks ?? [])
+      if (!isBaseVolume(volid)) growth.set(volid, Math.max(0, size - used));
+  return [...growth.values()].reduce((sum, bytes) => sum + bytes, 0);
+}
+
+/** Yields the guest disks of the storages in `pool`, or undefined for a storage that cannot be listed. */
+async function* diskListsIn({ storage, settings }: SpaceServices, mounts: readonly Mount[], pool: string) {
+  for (const config of storage.configs()) {
+    if (isOn(config.properties.disable) || !isForNode(config, settings.node)) continue;
+    if ((await poolOfStorage(mounts, config)) !== pool) continue;
+    for (const content of ['images', 'rootdir'] as const)
+      yield await storage.list(config.storage, { content }).catch(() => undefined);
+  }
 }
 
 async function poolOfStorage(mounts: readonly Mount[], config: StorageConfig): Promise<string | undefined> {

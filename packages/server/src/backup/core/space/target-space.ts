@@ -2,6 +2,7 @@
  * Stops a backup before it fills a file system that guests or the node need, and names the storage that is full. The
  * size of a backup is not estimated, so every backup that fits succeeds.
  */
+import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,17 +12,26 @@ import { reserveOf, spareInodes } from '../../../storage/core/free-space-reserve
 import { ignoreMissing } from '../../../storage/datastore/damage.ts';
 import type { WriteGuard } from '../../../storage/datastore/datastore.ts';
 import { readableSize } from '../../../util/readable-size.ts';
-import { isSharedFileSystem, type SpaceServices } from './shared-file-system.ts';
+import { isDefaultJob } from '../default-job.ts';
+import { guestGrowthBytes, isSharedFileSystem, type SpaceServices } from './shared-file-system.ts';
+
+/** The fraction of an overcommitted file system that the default job leaves to the guests. */
+const overcommittedReserve = 0.25;
 
 export class TargetSpace {
   private pendingBytes = 0;
   private isShared: Promise<boolean> | undefined;
+  private growthBytes: Promise<number> | undefined;
 
-  /** `name` is the storage ID, or the directory of `vzdump --dumpdir`. */
+  /**
+   * `name` is the storage ID, or the directory of `vzdump --dumpdir`. The default job, which the user has not asked
+   * for, also leaves the space into which the disks of guests can still grow.
+   */
   constructor(
     private readonly services: SpaceServices,
     readonly name: string,
     private readonly folder: string,
+    private readonly job?: string,
   ) {}
 
   readonly guard: WriteGuard = async (bytes, write) => {
@@ -44,7 +54,7 @@ export class TargetSpace {
     if (!usage || usage.blocks === 0) return true;
     const { bavail, bsize } = usage;
     // QEMU is unprivileged, so the blocks that are reserved for root are of no use to it.
-    if (spareInodes(usage) >= 0 && bavail * bsize - bytes >= reserveOf(usage)) return true;
+    if (spareInodes(usage) >= 0 && bavail * bsize - bytes >= (await this.reserveBytes(usage))) return true;
     this.isShared ??= isSharedFileSystem(this.services, this.folder);
     return !(await this.isShared);
   }
@@ -54,11 +64,20 @@ export class TargetSpace {
     // btrfs and XFS report the space of deleted files with a delay.
     await run('sync', ['--file-system', this.folder]).catch(() => {});
     if (await this.fits(Math.min(bytes, this.pendingBytes))) return;
-    const reserve = readableSize(reserveOf(await statfs(this.folder)));
+    const reserve = readableSize(await this.reserveBytes(await statfs(this.folder)));
     throw new RyokanError(
       'no-space',
       msg`[backup.storageReserve] the backup storage '${this.name}' is almost full. The backup was stopped to leave ${reserve} of space and some inodes to the guests or the node on the same file system. Remove old backups or choose another storage`,
     );
+  }
+
+  private async reserveBytes(usage: StatsFs): Promise<number> {
+    if (!isDefaultJob(this.job)) return reserveOf(usage);
+    // Disks that could outgrow the file system anyway would prevent every backup.
+    this.growthBytes ??= guestGrowthBytes(this.services, this.folder).then((bytes) =>
+      bytes <= usage.bavail * usage.bsize ? bytes : usage.blocks * usage.bsize * overcommittedReserve,
+    );
+    return reserveOf(usage) + (await this.growthBytes);
   }
 }
 

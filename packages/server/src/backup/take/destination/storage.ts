@@ -15,6 +15,7 @@ import { assertBelowProtectedBackupLimit } from '../../../storage/core/protectio
 import { collectBeforeBackup, collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { checkBackupStorage } from '../../../storage/datastore/integrity/report.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { isDefaultJob } from '../../core/default-job.ts';
 import { notesFrom } from '../../core/notes.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
@@ -41,12 +42,14 @@ export function storageDestination(
 ): Destination {
   const { storage: storages, store } = services;
   const config = storages.config(id);
+  const prefersDeduplication =
+    isDefaultJob(settings.origin.job) && config.properties.deduplicate === undefined;
   const keys = new FallbackKeys(services, id);
   const mustEncrypt = (vmid: number) => !settings.decrypts && backsUpEncryptedDisk(store, vmid);
   // An archive cannot be encrypted, so such a guest gets a deduplicated backup on any storage.
   const targetDatastore = async (vmid: number) => {
     const { datastore } = await storages.driver(id);
-    if (!mustEncrypt(vmid)) return datastore?.isTarget ? datastore : undefined;
+    if (!mustEncrypt(vmid)) return datastore?.isTarget || prefersDeduplication ? datastore : undefined;
     if (datastore) return datastore;
     throw new RyokanError('unsupported', plainArchiveText(vmid));
   };

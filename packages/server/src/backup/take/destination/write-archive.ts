@@ -54,7 +54,12 @@ export async function writeArchive(
   const staged = stagingPath(dirname(path), '.dat');
   task.undo(stagedFileUndo, { path: staged, ...(isUserFolder ? { isUserFolder: 1 } : {}) });
   task.log(msg`[backup.archiveStarts] creating vzdump archive '${path}'`);
-  const space = new TargetSpace(services, isUserFolder ? folder.path : storage, dirname(path));
+  const space = new TargetSpace(
+    services,
+    isUserFolder ? folder.path : storage,
+    dirname(path),
+    settings.origin.job,
+  );
   const output = await space.guard(0, () => CompressedFile.create(staged, compressOptions(request), space));
   const size = await fillArchive(services, request, output, task);
   task.log(msg`[backup.archiveSize] archive file size: ${readableSize(size)}`);

@@ -128,6 +128,10 @@ export const health = {
   'health.unfinished': 'チェック「{0}」はまだ実行中のため、前回の結果を表示しています。',
   'health.unfinishedRemedy': '数分待ってから「ryokan doctor」を実行してください。',
   'health.guestList': 'ゲスト: {0}',
+  'health.defaultJobOnSystemDisk':
+    '既定のバックアップジョブは、ストレージ「local」に保存します。システムディスクが故障すると、そのバックアップも失われます。',
+  'health.defaultJobOnSystemDiskRemedy':
+    '別のディスクまたは別のマシンにバックアップストレージを追加してください。クラスタでは共有ストレージが必要です。ジョブを変更していなければ、保存先は自動的にそのストレージに切り替わります。',
   'health.sameDisk':
     'ストレージ「{0}」のバックアップは、ゲストと同じディスクまたは同じ Ceph クラスタにあります。',
   'health.sameDiskRemedy':
