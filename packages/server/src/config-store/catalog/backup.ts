@@ -56,6 +56,33 @@ export const backupDocuments = {
     }),
     onDamage: 'refuse',
   }),
+  /** What a removed guest returns to when it is restored. `purged` has the options of a job that was removed with it. */
+  removedGuest: defineDocument({
+    path: 'removed-guests/{word}.json',
+    ...workingState,
+    schema: Type.Object({
+      vmid: Type.Integer(),
+      pool: Type.Optional(Type.String()),
+      jobs: Type.Array(
+        Type.Object({
+          type: Type.String(),
+          id: Type.String(),
+          purged: Type.Optional(Type.Array(Type.Array(Type.String()))),
+        }),
+      ),
+      forwards: Type.Array(
+        Type.Object({
+          proto: Type.String(),
+          port: Type.Integer(),
+          guestPort: Type.Integer(),
+          follows: Type.Boolean(),
+          delegated: Type.Boolean(),
+        }),
+      ),
+    }),
+    file: 'hidden',
+    onDamage: 'reset',
+  }),
   /** The public part of the key in hexadecimal, and its creation time in seconds since the epoch. */
   recoveryKey: defineDocument({
     path: 'recovery-key.json',

@@ -3,7 +3,8 @@
 import { lxcDestroy } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuDestroy } from '@ryokan/api/methods/qemu/qemu.ts';
 import { forgetGuest } from '../../../access/acl.ts';
-import { purgeFromJobs } from '../../../backup/take/job-changes.ts';
+import { prepareMemberships } from '../../../backup/restore/memberships.ts';
+import { endExclusions, purgeFromJobs } from '../../../backup/take/job-changes.ts';
 import { planDestroy } from '../../../guests/core/destroy.ts';
 import type { DestroyOptions, GuestDriver } from '../../../guests/core/driver.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
@@ -26,6 +27,7 @@ export function destroyHandlers(table: HandlerTable, services: Services): void {
     async plan(params, call) {
       await planDestroy(services, qemu, params.vmid, optionsOf(params), call.user);
       if (params.purge) await purgeFromJobs(services.store, params.vmid, call.user);
+      else await endExclusions(services.store, params.vmid, call.user);
     },
   });
   table.onTask(lxcDestroy, handlerFor(services, lxc));
@@ -45,7 +47,11 @@ function handlerFor(
     },
     async run(params, task) {
       const { vmid } = params;
-      await withLockedGuest(services, { type, vmid }, task, (guest) => guest.destroy(optionsOf(params)));
+      await withLockedGuest(services, { type, vmid }, task, async (guest) => {
+        const saveMemberships = prepareMemberships(store, vmid, params.purge === true);
+        await guest.destroy(optionsOf(params));
+        await saveMemberships(task);
+      });
       await forgetGuest(store, vmid, task.user);
       if (!params.purge) return;
       await purgeResource(store, vmid, task.user);

@@ -4,6 +4,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { restoreMemberships } from '../../../backup/restore/memberships.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
 import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
@@ -65,7 +66,7 @@ function requireNewVolume(key: string, text: string, storage = 'local'): string 
   });
 }
 
-export function runContainerRestore(
+export async function runContainerRestore(
   services: Services,
   params: RestoreParams,
   task: TaskContext,
@@ -83,5 +84,6 @@ export function runContainerRestore(
     ignoresErrors: params['ignore-unpack-errors'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };
-  return restoreGuest(services, request, task);
+  await restoreGuest(services, request, task);
+  await restoreMemberships(services, params, task);
 }

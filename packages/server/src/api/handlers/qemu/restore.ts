@@ -4,6 +4,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { restoreMemberships } from '../../../backup/restore/memberships.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
 import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
@@ -48,7 +49,11 @@ export async function checkVmRestore(
   return checkRestore(services, 'qemu', params, call);
 }
 
-export function runVmRestore(services: Services, params: RestoreParams, task: TaskContext): Promise<void> {
+export async function runVmRestore(
+  services: Services,
+  params: RestoreParams,
+  task: TaskContext,
+): Promise<void> {
   const request: RestoreRequest = {
     type: 'qemu',
     vmid: params.vmid,
@@ -61,13 +66,14 @@ export function runVmRestore(services: Services, params: RestoreParams, task: Ta
     allowsIdentityMismatch: params['allow-identity-mismatch'],
     limitFor: bandwidthLimitFor(services, task.user, 'restore', params.bwlimit),
   };
-  if (!params['live-restore']) return restoreGuest(services, request, task);
   // Only this task can start the VM, because it serves the backup.
   const beforeStart: Services['beforeStart'] = async (...args) => {
     await services.beforeStart(...args);
     await requestHaStart(services.store, params.vmid, task);
   };
-  return restoreLive({ ...services, beforeStart }, request, params.pool, task);
+  if (params['live-restore']) await restoreLive({ ...services, beforeStart }, request, params.pool, task);
+  else await restoreGuest(services, request, task);
+  await restoreMemberships(services, params, task);
 }
 
 /**

@@ -95,6 +95,13 @@ export const guest = {
   'guest.ofOption': '{0}: {1}',
   'guest.olderVolume':
     '{0} {1}: 「{2}」はゲストより古いためスキップしました。ストレージの管理者は、このゲストだけを再スキャンすると追加できます。',
+  'guest.membershipNotRestored': '{0}を元に戻せませんでした: {1}',
+  'guest.membershipOfJob': 'ジョブ「{0}」への所属',
+  'guest.membershipOfPool': 'プール「{0}」への所属',
+  'guest.membershipOfPort': 'ポート {0}/{1} の転送',
+  'guest.membershipRestored': '{0}を元に戻しました',
+  'guest.membershipsNotSaved':
+    'あとでリストアするときのために、ゲストのプール、ジョブ、ポート転送を記録することができませんでした: {0}',
   'guest.partlyRemoved':
     '{0} {1} の一部を削除できませんでした: {2} 残ったディスクは設定に記録されています。もう一度削除してください。',
   'guest.problemOf': '{0} {1}: {2}',
