@@ -138,7 +138,10 @@ describe('dry-run', () => {
       path: join(node.dataDir, 'storage/dry'),
     });
     expect(storage).toMatchObject({ accepted: 1, changes: [{ document: 'storage.cfg' }] });
-    expect(storage.effects).toEqual([expect.stringContaining("'s1' works on this node")]);
+    expect(storage.effects).toEqual([
+      "records the file system of 's1'",
+      expect.stringContaining("'s1' works on this node"),
+    ]);
     expect(existsSync(join(node.dataDir, 'storage/dry'))).toBe(false);
     const ended = await dryRun('DELETE', '/access/sessions/current');
     expect(ended.changes).toMatchObject([{ document: 'priv/sessions.cfg' }]);
