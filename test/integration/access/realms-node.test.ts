@@ -165,7 +165,7 @@ describe.skipIf(slapdSkipReason !== '')(
       const chooseJobAction = (entry: string) => chooseInMenu(page, 'Actions for sync-corp', entry);
       await logInByForm(page, node);
       await page.goto(`${node.url}/datacenter/realms`);
-      await page.getByRole('button', { name: 'Realm sync jobs' }).click();
+      await page.getByRole('link', { name: 'Realm sync jobs' }).click();
       await page.getByText('No sync jobs').waitFor();
 
       await page.getByRole('button', { name: 'Add sync job' }).click();
