@@ -88,10 +88,11 @@ export function expiredBackups(
   const ofFormerJobs = [...new Set(unassigned.map(({ origin }) => origin?.job))].flatMap((id) => {
     const part = unassigned.filter(({ origin }) => origin?.job === id);
     if (id === undefined || isOverruled) return part;
+    // The backups of other jobs do not count, or two nightly runs would displace two months of weekly ones.
     const made = backups.filter(({ origin }) => origin?.job === id);
     const lastRule = made.reduce((a, b) => (b.ctime > a.ctime ? b : a)).origin?.retention ?? keepAll;
     const originals = part.filter((backup) => !isCopy(backup));
-    return [...part.filter(isCopy), ...unclaimed(originals, [[lastRule, backups]])];
+    return [...part.filter(isCopy), ...unclaimed(originals, [[lastRule, made]])];
   });
 
   // Counted over all series, the retention keeps everything while the guest's newest backup is damaged.
