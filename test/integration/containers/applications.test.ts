@@ -174,7 +174,7 @@ test('keeps the program running while its update waits for a backup job that inc
   await lab.create(106, { ostemplate: await image('early', serve), start: 1 });
   const job = cli('vzdump', '106', '--storage', 'local', '--mode', 'stop', '--script', script);
   await eventually(async () => existsSync(gate), 'the job');
-  const params = { ostemplate: await image('late', serve), wait: 0 };
+  const params = { ostemplate: await image('late', serve), wait: 0, 'backup-storage': 'local' };
   const upid = String(await lab.admin.call('POST', lab.path(106, '/image'), params));
   const taskState = (part: string) =>
     cli('pvesh', 'get', `/nodes/${lab.node.name}/tasks/${upid}/${part}`, '--output-format', 'json');
@@ -188,6 +188,11 @@ test('keeps the program running while its update waits for a backup job that inc
   await eventually(async () => (await taskState('status')).includes('exitstatus'), 'the update');
   expect(await lab.inside(106, 'echo $V')).toBe('late');
   await lab.power(106, 'stop');
+
+  const backups = async () => (await cli('pvesm', 'list', 'local', '--vmid', '106')).match(/\S+\.tar\S*/g);
+  const restorePoint = (await backups())?.sort().at(-1);
+  await cli('vzdump', '106', '--storage', 'local', '--prune-backups', 'keep-last=1');
+  expect(await backups()).toEqual([restorePoint, expect.any(String)]);
 });
 
 test('refuses an update before the shutdown if there is no space to go back', async () => {

@@ -44,10 +44,7 @@ export function guestJobOptions(services: Services, request: GuestJobRequest): B
   const may = (storage: string, privilege: 'Datastore.Allocate' | 'Datastore.AllocateSpace') =>
     user === rootUser || services.access.privileges(user, `/storage/${storage}`).has(privilege);
   const usable = jobsOfGuest(services, vmid).filter(
-    ({ job, storage }) =>
-      (request.storage ?? storage) === storage &&
-      may(storage, 'Datastore.AllocateSpace') &&
-      !(isRestorePoint && sectionValue(job, 'script')),
+    ({ storage }) => (request.storage ?? storage) === storage && may(storage, 'Datastore.AllocateSpace'),
   );
   usable.sort((a, b) => Number(isDefaultJob(a.job.id)) - Number(isDefaultJob(b.job.id)));
   // `local` is usually on the disk of the guest.
@@ -56,7 +53,7 @@ export function guestJobOptions(services: Services, request: GuestJobRequest): B
   const { job, storage } = chosen;
   const keys = [...inherited.anyUser, ...(user === rootUser ? inherited.root : [])];
   const values = keys.flatMap((key) => {
-    const texts = isRestorePoint && key === 'exclude-path' ? [] : sectionValues(job, key);
+    const texts = isRestorePoint && ['exclude-path', 'script'].includes(key) ? [] : sectionValues(job, key);
     return texts.length === 0 ? [] : [[key, key === 'exclude-path' ? texts : texts[0]]];
   });
   return requireValid(Type.Object(backupOptions), {

@@ -79,6 +79,8 @@ export type RunOptions = BackupOptions & {
   readonly pipe?: string | undefined;
   /** Applies if neither the request nor the storage sets a retention. */
   readonly fallbackRetention?: string | undefined;
+  /** Recorded in place of a job ID, so that later manual backups do not prune this one. */
+  readonly series?: string | undefined;
 };
 
 export const nodeDefaultsCheck: HealthCheck = {

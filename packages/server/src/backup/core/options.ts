@@ -158,7 +158,11 @@ export function backupSettings(
     protected: storage !== undefined && options.protected === true,
     retention,
     remove,
-    origin: { job, storage, retention: job !== undefined && remove ? retention : undefined },
+    origin: {
+      job: job ?? options.series,
+      storage,
+      retention: job !== undefined && remove ? retention : undefined,
+    },
     exclude: options['exclude-path'] ?? [],
     usesStandardExcludes: options.stdexcludes !== false,
     findsChanges: !['legacy', 'data'].includes(options['pbs-change-detection-mode'] ?? ''),

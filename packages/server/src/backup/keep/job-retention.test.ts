@@ -107,15 +107,14 @@ describe('a run', () => {
     expect(await list()).toEqual([...weekly, nightly[1]]);
   });
 
-  test('lets the backups of a deleted job expire by its last retention', async () => {
-    await setJobs({ old: keeping(3) });
-    const old = await runJob('old', 3);
-    await setJobs({ nightly: keeping(1) });
-    const nightly = await runJob('nightly');
-    expect(await list()).toEqual([old[1], old[2], ...nightly]);
-    await setJobs({ renamed: keeping(3) });
-    const renamed = await runJob('renamed', 3);
-    expect(await list()).toEqual(renamed);
+  test('keeps the backups of a deleted job until a request names other rules', async () => {
+    await setJobs({ old: keeping(2) });
+    const old = await runJob('old', 2);
+    await setJobs({ nightly: keeping(2) });
+    const nightly = await runJob('nightly', 3);
+    expect(await list()).toEqual([...old, ...nightly.slice(1)]);
+    await setJobs({});
+    expect(await previewRemoved({ 'prune-backups': 'keep-last=2' })).toEqual(old);
   });
 
   test('keeps unmarked backups until every job has replaced them', async () => {
@@ -187,12 +186,14 @@ describe("a backup that follows the guest's job", () => {
     await bed.call('POST', '/storage', nas);
     const text =
       'vzdump: nightly\n\tschedule daily\n\tall 1\n\tstorage nas\n\tcompress gzip\n\texclude-path /a\n';
-    await bed.services.store.commit([], [{ path: 'jobs.cfg', text }]);
+    const setText = (added = '') => bed.services.store.commit([], [{ path: 'jobs.cfg', text: text + added }]);
+    await setText();
     await backUp(likeJob, 2);
     expect([await list(), await list('nas')]).toEqual([
       [],
       Array(2).fill(expect.stringMatching(/\.vma\.gz$/)),
     ]);
+    await setText('\tscript /bin/true\n');
     const request = { vmid: 100, user: 'root@pam', isRestorePoint: true };
     expect(guestJobOptions(bed.services, request)).toEqual({
       storage: 'nas',

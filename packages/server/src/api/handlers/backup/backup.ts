@@ -9,6 +9,8 @@ import {
   backupFetch,
   backupVerify,
 } from '@ryokan/api/methods/backup/backup-verification.ts';
+import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { bootTest } from '../../../backup/check/boot-test.ts';
@@ -49,7 +51,10 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       for (const { vmid } of guestsToBackUp(services, params)) skipInDryRun(`backs up guest ${vmid}`);
     },
     run: async (params, task) => {
-      if (!onlyStops(params)) await runBackup(services, params, task);
+      // The restore point of an image update holds the only copy of the files outside the volumes.
+      const series =
+        parseUpid(task.upid)?.type === lxcUpdateImage.task.type ? { series: 'update-image' } : {};
+      if (!onlyStops(params)) await runBackup(services, { ...params, ...series }, task);
     },
   });
   table.on(backupDefaults, ({ storage: name }, call) => effectiveDefaults(services, name, call));
