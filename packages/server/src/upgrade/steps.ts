@@ -1,6 +1,7 @@
 /** The data upgrades, in the order in which they run. Add a new one at the end; see README.md. */
 
 import type { UpgradeStep } from './step.ts';
+import { addedBackupVolumes } from './steps/added-volumes.ts';
 import { existingUses } from './steps/approvals.ts';
 import { classDocuments } from './steps/classes.ts';
 import { defaultBackupJob } from './steps/default-job.ts';
@@ -24,4 +25,5 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   classDocuments,
   vmRunFiles(),
   defaultBackupJob,
+  addedBackupVolumes,
 ];
