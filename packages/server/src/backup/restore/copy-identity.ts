@@ -1,7 +1,9 @@
 /** Keeps a guest that is restored beside its original from taking over the original's place in the network. */
+import { randomUUID } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import { generateUniqueMac } from '../../guests/core/config/mac-address.ts';
 import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import type { TaskLog } from '../core/strategy.ts';
@@ -15,10 +17,11 @@ export interface CopyIdentity {
 const netKeysOf = (properties: ConfigProperties): string[] =>
   Object.keys(properties).filter((key) => /^net\d+$/.test(key));
 
+const macPattern = /(?<==)(?:[0-9A-F]{2}:){5}[0-9A-F]{2}(?=,|$)/i;
+const uuidPattern = /(?<=uuid=)[^,]*/;
+
 const macsOf = (properties: ConfigProperties): string[] =>
-  netKeysOf(properties).flatMap(
-    (key) => /=((?:[0-9A-F]{2}:){5}[0-9A-F]{2})(?:,|$)/.exec(properties[key]?.toUpperCase() ?? '')?.[1] ?? [],
-  );
+  netKeysOf(properties).flatMap((key) => properties[key]?.match(macPattern)?.[0].toUpperCase() ?? []);
 
 /** A container has its addresses in `netN`, and a VM with cloud-init in `ipconfigN`. */
 function staticAddressesOf(properties: ConfigProperties, key: string): string[] {
@@ -60,8 +63,47 @@ export function planCopyIdentity(
   task.log(
     msg`[backup.restoredAsCopy] the original still exists as guest ${original.vmid}, so the restored guest gets new MAC addresses and a new identity`,
   );
+  const disconnected = keysToDisconnect(original, restored, changes, task);
+  return { unique: true, disconnected };
+}
+
+/**
+ * Returns the config from a backup for a guest that keeps its disks. While the backup's original exists as another
+ * guest, this guest keeps its own MAC addresses and identifiers.
+ */
+export function withOwnIdentifiers(
+  store: ConfigStore,
+  vmid: number,
+  saved: ConfigProperties,
+  task: TaskLog,
+): ConfigProperties {
+  const original = findOriginal(store, vmid, saved, macsOf(saved));
+  if (!original) return saved;
+  task.log(
+    msg`[backup.identifiersKept] the original still exists as guest ${original.vmid}, so guest ${vmid} keeps its own MAC addresses and identifiers`,
+  );
+  const current = propertiesOf(store, vmid);
+  const values: Record<string, string> = { ...saved };
+  const keep = (key: string, pattern: RegExp, generate: () => string) => {
+    const text = saved[key];
+    if (text !== undefined)
+      values[key] = text.replace(pattern, () => current[key]?.match(pattern)?.[0] ?? generate());
+  };
+  for (const key of netKeysOf(saved)) keep(key, macPattern, () => generateUniqueMac(store));
+  keep('smbios1', uuidPattern, randomUUID);
+  keep('vmgenid', /^.+-.+$/, randomUUID);
+  return withDisconnected(values, keysToDisconnect(original, saved, {}, task));
+}
+
+/** Returns the network devices that have an IP address of the original, and warns about each. */
+function keysToDisconnect(
+  original: { readonly vmid: number; readonly properties: ConfigProperties },
+  restored: ConfigProperties,
+  changes: ConfigProperties,
+  task: TaskLog,
+): string[] {
   const taken = netKeysOf(original.properties).flatMap((key) => staticAddressesOf(original.properties, key));
-  const disconnected = netKeysOf(restored).filter((key) => {
+  return netKeysOf(restored).filter((key) => {
     const address = staticAddressesOf(restored, key).find((own) => taken.includes(own));
     if (address === undefined || key in changes) return false;
     task.warn(
@@ -69,7 +111,6 @@ export function planCopyIdentity(
     );
     return true;
   });
-  return { unique: true, disconnected };
 }
 
 export function withDisconnected(properties: ConfigProperties, keys: readonly string[]): ConfigProperties {

@@ -10,6 +10,7 @@ import type { LockedGuest } from '../../guests/guest.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupSource, noConfig } from '../core/source.ts';
 import { strategyFor } from '../strategies.ts';
+import { withOwnIdentifiers } from './copy-identity.ts';
 import { assertReplaceable } from './preflight.ts';
 
 /** Restores the config and leaves the disks unchanged. The guest must be stopped. */
@@ -27,7 +28,7 @@ export async function restoreConfig(
     await files.list(services.paths.run, { backup: source, place: '', signal: task.signal });
   const text = await restorer.readConfig(source, task.signal);
   if (text === undefined) throw noConfig();
-  const backup = restorer.parseConfig(text);
+  const backup = withOwnIdentifiers(services.store, vmid, restorer.parseConfig(text), task);
   // These options describe the disks too: the owner of their files, whether they are base volumes, and their snapshot.
   const isDisk = (key: string) =>
     driver.config.isVolumeKey(key) ||

@@ -80,6 +80,20 @@ test('keeps the parent snapshot and the ID map of the disks when it restores a c
   expect(properties()).toEqual(before);
 });
 
+test("does not take over the addresses of the backup's original when it restores a config", async () => {
+  const net = (mac: number, ip: number) => `name=eth0,hwaddr=BC:24:11:00:00:0${mac},ip=192.0.2.${ip}/24`;
+  const saved = `hostname: original\nmeta: uid=${'a'.repeat(32)}\nnet0: ${net(1, 5)}\nunprivileged: 1\n`;
+  const { datastore } = await bed.services.storage.driver('local');
+  const backup = await datastore?.begin({ type: 'ct', vmid: 200, time: 1000 });
+  await backup?.addBlob('pct.conf', Buffer.from(saved));
+  await backup?.finish();
+  archive = `local:backup/${backup?.name}`;
+  await registerGuest(bed.services.store, 'lxc', 'pve1', 200, saved, 'test');
+  await register(`meta: uid=${'b'.repeat(32)}\nnet0: ${net(2, 6)}\n`);
+  await restoreOnlyConfig();
+  expect(properties()).toMatchObject({ hostname: 'original', net0: `${net(2, 5)},link_down=1` });
+});
+
 test('does not let a later disk with the name of a replaced disk expire', async () => {
   const { store } = bed.services;
   const [removed, untouched] = ['local:100/vm-100-disk-0.raw', 'local:100/vm-100-disk-1.raw'];
