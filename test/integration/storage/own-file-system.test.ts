@@ -51,7 +51,9 @@ test.each([
   await add(type, storage, path, 'backup,images', '--deduplicate', dedup);
   await backUp(storage);
   await unplug();
-  await expect(backUp(storage)).rejects.toThrow(/nothing is mounted.*pvesm accept-disk/);
+  const output = await backUp(storage).then(String, (error) => `${error} ${error.stdout} ${error.stderr}`);
+  expect(output).toMatch(/nothing is mounted.*pvesm accept-disk/);
+  expect(output).not.toContain('failed to revert');
   await expect(allocate(storage, 1)).rejects.toThrow('nothing is mounted');
   expect(await readdir(point)).toEqual([]);
   await plug('a');
@@ -128,4 +130,46 @@ test('refuses only backups without the disk of the backup folder', async () => {
   await expect(backUp('nested')).rejects.toThrow(`nothing is mounted at ${dump}`);
   expect(await readdir(dump)).toEqual([]);
   await allocate('nested', 1);
+  await node.cli('pvesm', 'remove', 'nested');
+  await expect(add('dir', 'nested', point, 'backup')).rejects.toThrow(`${dump} is a known mount point`);
 });
+
+test('adds no storage in place of an unmounted disk that a storage has used', async () => {
+  const { point, path, plug, unplug } = await mountPoint();
+  await plug('a');
+  await add('dir', 'first', path, 'backup');
+  await unplug();
+  const refusal = `${point} is a known mount point`;
+  await expect(add('dir', 'second', join(point, 'second'), 'backup')).rejects.toThrow(refusal);
+  expect(await readdir(point)).toEqual([]);
+  await mkdir(path);
+  await node.cli('pvesm', 'remove', 'first');
+  await expect(add('dir', 'first', path, 'backup')).rejects.toThrow(refusal);
+  await add('dir', 'first', path, 'backup', '--disable', '1');
+  await node.cli('pvesm', 'set', 'first', '--disable', '0');
+  await expect(backUp('first')).rejects.toThrow('nothing is mounted');
+  await add('dir', 'second', join(point, 'second'), 'images', '--is_mountpoint', 'no');
+  await allocate('second', 1);
+});
+
+test.each([
+  ['below', 'ryokan', '102'],
+  ['at', '', '103'],
+])(
+  'changes options and names the cause while a storage %s a mount point is unplugged',
+  async (storage, folder, vmid) => {
+    const { point, plug, unplug } = await mountPoint();
+    await plug('a');
+    await add('dir', storage, join(point, folder), 'images,backup');
+    await node.cli('qm', 'create', vmid, '--memory', '32', '--scsi0', `${storage}:0.001`);
+    await unplug();
+    await node.cli('pvesm', 'set', storage, '--prune-backups', 'keep-last=3');
+    await expect(node.cli('qm', 'set', vmid, '--scsi1', `${storage}:0.01`)).rejects.toThrow(
+      'nothing is mounted',
+    );
+    await expect(node.cli('qm', 'start', vmid)).rejects.toThrow(
+      /scsi0: .* is offline(?!.*Restore the volume)/,
+    );
+    expect(await readdir(point)).toEqual([]);
+  },
+);

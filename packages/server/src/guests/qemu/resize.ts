@@ -37,7 +37,7 @@ export async function assertSpaceForNewDisks(
     const request = newVolumeRequest(parseDrive(key, text));
     if (!request) continue;
     services.storage.assertContentAllowed(request.storage, 'images');
-    const { available } = await services.storage.summary(request.storage);
+    const available = await services.storage.availableBytes(request.storage);
     const wanted = request.gib * 1024 ** 3;
     if (wanted > available)
       throw noSpaceError(msg`[qemu.diskOf] ${key}: a disk of`, request.storage, wanted, available);
@@ -104,7 +104,7 @@ export async function resizeTarget(
   }
   if (wanted > present && !isRunning(services.paths, vmid))
     await assertNoWriteConflict(services, drive.file, { vmid, type: 'qemu', format: 'qcow2', isRunning });
-  const { available } = await services.storage.summary(storage);
+  const available = await services.storage.availableBytes(storage);
   const growth = wanted - present;
   if (growth > available) throw noSpaceError(`growing '${request.disk}' by`, storage, growth, available);
   return { guest, drive, storage, present, wanted };

@@ -138,6 +138,10 @@ class Manager implements StorageManager {
     }
   }
 
+  async availableBytes(storage: string): Promise<number> {
+    return (await this.statuses.query(storage)).available;
+  }
+
   async mustWait(storage: string): Promise<boolean> {
     const driver = await this.driver(storage);
     return this.waiting.update(storage, (await driver.isNearlyFull?.()) ?? false);

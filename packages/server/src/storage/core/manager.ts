@@ -60,6 +60,8 @@ export interface StorageManager {
   driver(storage: string): Promise<StorageDriver>;
   config(storage: string): StorageConfig;
   summary(storage: string): Promise<StorageSummary>;
+  /** Returns the free space in bytes. Rejects with the cause if the storage is offline, where `summary` reports 0. */
+  availableBytes(storage: string): Promise<number>;
   /**
    * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if
    * it filled up. The running task is notified when the pause begins and ends.

@@ -93,6 +93,8 @@ export class FolderDatastore implements Datastore {
   async begin(request: NewBackupRequest, onName?: (name: string) => void): Promise<NewFolderBackup> {
     const { type, vmid, time, keepsTime, guard } = request;
     const { place: root } = this;
+    // Fails before `onName`, so that the caller has nothing to revert.
+    await this.assertMounted?.();
     const group = (await listSnapshots(root, vmid)).filter((snapshot) => snapshot.type === type);
     // Keep timestamps increasing even if the clock has been set back.
     const last = group.at(-1);
@@ -127,7 +129,8 @@ export class FolderDatastore implements Datastore {
     return mayLackChunks(new ChunkStore(this.place));
   }
 
-  dropUnfinished(name: string): Promise<void> {
+  async dropUnfinished(name: string): Promise<void> {
+    await this.assertMounted?.();
     return dropUnfinished(this.place, name);
   }
 

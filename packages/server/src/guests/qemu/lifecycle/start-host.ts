@@ -126,7 +126,10 @@ async function volumeOf(
     const code = cause instanceof RyokanError ? cause.code : 'failed';
     throw new RyokanError(
       code,
-      msg`[qemu.volumeUnusable] ${key}: ${textOf(cause)}. Restore the volume, or remove '${key}' from the configuration`,
+      // The volume on an offline or disabled storage is not lost, and the cause has its own remedy.
+      code === 'state'
+        ? msg`[qemu.volumeOffline] ${key}: ${textOf(cause)}`
+        : msg`[qemu.volumeUnusable] ${key}: ${textOf(cause)}. Restore the volume, or remove '${key}' from the configuration`,
       { cause, context: { key } },
     );
   }

@@ -50,21 +50,29 @@ export async function acceptDisk(
   if (!isOn(config.properties.disable)) await (await manager.driver(storage)).activate();
 }
 
-/** A new storage starts on the file system at its path, unless the machine declares another one there. */
+/** A new storage starts on the file system at its path, unless another one is known to belong there. */
 export async function prepareNewFolder(context: HostContext, config: StorageConfig): Promise<void> {
-  if (!isFolderStorage(config) || skipInDryRun(`records the file system of '${config.storage}'`)) return;
-  const { path = '', is_mountpoint: option, disable } = config.properties;
-  const { stateFolder } = driverHost(context, config.storage);
-  // The record of a removed storage with the same name.
-  if (stateFolder !== undefined) await removeRecord(stateFolder);
+  if (!isFolderStorage(config)) return;
+  const { is_mountpoint: option, disable } = config.properties;
+  // The record of a removed storage with this name and path stays in force until the storage is first used.
   if (isOn(disable) || !isForNode(config, context.node)) return;
-  const point = option === undefined ? await findUnmountedPoint(path, context.paths.root) : undefined;
-  if (point !== undefined)
-    throw new RyokanError(
-      'state',
-      msg`[storage.declaredMountAbsent] ${point} is configured as a mount point, but nothing is mounted there. Mount the disk first. To use the folder without it, add '--is_mountpoint no'`,
-    );
+  if (option === undefined) await assertNoMountAbsent(context, config);
+  if (skipInDryRun(`records the file system of '${config.storage}'`)) return;
+  const { stateFolder } = driverHost(context, config.storage);
+  if (stateFolder !== undefined) await removeRecord(stateFolder);
   await acceptPresent(context, config).catch(ignoreNoSpace);
+}
+
+async function assertNoMountAbsent({ paths }: HostContext, config: StorageConfig): Promise<void> {
+  const folderOf = contentFoldersOf(config);
+  for (const folder of [config.properties.path, folderOf?.('images'), folderOf?.('backup')]) {
+    const point = folder && (await findUnmountedPoint(folder, paths.root));
+    if (point)
+      throw new RyokanError(
+        'state',
+        msg`[storage.declaredMountAbsent] ${point} is a known mount point, but nothing is mounted there. Mount the disk first. To use the folder without it, add '--is_mountpoint no'`,
+      );
+  }
 }
 
 /** Turning `is_mountpoint` off moves the storage to the file system that is at its path on this node. */

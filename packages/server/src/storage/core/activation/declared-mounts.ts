@@ -1,9 +1,11 @@
-/** Finds the file system that a folder should be on according to the machine's configuration. */
+/** Finds the file system that a folder should be on according to the machine's configuration and the node's records. */
 import { join, resolve } from 'node:path';
 import { readDirOrEmpty, readTextIfPresent } from '../../../host/files.ts';
 import { readMounts, unescapeField } from '../../../host/mount-table.ts';
 import { resolveRealPath } from '../config/allowed-directories.ts';
 import { isWithin } from '../config/relative-paths.ts';
+import { storageStateFolder } from '../driver-host.ts';
+import { recordedMountPoints } from './file-system-record.ts';
 
 /** Paths in the copy of a node's configuration, and in the data directory of a restored node. */
 export const savedFstab = 'machine/_etc_fstab';
@@ -15,7 +17,10 @@ const matchesIn = (file: string, pattern: RegExp): string[] =>
 const pointsInFstab = (file: string): string[] =>
   matchesIn(file, /^[ \t]*[^#\s]\S*[ \t]+(\/\S*)/gm).map(unescapeField);
 
-/** Returns the mount points that this machine declares, and those of the machine that `restore-node` has replaced. */
+/**
+ * Returns the mount points that this machine declares, those at which the node has found a storage, and those of the
+ * machine that `restore-node` has replaced.
+ */
 function declaredMountPoints(dataFolder: string, hostRoot: string): string[] {
   const units = join(hostRoot, 'etc/systemd/system');
   return [
@@ -23,6 +28,7 @@ function declaredMountPoints(dataFolder: string, hostRoot: string): string[] {
     ...readDirOrEmpty(units)
       .filter((name) => name.endsWith('.mount'))
       .flatMap((name) => matchesIn(join(units, name), /^[ \t]*Where[ \t]*=[ \t]*(\/.*)/gm)),
+    ...recordedMountPoints(storageStateFolder({ root: dataFolder })),
     ...pointsInFstab(join(dataFolder, savedFstab)),
     ...matchesIn(join(dataFolder, savedMountPoints), /^(\/.*)/gm),
   ];

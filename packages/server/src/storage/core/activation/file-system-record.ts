@@ -2,7 +2,14 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ensureDir, errorCode, readTextIfPresent, syncFolder, writeFileAtomic } from '../../../host/files.ts';
+import {
+  ensureDir,
+  errorCode,
+  readDirOrEmpty,
+  readTextIfPresent,
+  syncFolder,
+  writeFileAtomic,
+} from '../../../host/files.ts';
 
 export interface FileSystemRecord {
   /** The storage's path. The record does not apply to a definition with another path. */
@@ -21,6 +28,19 @@ export function readRecord(stateFolder: string, path: string): FileSystemRecord 
   const text = readTextIfPresent(recordFile(stateFolder));
   const record = text ? (JSON.parse(text) as FileSystemRecord) : undefined;
   return record?.path === path ? record : undefined;
+}
+
+/** Returns the mount points in the records of all storages. A record outlives the definition of its storage. */
+export function recordedMountPoints(statesFolder: string): string[] {
+  return readDirOrEmpty(statesFolder).flatMap((storage) => {
+    try {
+      const text = readTextIfPresent(recordFile(join(statesFolder, storage)));
+      return text ? Object.values((JSON.parse(text) as FileSystemRecord).mounts ?? {}) : [];
+    } catch {
+      // A damaged record keeps its own storage offline, and must not affect the others.
+      return [];
+    }
+  });
 }
 
 export async function writeRecord(stateFolder: string, record: FileSystemRecord): Promise<void> {

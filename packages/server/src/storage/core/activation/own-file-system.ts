@@ -33,6 +33,10 @@ type Place = keyof NonNullable<FileSystemRecord['mounts']>;
 export const lacksFileSystem = (error: unknown): error is RyokanError =>
   error instanceof RyokanError && error.context.expectedMount !== undefined;
 
+/** Like `lacksFileSystem`, but also true if the mount that `is_mountpoint` requires is absent. */
+export const isDiskAbsent = (error: unknown): boolean =>
+  (error instanceof RyokanError && error.context.requiredMount !== undefined) || lacksFileSystem(error);
+
 export class OwnFileSystem {
   private readonly storage: string;
   private readonly required: string | undefined;
@@ -134,6 +138,7 @@ export class OwnFileSystem {
     throw new RyokanError(
       'state',
       msg`[storage.requiredMountAbsent] storage '${storage}' is offline: nothing is mounted at ${required}. Mount its disk there. If it has no disk of its own, remove the option 'is_mountpoint'`,
+      { context: { requiredMount: required } },
     );
   }
 

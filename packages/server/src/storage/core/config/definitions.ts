@@ -12,6 +12,7 @@ import { type ConfigStore, update, type Write } from '../../../config-store/stor
 import { parseKeyFile, parseMasterKey } from '../../datastore/data-key.ts';
 import { reservationOption, usesReservations } from '../../hardware/san/reservations.ts';
 import { followMountOption, prepareNewFolder } from '../activation/accept-disk.ts';
+import { isDiskAbsent } from '../activation/own-file-system.ts';
 import type { StorageConfig } from '../driver.ts';
 import {
   driverHost,
@@ -212,7 +213,13 @@ export async function updateDefinition(
   assertMasterKeyHasEncryptionKey(wanted);
   const folders = await authorizeStorageFolders(context, wanted, context.author);
   await followMountOption(context, current, wanted);
-  await probeStorage(context, requireStorageType(storageTypes, wanted.type), wanted, secrets);
+  await probeStorage(context, requireStorageType(storageTypes, wanted.type), wanted, secrets).catch(
+    (error: unknown) => {
+      // An unplugged disk is no fault of the change, unless the change is what requires the mount.
+      if (!isDiskAbsent(error) || wanted.properties.is_mountpoint !== current.properties.is_mountpoint)
+        throw error;
+    },
+  );
   let changed = wanted;
   await change(
     context,

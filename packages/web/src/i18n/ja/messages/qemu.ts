@@ -304,6 +304,7 @@ export const qemu = {
   'qemu.shutdownFailed': 'シャットダウンできませんでした: {0}',
   'qemu.shutdownTimeout':
     'ゲストは {0} 秒以内にシャットダウンしませんでした。強制停止するか、コンソールを確認してください。',
+  'qemu.volumeOffline': '{0} を使用できません: {1}',
   'qemu.volumeUnusable': '{0}: {1} ボリュームを復元するか、設定から「{2}」を削除してください。',
   'qemu.notRun': '{0} を実行できませんでした: {1}',
   'qemu.cloudInitTooLarge':
