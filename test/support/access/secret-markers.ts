@@ -9,7 +9,7 @@ const prefix = 'zqsecret';
 /** Only letters and digits, so that no encoding other than base64 changes it. */
 export const marker = (name: string): string => `${prefix}${name.replace(/[^a-z\d]/gi, '')}`;
 
-/** Returns the markers in a text, including those in base64. */
+/** Returns the markers in a string, including those in base64. */
 export function markersIn(text: string): string[] {
   const decoded = (text.match(/[A-Za-z\d+/]{12,}/g) ?? []).map((word) => Buffer.from(word, 'base64'));
   return [...new Set([text, ...decoded].join('\n').match(new RegExp(`${prefix}[a-z\\d]*`, 'gi')))];

@@ -12,7 +12,7 @@ import { isDefaultJob } from '../core/default-job.ts';
 import { type JobRules, keepAll } from '../core/job-rules.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 
-/** What has started a prune. */
+/** The event that has started a prune. */
 export type PruneCause =
   /** A backup by `job`, or a manual one. */
   | { readonly kind: 'backup'; readonly job?: string | undefined }

@@ -82,7 +82,7 @@ export function prepareMemberships(store: ConfigStore, vmid: number, isPurged: b
   };
 }
 
-/** Does nothing for a copy beside its original, which has another uid. What cannot return is reported as a warning. */
+/** Does nothing for a copy beside its original, which has another uid. A membership that cannot be restored causes a warning. */
 export async function restoreMemberships(
   services: Services,
   request: { readonly vmid: number; readonly pool?: string | undefined },

@@ -55,7 +55,7 @@ export async function writeWhatFits(
   }
   remaining.sort((a, b) => a.bytes - b.bytes);
   for (;;) {
-    // What has been written to a pipe cannot be taken back.
+    // Data that has been written to a pipe cannot be discarded.
     const largest = mayOmit() && settings.destination.kind !== 'pipe' ? remaining.pop() : undefined;
     const attempt = largest && task.nested?.();
     try {

@@ -1,4 +1,4 @@
-/** What the etcd reconciler and its parts need from the node. */
+/** Dependencies of the etcd reconciler and its parts. */
 import type { NodeStore } from '../../config-store/config-store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { NodeSettings } from '../../host/node-settings.ts';

@@ -1,4 +1,4 @@
-/** What the steps of one manager round share. */
+/** The state that the steps of one manager round share. */
 import type { Configuration } from '../configuration.ts';
 import type { ManagerEnv } from '../env.ts';
 import type { EffectiveRules } from '../placement/effective-rules.ts';

@@ -1,4 +1,4 @@
-/** What the code that prepares a VM's host resources knows about the start. */
+/** The context in which the host resources of a starting VM are prepared. */
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
 

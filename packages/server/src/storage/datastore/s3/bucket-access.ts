@@ -1,4 +1,4 @@
-/** What a backup in progress needs from its bucket. */
+/** The options and operations of a bucket that a backup in progress uses. */
 
 import type { DatastoreKeys } from '../data-key.ts';
 import type { NewBackup } from '../datastore.ts';
