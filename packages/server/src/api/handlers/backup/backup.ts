@@ -9,7 +9,6 @@ import {
   backupFetch,
   backupVerify,
 } from '@ryokan/api/methods/backup/backup-verification.ts';
-import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { isDeduplicated, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -52,8 +51,7 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
     },
     run: async (params, task) => {
       // The restore point of an image update holds the only copy of the files outside the volumes.
-      const series =
-        parseUpid(task.upid)?.type === lxcUpdateImage.task.type ? { series: 'update-image' } : {};
+      const series = parseUpid(task.upid)?.type === 'vzupdateimage' ? { series: 'update-image' } : {};
       if (!onlyStops(params)) await runBackup(services, { ...params, ...series }, task);
     },
   });
