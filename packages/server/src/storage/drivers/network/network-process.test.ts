@@ -123,7 +123,7 @@ it('treats a dir storage as a network storage once a share is mounted behind its
   await symlink('share', link);
   const store = new MemoryStore();
   await store.commit([], [{ path: 'storage.cfg', text: `dir: nas\n\tpath ${link}/pve\n\tshared 1\n` }]);
-  const paths = { root: '/nowhere', storage: '/nowhere/storage' };
+  const paths = { root: join(folder, 'data'), storage: join(folder, 'data/storage') };
   const cache = new DriverCache(
     { store, paths, node: 'pve1', log: createLogger('test', 'silent') },
     storageTypes,
