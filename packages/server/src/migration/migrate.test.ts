@@ -4,6 +4,9 @@
  *
  * @module-tag safety
  */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -24,6 +27,7 @@ import { migrationStrategies } from './strategies.ts';
 
 // The containers have unusual VMIDs, because the loop devices of the host are matched by file name.
 let services: MigrationServices;
+let folder: string;
 
 beforeEach(async () => {
   const queues = new Map<string, Promise<unknown>>();
@@ -33,8 +37,9 @@ beforeEach(async () => {
     return result;
   };
   const store = new MemoryStore();
-  const paths = dataPaths('/nonexistent');
-  const text = 'dir: nas\n\tpath /mnt/nas\n\tshared 1\n\ndir: own\n\tpath /mnt/own\n';
+  folder = await mkdtemp(join(tmpdir(), 'ryokan-migrate-'));
+  const paths = dataPaths(join(folder, 'data'));
+  const text = `dir: nas\n\tpath ${folder}/nas\n\tshared 1\n\ndir: own\n\tpath ${folder}/own\n`;
   await store.commit([], [{ path: 'storage.cfg', text }]);
   services = testServices({
     paths,
@@ -45,7 +50,10 @@ beforeEach(async () => {
   });
   await registerGuest(services.store, 'lxc', 'pve1', 7200, 'rootfs: nas:7200/vm-7200-disk-0.raw\n', 'test');
 });
-afterEach(() => vi.restoreAllMocks());
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await rm(folder, { recursive: true });
+});
 
 test('moves a stopped container without a task', async () => {
   expect(await startMigration(services, { vmid: 7200, target: 'pve2' }, 'test')).toBeUndefined();
