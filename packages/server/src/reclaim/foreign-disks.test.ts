@@ -234,13 +234,20 @@ test('does not count an older shared disk as an unreferenced disk of a guest', a
   expect(existsSync(image)).toBe(true);
 });
 
+/** A rescan skips a disk that is older than its guest, and the times of files lag the clock by some milliseconds. */
+async function registerEarlierGuest(): Promise<void> {
+  const earlier = vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 60_000);
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  earlier.mockRestore();
+}
+
 async function unusedAfterRescan(task: TaskContext): Promise<string | undefined> {
   await rescanDisks(guestDrivers.qemu, bed.services, {}, task);
   return readGuest(bed.services.store, 'qemu', 'pve1', 200).file.properties.unused0;
 }
 
 test('does not add a shared disk in a rescan while another guest runs on it', async () => {
-  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await registerEarlierGuest();
   await age();
   await openWithoutLocks();
   const warn = vi.fn();
@@ -251,7 +258,7 @@ test('does not add a shared disk in a rescan while another guest runs on it', as
 });
 
 test('adds an idle shared disk in a rescan, and says that its origin is unknown', async () => {
-  await registerGuest(bed.services.store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await registerEarlierGuest();
   await age();
   const task = testTask({ log: vi.fn() });
   expect(await unusedAfterRescan(task)).toBe(volid);
@@ -263,7 +270,7 @@ test.each([
   ['removes', 'scsi0', false],
 ])('%s a rescanned shared disk with its guest if it is %s', async (_verb, key, isKept) => {
   const { store } = bed.services;
-  await registerGuest(store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  await registerEarlierGuest();
   await age();
   await unusedAfterRescan(testTask());
   const guest = readGuest(store, 'qemu', 'pve1', 200);
@@ -275,8 +282,8 @@ test.each([
 });
 
 test('keeps a rescanned shared disk when a node with another data folder destroys the guest', async () => {
-  const { store, paths } = bed.services;
-  await registerGuest(store, 'qemu', 'pve1', 200, 'memory: 32\n', 'test');
+  const { paths } = bed.services;
+  await registerEarlierGuest();
   await age();
   const before = new Set(await readdir(paths.root));
   await unusedAfterRescan(testTask());
