@@ -153,7 +153,7 @@ describe('storage that disappears under a running guest', () => {
     await run('umount', [path]);
     mounted.splice(mounted.indexOf(path), 1);
     const end = await admin.waitForTask(await admin.call('POST', qemu(410, '/status/start')));
-    expect(end.exitstatus).toMatch(/^scsi0: .*'lost'.*remove 'scsi0' from the configuration$/);
+    expect(end.exitstatus).toMatch(/^scsi0: storage 'lost' is offline: .* Mount its disk there/);
   });
 });
 
