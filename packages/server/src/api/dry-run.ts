@@ -7,6 +7,7 @@
  */
 
 import { showValue } from '@ryokan/api/check-value.ts';
+import type { ConsequenceReport } from '@ryokan/api/dry-run/consequences.ts';
 import { type ErrorBody, errorBody } from '@ryokan/api/error-body.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
@@ -23,12 +24,13 @@ import { parseGuestPath } from '../guests/core/guest-store.ts';
 import type { Services } from '../node/services.ts';
 import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
+import { visibleConsequences } from './consequences/visible.ts';
 import { assertLocalNode, type Call, type Entry } from './handler-table.ts';
 import { readableLines } from './policy/readable-lines.ts';
 
 const parameter = 'dry-run';
 
-export interface DryRunReport {
+export interface DryRunReport extends ConsequenceReport {
   readonly 'dry-run': 1;
   /** ID of the operation. `task` is the type of task that it would start. */
   readonly operation: string;
@@ -37,7 +39,6 @@ export interface DryRunReport {
    * 1 if the call would be accepted. A task can still fail later on errors that only appear while it runs.
    */
   readonly accepted: 0 | 1;
-  readonly blocked: readonly ErrorBody[];
   /** Privilege checks in the order they were made, up to the first missing privilege. */
   readonly needs: readonly PrivilegeCheck[];
   readonly changes: readonly ShownChange[];
@@ -100,7 +101,7 @@ export async function dryRun(
   const { method } = entry;
   const { caller, needs } = recordPrivilegeChecks(call);
   const blocked: ErrorBody[] = [];
-  let outcome: StoreDryRunResult = { changes: [], effects: [] };
+  let outcome: StoreDryRunResult = { changes: [], effects: [], consequences: [] };
   try {
     if (method.transport === 'upload')
       throw new RyokanError('unsupported', msg`[api.noDryRunOfUpload] uploads do not support dry-run`);
@@ -125,6 +126,7 @@ export async function dryRun(
       readableLines(path, readUserConfig(services.store), call),
     ),
     effects: accepted && !complete ? [...outcome.effects, describeMethod(method, raw)] : outcome.effects,
+    ...visibleConsequences(outcome.consequences, call, raw.vmid === undefined ? undefined : Number(raw.vmid)),
     complete: complete ? 1 : 0,
   };
 }

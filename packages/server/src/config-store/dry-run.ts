@@ -3,6 +3,9 @@
  * code. Side effects outside the store are only reported. See `skipInDryRun`.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { ConsequenceFacts } from '@ryokan/api/dry-run/consequences.ts';
+import type { Privilege } from '@ryokan/api/privileges.ts';
+import type { AnyText } from '@ryokan/api/text.ts';
 import type { Change, CommitOptions, Condition, ConfigStore, Doc, HistoryEntry, Write } from './store.ts';
 import { ConflictError } from './store.ts';
 import { checkTransaction } from './transaction.ts';
@@ -14,7 +17,21 @@ export interface DocumentChange {
   readonly after: string | null;
 }
 
+/** Something that a request would delete, move to the trash, overwrite, break or pause. */
+export interface PlannedConsequence extends ConsequenceFacts {
+  /** The object as a user knows it: a noun phrase such as `CT 101 (db)`, without size or date. */
+  readonly name: AnyText;
+  /** The reason, or what exactly happens, in the style of an error message. */
+  readonly detail?: AnyText | undefined;
+  /**
+   * The caller sees the object with any one of these privileges. By default, an object with a `vmid` is visible
+   * to those who see that guest, and any other object to every caller.
+   */
+  readonly visibleWith?: { readonly path: string; readonly privileges: readonly Privilege[] } | undefined;
+}
+
 export interface StoreDryRunResult {
+  readonly consequences: readonly PlannedConsequence[];
   readonly changes: readonly DocumentChange[];
   /** Skipped side effects outside the store, one sentence each. */
   readonly effects: readonly string[];
@@ -26,6 +43,7 @@ const firstRevision = 2 ** 52;
 class Stage {
   readonly docs = new Map<string, Doc | null>();
   readonly effects: string[] = [];
+  readonly consequences: PlannedConsequence[] = [];
   #revision = firstRevision;
 
   commit(store: ConfigStore, conditions: readonly Condition[], writes: readonly Write[]): number {
@@ -104,7 +122,7 @@ export async function runDryRun(
   if (!engine) throw new Error('this handle of the store cannot be rehearsed on');
   const stage = new Stage();
   await stages.run(stage, work);
-  return { changes: stage.changes(engine), effects: stage.effects };
+  return { changes: stage.changes(engine), effects: stage.effects, consequences: stage.consequences };
 }
 
 /**
@@ -115,6 +133,17 @@ export function skipInDryRun(effect: string): boolean {
   const stage = stages.getStore();
   stage?.effects.push(effect);
   return stage !== undefined;
+}
+
+/**
+ * In a dry run, records the consequences and returns true so that the caller stops before it acts. Returns false
+ * otherwise. Derive them from the same plan that the action then executes.
+ */
+export function reportConsequences(consequences: Iterable<PlannedConsequence>): boolean {
+  const stage = stages.getStore();
+  if (!stage) return false;
+  for (const consequence of consequences) stage.consequences.push(consequence);
+  return true;
 }
 
 /**
