@@ -38,6 +38,7 @@ test('writes in a dry run are visible only inside that dry run', async () => {
       { path: 'a/2', before: 'two', after: null },
     ],
     effects: ['removes a volume'],
+    consequences: [],
   });
   expect(store.list('').map((doc) => [doc.path, doc.text])).toEqual([
     ['a/1', 'one'],
