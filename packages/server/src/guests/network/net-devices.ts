@@ -6,6 +6,8 @@ export interface NetDevice {
   /** Config key, such as `net0`. */
   readonly key: string;
   readonly bridge: string | undefined;
+  /** The VLAN ID. */
+  readonly tag: string | undefined;
   readonly mac: string | undefined;
   readonly firewall: boolean;
   /** Static addresses of a container, or those that cloud-init assigns to a VM. */
@@ -22,6 +24,7 @@ export function netDevicesOf(properties: ConfigProperties): NetDevice[] {
       return {
         key,
         bridge: option('bridge'),
+        tag: option('tag'),
         mac: /=((?:[\da-f]{2}:){5}[\da-f]{2}),/i.exec(options)?.[1],
         firewall: isOn(option('firewall'), false),
         addresses: [option('ip'), option('ip6')].flatMap((cidr) => /^([^/]+)\//.exec(cidr ?? '')?.[1] ?? []),

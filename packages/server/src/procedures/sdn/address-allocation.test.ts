@@ -183,6 +183,19 @@ test("switches a clone to DHCP only where its static address is another guest's"
   });
 });
 
+test('switches a clone to DHCP if a guest has its address on the same bridge and VLAN', async () => {
+  const bed = await addressTestbed();
+  const [used, ofTemplate] = ['ip=192.0.2.5/24', 'ip=192.0.2.6/24'];
+  await bed.put(100, `net0: virtio=BC:24:11:00:00:01,bridge=vmbr0\nipconfig0: ${used}\n`);
+  await bed.put(101, `net0: virtio=BC:24:11:00:00:02,bridge=vmbr0\nipconfig0: ${ofTemplate}\ntemplate: 1\n`);
+  const kept = { net1: `bridge=vmbr0,tag=2,${used}`, net2: `bridge=vmbr0,${ofTemplate}` };
+  const original = { ...kept, net0: `bridge=vmbr0,gw=192.0.2.1,${used}` };
+  expect(withoutTakenAddresses(bed.store, original, testTask())).toEqual({
+    ...kept,
+    net0: 'bridge=vmbr0,ip=dhcp',
+  });
+});
+
 test('keeps the first claim to a name when an older guest takes the same name', async () => {
   const bed = await addressTestbed();
   await bed.put(100);
