@@ -243,3 +243,24 @@ test('refuses an archive, and the backup of another guest unless that is allowed
   await vm.restore(archive, { allowsIdentityMismatch: true });
   expect(vm.file.properties).toMatchObject({ name: 'saved', meta: expect.stringContaining('uid=other') });
 });
+
+test(
+  'keeps its own MAC address when it takes the backup of a VM that still exists',
+  async () => {
+    const [original, own] = ['virtio=BC:24:11:00:00:01', 'virtio=BC:24:11:00:00:02'];
+    await vm.configure({ scsi0: await allocate('raw'), net0: original });
+    const archive = await vm.backUp();
+    await vm.configure({ meta: 'uid=copy', net0: own, name: 'copy' });
+    await registerGuest(
+      bed.services.store,
+      'qemu',
+      'pve1',
+      300,
+      `meta: uid=own\nnet0: ${original}\n`,
+      'test',
+    );
+    await vm.restore(archive, { allowsIdentityMismatch: true });
+    expect(vm.file.properties).toMatchObject({ name: 'saved', net0: own });
+  },
+  timeout,
+);

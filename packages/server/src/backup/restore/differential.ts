@@ -37,6 +37,7 @@ import { backupReplaces, isOwnedBy, volumesIn } from '../core/replaced-volumes.t
 import { guestTypeOf, withStoredBackup } from '../core/source.ts';
 import type { DifferentialOptions, PlannedVolume, VolumeChange } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
+import { withOwnIdentifiers } from './copy-identity.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import type { RestoreRequest } from './restore-request.ts';
 import { findShortage } from './target-space.ts';
@@ -127,7 +128,8 @@ export async function restoreDifferentiallyWithLock(
   const prepared = await backupStrategies[type].prepareDifferential(services, guest, options, task);
   // A guest that is partly restored already has nothing to lose by an attempt.
   if (!earlier) await assertChangesFit(services, prepared.changes, snapshot !== undefined);
-  const properties = request.adaptConfig?.(prepared.properties) ?? prepared.properties;
+  const properties =
+    request.adaptConfig?.(prepared.properties) ?? withOwnIdentifiers(store, vmid, prepared.properties, task);
   const restored = restoredConfig(guest, properties);
   task.signal.throwIfAborted();
   const restoringFrom = restoreRecords(store, vmid).restoringFrom ?? [];
