@@ -1,7 +1,8 @@
 /** The phases that surround a whole run. */
 
-import { textOf } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { findUnmountedPoint } from '../../storage/core/activation/declared-mounts.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { assertFoldersExist, type BackupSettings } from '../core/options.ts';
 import type { RunPlan } from '../core/run-plan.ts';
@@ -32,6 +33,7 @@ export async function withJobHooks(
   await hookOf(services, { script, storage, folder: options.dumpdir }, task)('job-init');
   const settings = plan.settings(services.storage);
   assertFoldersExist(options);
+  if (options.dumpdir !== undefined) await assertDiskMounted(options.dumpdir, services.paths.root);
   const destination = destinationOf(services, settings);
   task.log(
     msg`[backup.jobStarts] INFO: starting new backup job: storage ${destination.name}, mode ${settings.mode}`,
@@ -53,4 +55,14 @@ export async function withJobHooks(
     await jobHook('job-abort').catch((problem) => task.warn(textOf(problem)));
     throw error;
   }
+}
+
+/** An unmounted disk leaves its mount point behind, where the archives would fill the system disk. */
+async function assertDiskMounted(folder: string, dataFolder: string): Promise<void> {
+  const point = await findUnmountedPoint(folder, dataFolder);
+  if (point !== undefined)
+    throw new RyokanError(
+      'state',
+      msg`[backup.dumpdirNotMounted] cannot back up to ${folder}: nothing is mounted at ${point}. Mount its disk there, or choose another folder`,
+    );
 }

@@ -3,13 +3,15 @@
  * @module-tag safety
  */
 import { constants, existsSync } from 'node:fs';
-import { mkdir, open, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { run } from '../../host/process/exec.ts';
 import { testTask } from '../../node/testing/services.ts';
+import { savedFstab } from '../../storage/core/activation/declared-mounts.ts';
 import { CompressedFile } from '../core/compress.ts';
 import type { RunOptions } from '../core/node-defaults.ts';
 import { pauseHooks } from './hook.ts';
@@ -108,6 +110,16 @@ test('keeps a background process alive that writes output after the backup', asy
 test('checks the destination only after job-init', async () => {
   await backUp({ dumpdir: at('usb'), script: await writeScript('[ $1 != job-init ] || mkdir "$DUMPDIR"') });
   expect(await archivesIn('usb')).toHaveLength(1);
+});
+
+test('refuses a dumpdir whose disk is not mounted', async () => {
+  const fstab = join(bed.services.paths.root, savedFstab);
+  const usb = await mkdtemp(join(tmpdir(), 'ryokan-usb-'));
+  onTestFinished(() => rm(usb, { recursive: true }));
+  await mkdir(dirname(fstab), { recursive: true });
+  await writeFile(fstab, `LABEL=usb ${usb} ext4 nofail 0 2\n`);
+  await expect(backUp({ dumpdir: usb })).rejects.toThrow(`nothing is mounted at ${usb}`);
+  expect(await readdir(usb)).toEqual([]);
 });
 
 test('runs a script inside a storage only with the content that root approved', async () => {

@@ -315,6 +315,8 @@ export const backup = {
   'backup.noSign':
     '仮想マシンに、起動完了を報告するゲストエージェントがありません。シリアルコンソール (marker) か画面 (screen-marker) に表示されるテキスト、またはスクリプトを指定してください。',
   'backup.noStdout': 'このオプションはコマンドラインでのみ使用できます。',
+  'backup.dumpdirNotMounted':
+    '{0} にバックアップできません。{1} に何もマウントされていません。ディスクをマウントするか、別のフォルダを指定してください',
   'backup.noTmpdir': 'このフォルダはノードに存在しません。',
   'backup.copiesFiles': '実行中のコンテナのファイルを「{0}」にコピーしています',
   'backup.filesNotCopied': 'バックアップのためにファイルをコピーできませんでした: {0}',
