@@ -88,7 +88,11 @@ export function messageOf(error: unknown): string {
 
 /** Returns the message of any thrown value, with its ID if it has one. */
 export function textOf(error: unknown): AnyText {
-  return error instanceof RyokanError && error.text ? error.text : messageOf(error);
+  if (error instanceof RyokanError && error.text) return error.text;
+  // Any write can meet a file system that the kernel has made read-only, so no single caller explains it.
+  if (error instanceof Error && 'code' in error && error.code === 'EROFS' && 'path' in error)
+    return msg`[api.readOnlyFileSystem] cannot write to ${String(error.path)}: its file system is read-only. This often follows a disk error, so check the disk, and then mount it writable`;
+  return messageOf(error);
 }
 
 /** Like `textOf`, for places such as a task log, which show no separate messages for invalid parameters. */
