@@ -160,7 +160,7 @@ test('restores a Proxmox VE archive with its owners, extended attributes and cap
   expect(original).toMatch(/kept\n.*bind-low cap_net_bind_service[+=]ep \[rootid=100000\]/s);
 });
 
-test('falls back to suspend mode for a running container on a storage without snapshots', async () => {
+test('falls back to suspend mode for a running container whose snapshot would be a full copy', async () => {
   const options = ['--mode', 'snapshot', '--exclude-path', '/var/cache/?*', '--ionice', '8'];
   const [{ volid, log }] = await Promise.all([
     backUp(350, ...options, '--bwlimit', '4000'),

@@ -211,7 +211,10 @@ test('refuses an update before the shutdown if there is no space to go back', as
 describe.each([
   ['backup', 'local', 110],
   ['snapshot', 'snap', 111],
-])('an image update with a %s', (_kind, storage, vmid) => {
+  ['snapshot that is a copy', 'local', 112],
+])('an image update with a %s', (kind, storage, vmid) => {
+  const backup = kind === 'backup' ? { 'backup-storage': 'local' } : {};
+  const options = kind === 'backup' ? ['--backup-storage', 'local'] : [];
   const state = () => lab.inside(vmid, 'echo $V $A $(cat /data/row /cache/row)');
   const unused = async () =>
     Object.entries(await lab.config(vmid)).filter(([key]) => key.startsWith('unused'));
@@ -221,13 +224,13 @@ describe.each([
     const volumes = { rootfs: `${storage}:0.05`, mp0: `${storage}:0.03,mp=/data` };
     await lab.create(vmid, { ostemplate: await image('v1', serve), ...volumes, env: 'A=2', start: 1 });
     await lab.inside(vmid, 'echo a >/data/row; echo b >/cache/row; busybox chown 33 /*/row');
-    await cli('update-image', String(vmid), await image('v2', serve), '--wait', '0');
+    await cli('update-image', String(vmid), await image('v2', serve), '--wait', '0', ...options);
     expect([await state(), await unused()]).toEqual(['v2 2 a b', []]);
   });
 
   test('goes back to the previous image and data, and keeps what the new program wrote', async () => {
     const broken = await image('v3', `${damage}; nc -l -p 80 & sleep 1; echo too new; exit 1`);
-    expect(await failing('update-image', String(vmid), broken)).toMatch(
+    expect(await failing('update-image', String(vmid), broken, ...options)).toMatch(
       /\| too new\n.*previous image again: /s,
     );
     expect(await state()).toBe('v2 2 a b');
@@ -244,7 +247,9 @@ describe.each([
       'v4',
       `${damage}; nc -l -p 80 & until [ -e /data/exit ]; do sleep 0.1; done`,
     );
-    const upid = String(await lab.admin.call('POST', lab.path(vmid, '/image'), { ostemplate, wait: 600 }));
+    const upid = String(
+      await lab.admin.call('POST', lab.path(vmid, '/image'), { ostemplate, wait: 600, ...backup }),
+    );
     await eventually(
       async () => (await state().catch(() => '')) === 'v4 2 migrated migrated',
       'the new program',

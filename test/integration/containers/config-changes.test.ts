@@ -198,11 +198,11 @@ test('supports the firewall API for containers and applies the rules to their ne
   await lab.admin.call('PUT', '/cluster/firewall/options', { enable: 0 });
 });
 
-test('reports that the storage does not support snapshots', async () => {
+test('reports that a dir storage supports snapshots', async () => {
   const answer = await lab.admin.get<{ hasFeature: number; reason?: string }>(
     lab.path(200, '/feature?feature=snapshot'),
   );
-  expect(answer).toMatchObject({ hasFeature: 0, reason: expect.stringContaining("storage 'local'") });
+  expect(answer).toEqual({ hasFeature: 1 });
 });
 
 test('creates no container from an invalid or missing template', async () => {

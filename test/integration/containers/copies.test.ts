@@ -79,19 +79,11 @@ async function startAndDescribeFiles(vmid: number): Promise<string> {
 }
 let original: string;
 
-test('refuses to snapshot or copy a running container on a storage without snapshots, and suggests a fix', async () => {
+test('offers snapshots and copies of a running container on a dir storage, but no move', async () => {
   original = await lab.inside(300, describeFilesCommand);
   expect(original).toMatch(/^640 7:8 2\n.*sparse\n4755 0\n/s);
-  expect(await feature(300, 'snapshot')).toMatchObject({
-    hasFeature: 0,
-    reason: expect.stringMatching(/'rootfs' on storage 'local' has the format raw\. .*type btrfs/),
-  });
-  await expect(task('POST', 300, '/snapshot', { snapname: 'no' })).rejects.toThrow('type btrfs');
-  expect(await feature(300, 'copy')).toMatchObject({
-    hasFeature: 0,
-    reason: expect.stringContaining('Stop CT 300'),
-  });
-  await expect(clone(300, 301)).rejects.toThrow('Stop CT 300');
+  expect(await feature(300, 'snapshot')).toEqual({ hasFeature: 1 });
+  expect(await feature(300, 'copy')).toEqual({ hasFeature: 1 });
   await expect(move(300, 'rootfs', { storage: 'pool' })).rejects.toThrow('Stop CT 300');
   await lab.power(300, 'stop');
   expect(await feature(300, 'copy')).toEqual({ hasFeature: 1 });

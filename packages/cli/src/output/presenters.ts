@@ -162,9 +162,10 @@ const snapshotTree: Presenter = (data) => {
       const prefix = `${indent}\`-> `;
       const name = text(row.name).padEnd(Math.max(0, 30 - prefix.length));
       const expiry = row.expire === undefined ? '' : ` (expires ${localTime(row.expire)})`;
+      const excluded = row.excluded === undefined ? '' : ` (without ${text(row.excluded)})`;
       const [description] = (text(row.description) || 'no-description').split('\n');
       lines.push(
-        `${prefix}${name} ${localTime(row.snaptime).padEnd(23)} ${printable(description ?? '')}${expiry}\n`,
+        `${prefix}${name} ${localTime(row.snaptime).padEnd(23)} ${printable(description ?? '')}${expiry}${excluded}\n`,
       );
       walk(row.name, `${indent} `);
     }

@@ -92,7 +92,13 @@ export class GuestRun {
     const name = await waitUntil(freeName, { intervalMs: 100, signal: task.signal });
     const mark = { job: job.id, uid: sectionValue(job, 'uid') ?? '' };
     task.log(msg`[snapshot.taking] guest ${vmid}: taking a snapshot`);
-    await takeSnapshot(services, guestDrivers[type], vmid, { name, mark, isReserved: true }, task);
+    await takeSnapshot(
+      services,
+      guestDrivers[type],
+      vmid,
+      { name, mark, isReserved: true, isUnattended: true },
+      task,
+    );
     this.hasSnapshot = true;
   }
 

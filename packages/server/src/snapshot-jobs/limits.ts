@@ -1,9 +1,11 @@
 /** Predicts how snapshots restrict a guest. It reads only the configuration, so it covers the guests of all nodes. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
+import { snapshotDisks } from '../guests/core/snapshots/operations.ts';
 import { guestDrivers } from '../guests/drivers.ts';
 import { listOf } from '../host/health-check.ts';
 import { replicationJobs } from '../replication/jobs.ts';
@@ -28,15 +30,20 @@ const texts: Readonly<Record<Kind, (guests: string) => Text>> = {
 };
 
 /** Storage types that have no snapshots of their own, and so depend on the image format. */
-const plainTypes: readonly string[] = ['dir', 'nfs', 'cifs', 'lvm', 'iscsi', 'iscsidirect', 'nvmeof'];
+const folderTypes: readonly string[] = ['dir', 'nfs', 'cifs'];
+const plainBlockTypes: readonly string[] = ['lvm', 'iscsi', 'iscsidirect', 'nvmeof'];
 
 export function limitsOf({ store, storage }: Services, { type, vmid, file }: SnapshotGuest): Kind[] {
   const configOf = (volid: string) => storage.config(parseVolumeId(volid).storage);
   const isLocal = ({ volid }: { readonly volid: string }) => !isShared(configOf(volid));
   try {
-    const disks = guestDrivers[type].config.disksOf(file.properties);
-    if (disks.some(({ volid }) => plainTypes.includes(configOf(volid).type) && !volid.endsWith('.qcow2')))
-      return ['unsupported'];
+    const disks = snapshotDisks(guestDrivers[type], file.properties);
+    const isPlain = ({ volid }: { readonly volid: string }) => {
+      const { type: storageType } = configOf(volid);
+      if (folderTypes.includes(storageType)) return type === 'qemu' && !volid.endsWith('.qcow2');
+      return plainBlockTypes.includes(storageType) && !volid.endsWith('.qcow2');
+    };
+    if (disks.some(isPlain)) return ['unsupported'];
     const applies: Partial<Record<Kind, boolean>> = {
       rollback: disks.some(({ volid }) => configOf(volid).type === 'zfspool'),
       'target-storage': disks.some(isLocal) && Object.keys(readMembers(store)?.nodes ?? {}).length > 1,
@@ -48,7 +55,7 @@ export function limitsOf({ store, storage }: Services, { type, vmid, file }: Sna
     };
     return kinds.filter((kind) => applies[kind]);
   } catch (error) {
-    // The guest has a device or directory of the host, or a disk on an unknown storage.
+    // The VM has a disk of the host, or a disk on an unknown storage.
     if (error instanceof RyokanError) return ['unsupported'];
     throw error;
   }

@@ -25,6 +25,12 @@ export const row = {
   expire: Optional(
     Type.Integer({ description: 'Time of the removal, in seconds since the epoch (extension).' }),
   ),
+  excluded: Optional(
+    Type.String({
+      description:
+        'The mount points of a container that the snapshot leaves out, because they are directories or devices of the node. Separated by commas (extension).',
+    }),
+  ),
   running: Optional(Bit()),
   digest: Optional(Type.String()),
 };

@@ -18,7 +18,7 @@ export const lxcSnapshots = defineMethod({
 export const lxcSnapshotTake = defineMethod({
   ...shared.create,
   description:
-    'Takes a snapshot of all volumes and the configuration. A running container is frozen during the snapshot.',
+    'Takes a snapshot of all volumes and the configuration. A running container is frozen during the snapshot. Mounted directories of the node are left out.',
   params: Type.Object({ ...snapshotParams, description, expire }),
 });
 

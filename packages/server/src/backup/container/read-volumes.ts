@@ -5,6 +5,7 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { copiedDisks } from '../../guests/core/snapshots/copy-space.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { mountOf } from '../../guests/lxc/copy/fill-volume.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
@@ -79,6 +80,13 @@ export async function canSnapshot(
   try {
     for (const { key, value } of volumesToBackUp(properties, options.omitted).included) {
       await assertContainerSupportsSnapshots(services, { [key]: properties[key] ?? '' });
+      // A copy of the image includes excluded, unchanged and deleted files, which `suspend` mode does not copy.
+      const [copied] = await copiedDisks(services, [{ key, volid: value.volume }]);
+      if (copied && !copied.usesReflinks)
+        throw new RyokanError(
+          'unsupported',
+          msg`[backup.snapshotIsCopy] a snapshot of '${key}' would be a copy of the whole volume`,
+        );
       if ((await services.storage.info(value.volume)).format !== 'subvol') continue;
       const isExcluded = (path: string) =>
         filter.omits(nameToLatin1(posix.join('/', value.mp ?? '', path).slice(1)), true);

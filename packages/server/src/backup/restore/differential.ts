@@ -2,6 +2,7 @@
  * Brings the existing volumes of a stopped guest to the state of a backup by writing only what differs. See
  * docs/decisions/0028-differential-restore.md.
  */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -23,6 +24,8 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest, withIdentityOf } from '../../guests/core/identity.ts';
 import { reserveConfig, reserveReplacement } from '../../guests/core/quota/reserve.ts';
+import { assertSpaceForSnapshot, copiedDisks } from '../../guests/core/snapshots/copy-space.ts';
+import { snapshotDisks } from '../../guests/core/snapshots/operations.ts';
 import { isAttachedElsewhere } from '../../guests/core/snapshots/shared-disks.ts';
 import { takeSnapshotWithLock } from '../../guests/core/snapshots/snapshot.ts';
 import { type Guest, type LockedGuest, withLockedGuest } from '../../guests/guest.ts';
@@ -170,7 +173,9 @@ async function assertChangesFit(
     const { format, used } = await storages.info(volid);
     const grows = format === 'subvol' || (await storages.driver(storage)).capabilities.thin;
     const growthBytes = grows ? Math.min(addedBytes, finalBytes - used) : 0;
-    const dataBytes = hasSnapshot ? writtenBytes : growthBytes;
+    const [copied] = hasSnapshot ? await copiedDisks({ storage: storages }, [{ key: '', volid }]) : [];
+    const sharesBlocks = hasSnapshot && (copied?.usesReflinks ?? true);
+    const dataBytes = sharesBlocks ? writtenBytes : growthBytes;
     if (dataBytes > 0) planned.push({ storage, size: 0, dataBytes });
   }
   const shortage = await findShortage(storages, planned);
@@ -219,8 +224,11 @@ async function takeSafetySnapshot(
   const { vmid, driver, config } = guest;
   try {
     await driver.snapshots.assertSnapshotsSupported(services, vmid, config.properties);
+    const copied = await copiedDisks(services, snapshotDisks(driver, config.properties));
+    await assertSpaceForSnapshot(services, copied);
   } catch (error) {
-    if (takesSnapshot || !(error instanceof RyokanError) || error.code !== 'unsupported') throw error;
+    const isImpossible = error instanceof RyokanError && ['unsupported', 'no-space'].includes(error.code);
+    if (takesSnapshot || !isImpossible) throw error;
     task.log(msg`[backup.differentialNoSnapshot] no snapshot is taken: ${textOf(error)}`);
     return undefined;
   }

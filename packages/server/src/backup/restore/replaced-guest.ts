@@ -13,6 +13,7 @@ import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
+import { keepsSnapshots } from '../../storage/core/volumes.ts';
 import {
   checkRemovals,
   mayBelongToOriginal,
@@ -229,7 +230,7 @@ export async function removeOldSnapshots(
         if (await mayBelongToOriginal(services, volid)) continue;
         const { driver: storageDriver, name } = await driverOf(services, volid);
         const { format } = await storageDriver.info(name);
-        if (!storageDriver.capabilities.snapshot.includes(format)) continue;
+        if (!keepsSnapshots(storageDriver.capabilities, format)) continue;
         if (await hasSnapshot(services, volid, snapshot)) await storageDriver.snapshotDelete(name, snapshot);
       } catch (error) {
         task.warn(msg`[snapshot.kept] failed to remove the snapshot of '${volid}': ${textOf(error)}`);

@@ -185,6 +185,14 @@ export interface Reassignment {
 export interface SnapshotOperations {
   /** True if a snapshot can include the memory of the running guest. */
   readonly supportsMemory: boolean;
+  /** Returns the directories and devices of the node that a snapshot of this config leaves out, by key. */
+  excludedPaths?(properties: ConfigProperties): Record<string, string>;
+  /** Returns how many seconds a snapshot of these disks would pause the guest, or undefined if the pause is short. */
+  expectedLongPause?(
+    services: GuestServices,
+    vmid: number,
+    disks: readonly GuestDisk[],
+  ): Promise<number | undefined>;
   /** Runs for each volume that the storage has rolled back. */
   afterRollback?(services: GuestServices, volid: string): Promise<void>;
   /**
@@ -221,6 +229,8 @@ export interface SnapshotRequest {
   readonly description?: string | undefined;
   /** Include the memory if the guest is running. See `supportsMemory`. */
   readonly vmstate?: boolean | undefined;
+  /** Set by scheduled work, which fails instead of pausing the guest for a long copy. */
+  readonly isUnattended?: boolean | undefined;
 }
 
 export interface PendingSnapshot {

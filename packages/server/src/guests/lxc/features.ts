@@ -8,12 +8,10 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
 import { assertLinkable } from '../core/copy/clone.ts';
 import type { GuestServices } from '../core/guest-services.ts';
-import { assertSnapshotFormat } from '../core/snapshots/operations.ts';
 import { containerConfigRules } from './config-rules.ts';
 import { assertContainerCopyable } from './copy/clone.ts';
 import { lxcDriver } from './driver.ts';
-import { assertContainerSupportsSnapshots } from './snapshot/operations.ts';
-import { containerFormats } from './volumes/volume-value.ts';
+import { assertContainerSupportsSnapshots, assertVolumeSupportsSnapshots } from './snapshot/operations.ts';
 
 export type ContainerFeature = 'snapshot' | 'clone' | 'copy';
 
@@ -29,12 +27,15 @@ export async function missingFeature(
   snapname?: string,
 ): Promise<AnyText | undefined> {
   try {
+    if (feature === 'snapshot') {
+      await assertContainerSupportsSnapshots(services, properties);
+      return undefined;
+    }
     const disks = containerConfigRules.disksOf(properties);
-    if (feature === 'snapshot') await assertContainerSupportsSnapshots(services, properties);
-    else if (feature === 'clone') {
+    if (feature === 'clone') {
       for (const disk of disks) await assertLinkable(services, lxcDriver, disk, snapname);
     } else if (snapname === undefined) await assertContainerCopyable(services, vmid, properties);
-    else for (const disk of disks) await assertSnapshotFormat(services, containerFormats, disk);
+    else for (const disk of disks) await assertVolumeSupportsSnapshots(services, disk);
     return undefined;
   } catch (error) {
     if (error instanceof RyokanError && ['unsupported', 'state'].includes(error.code)) return textOf(error);

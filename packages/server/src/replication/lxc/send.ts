@@ -6,11 +6,10 @@
 import { randomBytes } from 'node:crypto';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { assertSnapshotFormat } from '../../guests/core/snapshots/operations.ts';
 import { withPointInTime } from '../../guests/lxc/copy/point-in-time.ts';
 import type { TreeBaseline } from '../../guests/lxc/copy/tree-sender.ts';
 import { forEachMountedTree, updateMountedTree } from '../../guests/lxc/copy/tree-transfer.ts';
-import { containerFormats } from '../../guests/lxc/volumes/volume-value.ts';
+import { assertVolumeSupportsSnapshots } from '../../guests/lxc/snapshot/operations.ts';
 import { openStream, type StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { readLine } from '../lines.ts';
@@ -110,10 +109,11 @@ async function sendStates(
   };
   const lastSync = Math.floor(Date.now() / 1000);
   if (guest.isRunning()) {
-    for (const volume of writable) await assertSnapshotFormat(services, containerFormats, volume);
-    await withPointInTime(services, guest.vmid, tempSnapshotName, writable, task, sendCurrent, () =>
-      streams.createPoints(),
-    );
+    for (const volume of writable) await assertVolumeSupportsSnapshots(services, volume);
+    await withPointInTime(services, guest.vmid, tempSnapshotName, writable, task, sendCurrent, {
+      whileFrozen: () => streams.createPoints(),
+      isUnattended: true,
+    });
   } else {
     await streams.createPoints();
     await sendCurrent();

@@ -1,4 +1,5 @@
 /** Manages a guest's snapshots in its replica on another node. */
+
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
@@ -7,6 +8,7 @@ import type { GuestDriver } from '../../guests/core/driver.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { keepsSnapshots } from '../../storage/core/volumes.ts';
 
 export interface SnapshotDisk {
   readonly volid: string;
@@ -98,7 +100,7 @@ export async function removeReplicaSnapshots(
   if (!(await volumeExists(services, volid))) return;
   const { driver: storageDriver, name } = await driverOf(services, volid);
   const { format } = await storageDriver.info(name);
-  if (!storageDriver.capabilities.snapshot.includes(format)) return;
+  if (!keepsSnapshots(storageDriver.capabilities, format)) return;
   for (const snapshot of await storageDriver.snapshotList(name))
     if (shouldRemove(snapshot)) await storageDriver.snapshotDelete(name, snapshot);
 }

@@ -3,9 +3,11 @@
  * all file trees have arrived. An interrupted run is rolled back to the checkpoint, so that the replica
  * always matches one point in time. A volume that has the sync point of that time needs no other checkpoint.
  */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { keepsSnapshots } from '../../storage/core/volumes.ts';
 import { isPointOf, removeSyncPoints, streamedVolume, syncPointName } from '../lxc/sync-points.ts';
 import { hasDisk, type ReplicaSnapshot, removeReplicaSnapshots } from './snapshots.ts';
 
@@ -15,7 +17,7 @@ const snapshotOf = (job: string): string => `replica-${job}`;
 export async function supportsReplicaCheckpoint({ storage }: GuestServices, volid: string): Promise<boolean> {
   const { capabilities } = await storage.driver(parseVolumeId(volid).storage);
   const { format } = await storage.info(volid);
-  return capabilities.snapshot.includes(format);
+  return keepsSnapshots(capabilities, format);
 }
 
 /** The fields of the replica's record from before the run. */
@@ -59,7 +61,7 @@ export async function rollBackToReplicaCheckpoint(
     await removeReplicaSnapshots(services, volid, (name) => isNew(volid, name));
     const { driver, name } = await driverOf(services, volid);
     if (await hasSnapshot(services, volid, snapshotOf(job)))
-      await driver.snapshotRollback(name, snapshotOf(job));
+      await driver.snapshotRollback(name, snapshotOf(job), { mayConsume: true });
     else if (await hasSyncPoint(services, volid, point))
       await driver.snapshotStreams?.restorePoint(name, point);
     else continue;

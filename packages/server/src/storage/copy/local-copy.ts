@@ -12,7 +12,7 @@ import { msg } from '@ryokan/api/text.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { StorageManager, Volume } from '../core/manager.ts';
-import { staysSparse } from '../core/volumes.ts';
+import { keepsSnapshots, staysSparse } from '../core/volumes.ts';
 import { noSpace } from '../images/image-names.ts';
 import { readsAsZeros } from '../images/new-image.ts';
 import { fillImage } from '../images/qemu-img.ts';
@@ -58,7 +58,7 @@ export async function assertNoSnapshotsLost(manager: StorageManager, volid: stri
   const { storage, name } = parseVolumeId(volid);
   const volume = parseVolumeName(name);
   const driver = await manager.driver(storage);
-  if (volume.kind !== 'image' || !driver.capabilities.snapshot.includes(volume.format)) return;
+  if (volume.kind !== 'image' || !keepsSnapshots(driver.capabilities, volume.format)) return;
   const snapshots = (await driver.snapshotList(name)).filter((snapshot) => snapshot !== '__base__');
   if (snapshots.length === 0) return;
   throw new RyokanError(

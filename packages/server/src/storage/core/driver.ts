@@ -34,6 +34,11 @@ export interface StorageCapabilities {
   /** Formats that support snapshots, either through the backend or through the image format. */
   readonly snapshot: readonly VolumeFormat[];
   /**
+   * Further formats, whose snapshots are copies of the whole image. Only containers use them, because nothing may
+   * write to the image during the copy.
+   */
+  readonly copiedSnapshot?: readonly VolumeFormat[];
+  /**
    * How snapshots are created and deleted while a running guest has the image open:
    * - `qemu`: QEMU uses internal snapshots. The driver's snapshot methods are only for stopped guests.
    * - `layers`: The driver keeps the current image as the snapshot and adds an empty overlay, and QEMU
@@ -224,6 +229,22 @@ export interface LinkedCloneOptions extends Pick<AllocateRequest, 'onStaged' | '
   readonly snapshot?: string;
 }
 
+/** The snapshots of an image with a format in `capabilities.copiedSnapshot`. */
+export interface SnapshotCopies {
+  /** Allocated bytes by snapshot name, including blocks that reflinks share. */
+  readonly bytes: Readonly<Record<string, number>>;
+  /** True if a new copy shares its blocks with the original, so that it takes neither time nor space. */
+  readonly usesReflinks: boolean;
+}
+
+/** Only for the formats in `capabilities.copiedSnapshot`. Other formats ignore these options. */
+export interface RollbackOptions {
+  /** The discarded state becomes a volume of the same owner with this file name, unless that volume exists. */
+  readonly keepAs?: string;
+  /** The snapshot is no longer needed, so it may become the image instead of being copied. */
+  readonly mayConsume?: boolean;
+}
+
 export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced' | 'reserved'> {
   /** New name, such as `vm-200-disk-5.qcow2`. Defaults to the new owner's next free disk number. */
   readonly name?: string;
@@ -374,10 +395,16 @@ export interface StorageDriver {
    * open. QEMU then grows the image itself, and the driver only enlarges the underlying volume if necessary.
    */
   resize(name: string, size: number, isOpen?: boolean): Promise<void>;
-  snapshotCreate(name: string, snapshot: string): Promise<void>;
+  /**
+   * For a format in `capabilities.copiedSnapshot`, `draft` can be the path of a finished copy in the image's folder,
+   * which then becomes the snapshot.
+   */
+  snapshotCreate(name: string, snapshot: string, draft?: string): Promise<void>;
   snapshotDelete(name: string, snapshot: string): Promise<void>;
-  snapshotRollback(name: string, snapshot: string): Promise<void>;
+  snapshotRollback(name: string, snapshot: string, options?: RollbackOptions): Promise<void>;
   snapshotList(name: string): Promise<string[]>;
+  /** Present if `capabilities.copiedSnapshot` is. */
+  snapshotCopies?(name: string): Promise<SnapshotCopies>;
   /** Returns the backend's names for newer objects that prevent a rollback, and that `snapshotList` omits. */
   rollbackBlockers?(name: string, snapshot: string): Promise<string[]>;
   /**

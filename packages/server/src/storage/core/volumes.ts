@@ -36,6 +36,8 @@ import type {
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
+  RollbackOptions,
+  SnapshotCopies,
   StorageCapabilities,
   StorageConfig,
   StorageDriver,
@@ -75,6 +77,7 @@ class CheckedDriver implements StorageDriver {
   readonly release?: (vmid: number) => Promise<void>;
   readonly zeroesNewBlocks?: () => Promise<boolean>;
   readonly rollbackBlockers?: (name: string, snapshot: string) => Promise<string[]>;
+  readonly snapshotCopies?: (name: string) => Promise<SnapshotCopies>;
   readonly isNearlyFull?: () => Promise<boolean>;
   readonly assertAcceptsVolumes?: (freedBytes: number) => Promise<void>;
   readonly seize?: (name: string, confirm?: () => Promise<void>) => Promise<void>;
@@ -116,6 +119,7 @@ class CheckedDriver implements StorageDriver {
       };
     if (driver.zeroesNewBlocks) this.zeroesNewBlocks = driver.zeroesNewBlocks.bind(driver);
     if (driver.rollbackBlockers) this.rollbackBlockers = driver.rollbackBlockers.bind(driver);
+    if (driver.snapshotCopies) this.snapshotCopies = driver.snapshotCopies.bind(driver);
     if (driver.finishRename) this.finishRename = driver.finishRename.bind(driver);
     if (driver.usage) this.usage = driver.usage.bind(driver);
     if (driver.leftovers) this.leftovers = driver.leftovers.bind(driver);
@@ -205,9 +209,9 @@ class CheckedDriver implements StorageDriver {
     await this.driver.resize(name, wanted, isOpen);
   }
 
-  async snapshotCreate(name: string, snapshot: string): Promise<void> {
+  async snapshotCreate(name: string, snapshot: string, draft?: string): Promise<void> {
     await this.assertSnapshottable(name, snapshot);
-    await this.driver.snapshotCreate(name, snapshot);
+    await this.driver.snapshotCreate(name, snapshot, draft);
   }
 
   async snapshotDelete(name: string, snapshot: string): Promise<void> {
@@ -215,15 +219,15 @@ class CheckedDriver implements StorageDriver {
     await this.driver.snapshotDelete(name, snapshot);
   }
 
-  async snapshotRollback(name: string, snapshot: string): Promise<void> {
+  async snapshotRollback(name: string, snapshot: string, options?: RollbackOptions): Promise<void> {
     await this.assertSnapshottable(name, snapshot);
     await assertNewestSnapshot(this.driver, name, snapshot);
-    await this.driver.snapshotRollback(name, snapshot);
+    await this.driver.snapshotRollback(name, snapshot, options);
   }
 
   async snapshotList(name: string): Promise<string[]> {
     const { info } = await this.image(name);
-    this.assertFormatSupported('snapshots', info.format, this.capabilities.snapshot);
+    this.assertFormatSupported('snapshots', info.format, snapshotFormats(this.capabilities));
     return this.driver.snapshotList(name);
   }
 
@@ -312,7 +316,7 @@ class CheckedDriver implements StorageDriver {
   private async assertSnapshottable(name: string, snapshot: string): Promise<void> {
     assertSnapshotName(snapshot);
     const { image, info } = await this.image(name);
-    this.assertFormatSupported('snapshots', info.format, this.capabilities.snapshot);
+    this.assertFormatSupported('snapshots', info.format, snapshotFormats(this.capabilities));
     assertNotBaseImage(image);
   }
 
@@ -362,6 +366,15 @@ class CheckedDriver implements StorageDriver {
     );
   }
 }
+
+/** Returns the formats whose volumes can have snapshots of any kind. */
+export const snapshotFormats = ({ snapshot, copiedSnapshot = [] }: StorageCapabilities): VolumeFormat[] => [
+  ...snapshot,
+  ...copiedSnapshot,
+];
+
+export const keepsSnapshots = (capabilities: StorageCapabilities, format: VolumeFormat): boolean =>
+  snapshotFormats(capabilities).includes(format);
 
 /** Throws 'state' if the volume is a base image that a linked clone depends on. */
 export async function assertNoLinkedClones(driver: StorageDriver, name: string): Promise<void> {

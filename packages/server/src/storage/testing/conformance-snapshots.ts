@@ -1,6 +1,8 @@
 /** Conformance tests for snapshots and linked clones. Part of driver-conformance.ts. */
+
 import { describe, expect, it } from 'vitest';
 import type { VolumeFormat } from '../core/driver.ts';
+import { keepsSnapshots, snapshotFormats } from '../core/volumes.ts';
 import { type Bench, diskNumber, distinctFormats, expectErrorCode, MiB } from './conformance-bench.ts';
 
 /** Expected first byte of three blocks in each snapshot of the tree that `makeTree` builds. */
@@ -45,8 +47,8 @@ export function snapshotChecks(getBench: () => Bench): void {
   describe('snapshots', () => {
     it('rejects snapshot operations on formats without snapshot support', async ({ skip }) => {
       const bench = getBench();
-      const { imageFormats, snapshot } = bench.driver.capabilities;
-      const formats = imageFormats.filter((format) => !snapshot.includes(format));
+      const { capabilities } = bench.driver;
+      const formats = capabilities.imageFormats.filter((format) => !keepsSnapshots(capabilities, format));
       skip(formats.length === 0, 'all formats of the driver support snapshots');
       for (const format of formats) {
         const volume = await bench.allocate(100, format);
@@ -60,7 +62,7 @@ export function snapshotChecks(getBench: () => Bench): void {
     it('creates, rolls back to and deletes snapshots', async ({ skip }) => {
       const bench = getBench();
       skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
-      for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
+      for (const format of distinctFormats(snapshotFormats(bench.driver.capabilities))) {
         const volume = await bench.allocate(100, format);
         expect(await bench.driver.snapshotList(volume)).toEqual([]);
         await bench.subject.poke(volume, 0, 1);
@@ -95,7 +97,7 @@ export function snapshotChecks(getBench: () => Bench): void {
         const bench = getBench();
         skip(bench.driver.capabilities.rollbackToNewestOnly === true, 'the driver has no snapshot trees');
         skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
-        for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
+        for (const format of distinctFormats(snapshotFormats(bench.driver.capabilities))) {
           const volume = await makeTree(bench, format);
           await bench.driver.snapshotDelete(volume, deleted);
           expect(await bench.subject.peek(volume, 0)).toBe(9);
@@ -115,7 +117,7 @@ export function snapshotChecks(getBench: () => Bench): void {
       const bench = getBench();
       skip(bench.driver.capabilities.rollbackToNewestOnly === true, 'the driver has no snapshot trees');
       skip(bench.driver.capabilities.snapshot.length === 0, 'the driver has no snapshots');
-      for (const format of distinctFormats(bench.driver.capabilities.snapshot)) {
+      for (const format of distinctFormats(snapshotFormats(bench.driver.capabilities))) {
         const volume = await makeTree(bench, format);
         for (const name of ['root', 'right', 'left', 'left-2', 'right-2']) {
           await bench.driver.snapshotDelete(volume, name);

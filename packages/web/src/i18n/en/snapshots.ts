@@ -83,6 +83,7 @@ export const snapshots = {
   'snapshot.inDays_one': 'In {{count}} day',
   'snapshot.inDays_other': 'In {{count}} days',
   'snapshot.never': 'Never',
+  'snapshot.excluded': 'Left out, because they belong to the node: {{keys}}',
   'snapshot.ofJob': 'Taken by job {{job}}',
   'snapshot.rollbackNewer':
     'On ZFS, you must first delete the newer snapshots: {{names}}. To keep them, clone this snapshot instead.',

@@ -83,6 +83,7 @@ export const snapshots = {
   'snapshot.expiry': '自動削除',
   'snapshot.inDays_other': '{{count}} 日後',
   'snapshot.never': 'しない',
+  'snapshot.excluded': 'ノードのものであるため対象外: {{keys}}',
   'snapshot.ofJob': 'ジョブ {{job}} が取得',
   'snapshot.rollbackNewer':
     'ZFS では、先に新しいスナップショットを削除する必要があります: {{names}}。残したい場合は、このスナップショットをクローンしてください。',

@@ -37,6 +37,7 @@ import { requestHaStart, startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
+import { authorizeRestoredMounts } from '../../policy/host-mounts.ts';
 
 const methods = {
   qemu: {
@@ -68,7 +69,11 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
   table.on(list, ({ vmid }) => {
     const { file, digest } = read(vmid);
     const rows = snapshotRows(file, { running: lifecycle.isRunning(services.paths, vmid), digest });
-    return snapshots.supportsMemory ? rows : rows.map(({ vmstate: _vmstate, ...row }) => row);
+    if (snapshots.supportsMemory) return rows;
+    return rows.map(({ vmstate: _vmstate, ...row }) => {
+      const excluded = Object.keys(snapshots.excludedPaths?.(file.snapshots[row.name] ?? {}) ?? {}).join();
+      return excluded === '' ? row : { ...row, excluded };
+    });
   });
   table.on(index, () => childrenOf(index, 'cmd'));
   table.on(describe, async ({ vmid, snapname, description, expire }, call) => {
@@ -94,7 +99,10 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       removeSnapshot(services, driver, vmid, { name: snapname, force: force === true }, task),
   });
   table.onTask(rollback, {
-    check: ({ vmid, snapname }) => assertCanRollBack(services, driver, vmid, snapname),
+    async check({ vmid, snapname }, call) {
+      await assertCanRollBack(services, driver, vmid, snapname);
+      authorizeRestoredMounts(call.user, driver, read(vmid).file, snapname);
+    },
     async run(params, task) {
       const { vmid, snapname, start } = params;
       const syncTime = 'sync-time-on-resume' in params ? params['sync-time-on-resume'] === true : undefined;

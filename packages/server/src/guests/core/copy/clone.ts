@@ -28,6 +28,7 @@ import { assertGuestUnlocked, readGuest, writeGuest } from '../guest-store.ts';
 import { withNewIdentity } from '../identity.ts';
 import { handOver } from '../ownership.ts';
 import { reserveConfig } from '../quota/reserve.ts';
+import { reportLongPause } from '../snapshots/long-pause.ts';
 import type { LimitFor } from './bandwidth.ts';
 import { isBaseVolume } from './base-volume.ts';
 import { withSize } from './clone-size.ts';
@@ -84,6 +85,8 @@ export async function planClone(
   const plan = await planVolumes(services, driver, request);
   await driver.cloning.assertCloneable(services, request, plan);
   assertCloneTarget(services, driver, request, plan);
+  if (plan.full && request.snapname === undefined)
+    await reportLongPause(services, driver, request.vmid, plan.disks);
   return plan;
 }
 

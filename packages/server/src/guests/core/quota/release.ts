@@ -1,4 +1,5 @@
 /** Compares what counts for `extra-storage` with the storages. */
+
 import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { catalog } from '../../../config-store/catalog/catalog.ts';
@@ -6,6 +7,8 @@ import type { ConfigStore } from '../../../config-store/store.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { GuestServices } from '../guest-services.ts';
+import { copiedDisks } from '../snapshots/copy-space.ts';
+import { markOf } from '../snapshots/marks.ts';
 import { type ChargedVolume, chargedVolumes } from './charged-volumes.ts';
 import { statedSizes } from './footprint.ts';
 import { hasQuotas, readQuotas, withParents } from './quotas.ts';
@@ -72,8 +75,15 @@ export async function chargeBackupsToParent(
   }
 }
 
-/** Records how much the snapshots make a guest's volumes exceed their size. The caller must hold the guest lock. */
-export async function measureSnapshotData(services: ChargeServices, vmid: number): Promise<void> {
+/**
+ * Records how much the snapshots make a guest's volumes exceed their size, and the size of snapshots that are copies.
+ * `comingBytes` is that of a snapshot that is about to be taken. The caller must hold the guest lock.
+ */
+export async function measureSnapshotData(
+  services: ChargeServices,
+  vmid: number,
+  comingBytes = 0,
+): Promise<void> {
   const { store, storage, log } = services;
   const guest = hasQuotas(store) ? chargedGuest(store, vmid) : undefined;
   if (!guest) return;
@@ -81,11 +91,14 @@ export async function measureSnapshotData(services: ChargeServices, vmid: number
     const pools = new UsageView(store, []).poolsOf(vmid);
     if (pools.every((pool) => readQuotas(store).get(pool)?.limits?.['extra-storage'] === undefined)) return;
     await releaseRemovedVolumes(services, ({ pool }) => pool === pools.at(-1));
-    let bytes = 0;
+    let bytes = comingBytes;
     if (Object.keys(guest.file.snapshots).length > 0)
       for (const volid of statedSizes(guest.file).keys()) {
         const { size, used } = await storage.info(volid);
+        const [copied] = await copiedDisks(services, [{ key: '', volid }]);
         if (size > 0) bytes += Math.max(0, used - size);
+        for (const [name, copy] of Object.entries(copied?.usesReflinks === false ? copied.bytes : {}))
+          if (name in guest.file.snapshots && markOf(guest.file, name).job === undefined) bytes += copy;
       }
     await updateRecord(store, vmid, () => ({ snapshotBytes: bytes || undefined }), { recordsFact: true });
   } catch (error) {

@@ -4,7 +4,9 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { StorageDriver, VolumeFormat } from '../../../storage/core/driver.ts';
-import type { GuestDisk } from '../driver.ts';
+import { snapshotFormats } from '../../../storage/core/volumes.ts';
+import type { ConfigProperties } from '../config/config-file.ts';
+import type { GuestDisk, GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 
 /** Returns the storage driver for a volume and the volume's name within that storage. */
@@ -16,6 +18,12 @@ export async function driverOf(
   return { driver: await services.storage.driver(storage), name };
 }
 
+/** Returns the disks that a snapshot of this config includes. */
+export function snapshotDisks({ config, snapshots }: GuestDriver, properties: ConfigProperties): GuestDisk[] {
+  const excluded = snapshots.excludedPaths?.(properties) ?? {};
+  return config.disksOf(Object.fromEntries(Object.entries(properties).filter(([key]) => !(key in excluded))));
+}
+
 /**
  * Throws 'unsupported' if the disk's storage cannot snapshot the disk's format. The message suggests a fix.
  */
@@ -23,10 +31,11 @@ export async function assertSnapshotFormat(
   services: Pick<GuestServices, 'storage'>,
   formats: readonly VolumeFormat[],
   { key, volid }: GuestDisk,
+  { acceptsCopies = false } = {},
 ): Promise<void> {
   const { driver, name } = await driverOf(services, volid);
   const { format } = await driver.info(name);
-  const { snapshot } = driver.capabilities;
+  const snapshot = acceptsCopies ? snapshotFormats(driver.capabilities) : driver.capabilities.snapshot;
   if (snapshot.includes(format)) return;
   const storage = parseVolumeId(volid).storage;
   const possible = snapshot.filter((candidate) => formats.includes(candidate));

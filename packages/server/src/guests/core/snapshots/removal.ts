@@ -10,8 +10,9 @@ import { guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { attachedVolumesIn, volumeExists } from '../owned-volumes.ts';
+import { measureSnapshotData } from '../quota/release.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
-import { driverOf, hasSnapshot } from './operations.ts';
+import { driverOf, hasSnapshot, snapshotDisks } from './operations.ts';
 import { sectionOf, withoutSnapshot, withSection } from './section.ts';
 import { findSnapshotOwner, findWriteConflict, imageAccess } from './shared-disks.ts';
 
@@ -43,7 +44,7 @@ export async function removeSnapshot(
         );
       return !other;
     };
-    const disks = driver.config.disksOf(sectionOf(file, name)).filter(({ volid }) => isOwnPart(volid));
+    const disks = snapshotDisks(driver, sectionOf(file, name)).filter(({ volid }) => isOwnPart(volid));
     const conflicts = new Map<string, Error>();
     for (const { volid } of disks) {
       const conflict = await findWriteConflict(services, volid, imageAccess(driver, vmid));
@@ -87,6 +88,7 @@ export async function removeSnapshot(
       withoutConfigLock(withoutSnapshot(now, name)),
     );
     task.keep();
+    await measureSnapshotData(services, vmid);
   });
 }
 
@@ -117,7 +119,7 @@ export async function recoverSnapshotRemoval(
       for (const disk of attachedVolumesIn(file.properties, driver.config)) await settleRemoval(disk, name);
     });
     const gone = await removedParts(services, driver, sectionOf(file, name), name);
-    const mayBeChanged = await hasVolumeChain(services, driver.config.disksOf(sectionOf(file, name)));
+    const mayBeChanged = await hasVolumeChain(services, snapshotDisks(driver, sectionOf(file, name)));
     await updateGuestConfigFile(services, vmid, 'undo', (now) => {
       const rest = withoutParts(driver, vmid, now, name, gone);
       const left = countSnapshotVolumes(driver, rest, name);
@@ -140,7 +142,7 @@ async function hasVolumeChain(services: GuestServices, disks: readonly GuestDisk
 /** Returns the number of volumes in a snapshot, including the memory state. */
 function countSnapshotVolumes(driver: GuestDriver, file: GuestConfigFile, name: string): number {
   const section = sectionOf(file, name);
-  return driver.config.disksOf(section).length + (section.vmstate === undefined ? 0 : 1);
+  return snapshotDisks(driver, section).length + (section.vmstate === undefined ? 0 : 1);
 }
 
 /**
@@ -154,7 +156,7 @@ async function removedParts(
   name: string,
 ): Promise<string[]> {
   const gone: string[] = [];
-  for (const { key, volid } of driver.config.disksOf(section)) {
+  for (const { key, volid } of snapshotDisks(driver, section)) {
     if (!(await hasSnapshot(services, volid, name))) gone.push(key);
   }
   if (section.vmstate !== undefined && !(await volumeExists(services, section.vmstate))) gone.push('vmstate');
@@ -170,7 +172,7 @@ function withoutParts(
   keys: readonly string[],
 ): GuestConfigFile {
   const section = sectionOf(file, name);
-  const disks = driver.config.disksOf(section).filter(({ key }) => keys.includes(key));
+  const disks = snapshotDisks(driver, section).filter(({ key }) => keys.includes(key));
   const without = Object.fromEntries(keys.map((key) => [key, undefined]));
   return keepUnreferencedAsUnused(driver, vmid, disks, withSection(file, name, without));
 }

@@ -23,18 +23,20 @@ import {
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
 import { reserveConfig } from '../quota/reserve.ts';
 import { isRestarting } from '../quota/restart.ts';
+import { assertSpaceForRollback } from './copy-space.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
-import { driverOf, hasSnapshot } from './operations.ts';
+import { driverOf, hasSnapshot, snapshotDisks } from './operations.ts';
 import { rolledBack, sectionOf } from './section.ts';
 import { assertRollbackAffectsNoOther } from './shared-disks.ts';
 
 /** Throws if the guest cannot be rolled back. Runs before the task is created. */
 export async function assertCanRollBack(
   services: GuestServices,
-  { type, config: { disksOf } }: GuestDriver,
+  driver: GuestDriver,
   vmid: number,
   name: string,
 ): Promise<void> {
+  const { type } = driver;
   const { file } = readGuest(services.store, type, services.settings.node, vmid);
   assertGuestUnlocked(withoutUnfinishedRestore(file.properties), type);
   const section = sectionOf(file, name);
@@ -50,7 +52,7 @@ export async function assertCanRollBack(
       msg`[snapshot.noMemory] the memory state '${section.vmstate}' of snapshot '${name}' no longer exists. Clone the snapshot to access its disks`,
     );
   }
-  for (const { key, volid } of disksOf(section)) {
+  for (const { key, volid } of snapshotDisks(driver, section)) {
     if (await hasSnapshot(services, volid, name)) {
       assertRollbackAffectsNoOther(services, vmid, volid);
       const { driver: storageDriver, name: volume } = await driverOf(services, volid);
@@ -64,6 +66,7 @@ export async function assertCanRollBack(
       msg`[snapshot.missingOnDisk] '${volid}' (${key}) no longer has a snapshot '${name}'`,
     );
   }
+  await assertSpaceForRollback(services, snapshotDisks(driver, section), name);
 }
 
 /** Stops the guest and restores its disks and config from the snapshot. */
@@ -141,7 +144,7 @@ async function applyRollback(
   author: string,
 ): Promise<void> {
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-  for (const { volid } of driver.config.disksOf(sectionOf(file, name))) {
+  for (const { volid } of snapshotDisks(driver, sectionOf(file, name))) {
     const { driver: storageDriver, name: volume } = await driverOf(services, volid);
     await storageDriver.snapshotRollback(volume, name);
     await driver.snapshots.afterRollback?.(services, volid);

@@ -10,8 +10,10 @@ import { type GuestLock, guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { measureSnapshotData } from '../quota/release.ts';
+import { assertSpaceForSnapshot, bytesToCopy, copiedDisks } from './copy-space.ts';
+import { reportLongPause } from './long-pause.ts';
 import { type SnapshotMark, withMark } from './marks.ts';
-import { hasSnapshot } from './operations.ts';
+import { hasSnapshot, snapshotDisks } from './operations.ts';
 import {
   assertSnapshotNameAvailable,
   sectionOf,
@@ -37,9 +39,12 @@ export async function assertCanSnapshot(
   }
   assertSnapshotNameAvailable(file, name);
   await driver.snapshots.assertSnapshotsSupported(services, vmid, file.properties);
+  const disks = snapshotDisks(driver, file.properties);
+  await assertSpaceForSnapshot(services, await copiedDisks(services, disks));
+  await reportLongPause(services, driver, vmid, disks);
   // A running guest has its images open, and changes them itself.
   if (driver.lifecycle.isRunning(services.paths, vmid)) return;
-  for (const { volid } of driver.config.disksOf(file.properties)) {
+  for (const { volid } of disks) {
     await assertRestoreComplete(services, vmid, volid);
     await assertNoWriteConflict(services, volid, imageAccess(driver, vmid));
   }
@@ -78,7 +83,7 @@ export async function takeSnapshotWithLock(
   const { name, description, mark, isReserved } = request;
   await assertCanSnapshot(services, driver, vmid, name);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
-  const disks = driver.config.disksOf(file.properties);
+  const disks = snapshotDisks(driver, file.properties);
   // The undo step removes every snapshot of this name, so none may exist before the task creates it.
   for (const { volid } of disks) {
     if (!(await hasSnapshot(services, volid, name))) continue;
@@ -87,7 +92,8 @@ export async function takeSnapshotWithLock(
       msg`[snapshot.nameOnVolume] '${volid}': a snapshot '${name}' already exists on the storage, although the configuration does not list it. Choose another name`,
     );
   }
-  if (mark?.job === undefined) await measureSnapshotData(services, vmid);
+  const copyBytes = bytesToCopy(await copiedDisks(services, disks));
+  if (mark?.job === undefined) await measureSnapshotData(services, vmid, copyBytes);
   task.undo('snapshot.abandon', { vmid, name });
   const enter = async (memory: ConfigProperties) => {
     const snapshot = { name, description, time: Math.floor(Date.now() / 1000) };
@@ -97,11 +103,20 @@ export async function takeSnapshotWithLock(
     });
     task.signal.throwIfAborted();
   };
-  await driver.snapshots.take(services, vmid, request, { disks, enter }, task);
+  await driver.snapshots
+    .take(services, vmid, request, { disks, enter }, task)
+    .catch(async (error: unknown) => {
+      if (copyBytes > 0) await measureSnapshotData(services, vmid);
+      throw error;
+    });
   task.signal.throwIfAborted();
   await updateGuestConfigFile(services, vmid, task.user, (now) => withFinished(now, name));
   task.keep();
   task.log(msg`[snapshot.taken] took snapshot '${name}' (disks: ${disks.length})`);
+  for (const [key, path] of Object.entries(driver.snapshots.excludedPaths?.(file.properties) ?? {}))
+    task.log(
+      msg`[snapshot.pathExcluded] ${key} is not in the snapshot: '${path}' belongs to the node, and a rollback leaves its contents as they are`,
+    );
 }
 
 /** Updates the description or the mark of a snapshot. An empty value removes it. */
@@ -136,13 +151,13 @@ export async function abandonSnapshot(
   vmid: number,
   name: string,
 ): Promise<void> {
-  const { type, config } = driver;
+  const { type } = driver;
   await guestLock(services, type, vmid, {}, async () => {
     const { file } = readGuest(services.store, type, services.settings.node, vmid);
     const section = file.snapshots[name];
     if (section?.snapstate !== 'prepare') return;
     await driver.snapshots.withDisks(services, vmid, undefined, async ({ abandon }) => {
-      for (const disk of config.disksOf(section)) await abandon(disk, name);
+      for (const disk of snapshotDisks(driver, section)) await abandon(disk, name);
     });
     await updateGuestConfigFile(services, vmid, 'undo', (now) =>
       withoutSnapshot(now.properties.lock === 'snapshot' ? withoutConfigLock(now) : now, name),

@@ -10,8 +10,10 @@ import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { formatSize } from '../../core/config/disk-size.ts';
 import { fillTargets } from '../../core/copy/clone.ts';
 import { defaultCloneName } from '../../core/copy/clone-name.ts';
+import { spaceForCopy } from '../../core/copy/volume-copy.ts';
 import type { CloneOperations, CloneRequest } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { assertSpaceForSnapshot, copiedDisks, type SpaceNeed } from '../../core/snapshots/copy-space.ts';
 import { requireLxcConfig } from '../config.ts';
 import { containerConfigRules } from '../config-rules.ts';
 import { idRanges } from '../ids.ts';
@@ -20,13 +22,11 @@ import { type ContainerSetupRequest, runContainerSetup } from '../lifecycle/run-
 import { completeNetDevice, parseNetDevice } from '../net-device.ts';
 import { withContainerFrozen } from '../snapshot/hold.ts';
 import { assertContainerSupportsSnapshots } from '../snapshot/operations.ts';
+import { slowCopyBytesPerSecond } from '../snapshot/pause.ts';
 import { clearInheritedMount } from '../volumes/mount-protection.ts';
 import { withMounted } from '../volumes/task-mount.ts';
 import { withPointInTime } from './point-in-time.ts';
 import { containerVolumes } from './volume-operations.ts';
-
-/** A slower copy counts as hung, and the container resumes. */
-const slowCopyBytesPerSecond = 5 * 1024 ** 2;
 
 const supportsSnapshots = (services: GuestServices, properties: ConfigProperties): Promise<boolean> =>
   assertContainerSupportsSnapshots(services, properties).then(
@@ -40,10 +40,14 @@ const supportsSnapshots = (services: GuestServices, properties: ConfigProperties
 export const containerCloning: CloneOperations = {
   claimLock: 'create',
   async assertCloneable(services, { vmid, snapname, mayFreeze }, plan) {
+    if (!plan.full || snapname !== undefined || !isRunning(services.paths, vmid)) return;
     // Another format would need a second mount of the frozen image.
-    if (mayFreeze && plan.copies.every(({ source, format }) => source.format !== 'raw' || format === 'raw'))
-      return;
-    if (plan.full && snapname === undefined) await assertContainerCopyable(services, vmid, plan.properties);
+    const canFreeze = plan.copies.every(({ source, format }) => source.format !== 'raw' || format === 'raw');
+    if (!mayFreeze || !canFreeze) await assertContainerCopyable(services, vmid, plan.properties);
+    const targets: SpaceNeed[] = [];
+    for (const copy of plan.copies)
+      targets.push({ storage: copy.storage, bytes: await spaceForCopy(services, copy) });
+    await assertSpaceForSnapshot(services, await copiedDisks(services, plan.disks), targets);
   },
   async copyVolumes(services, { vmid, newid, snapname, mayFreeze }, plan, { copies, rateLimit }, task) {
     const inUse = isRunning(services.paths, vmid);

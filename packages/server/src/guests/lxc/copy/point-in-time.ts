@@ -11,16 +11,15 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { tryReadGuest } from '../../core/guest-store.ts';
 import { attachedVolumesIn } from '../../core/owned-volumes.ts';
 import { containerConfigRules } from '../config-rules.ts';
-import { withContainerFrozen } from '../snapshot/hold.ts';
 import { containerSnapshots } from '../snapshot/operations.ts';
-import { snapshotVolumes } from '../snapshot/snapshot.ts';
+import { snapshotVolumes, type VolumeSnapshots } from '../snapshot/snapshot.ts';
 
 /** Undo that removes the temporary snapshots, with arguments `{ vmid, name, keys }`. Older records lack `keys`. */
 export const dropPointInTimeUndo = 'lxc.drop-moment';
 
 /**
  * Runs `work` with temporary snapshots and passes their name, which starts with `purpose`. The caller must hold the
- * container's lock. `whileFrozen` can capture further subvolumes at the same point in time.
+ * container's lock.
  */
 export async function withPointInTime(
   services: GuestServices,
@@ -29,19 +28,15 @@ export async function withPointInTime(
   disks: readonly GuestDisk[],
   task: TaskContext,
   work: (snapshot: string) => Promise<void>,
-  whileFrozen?: () => Promise<void>,
+  options: Pick<VolumeSnapshots, 'whileFrozen' | 'isUnattended'> = {},
 ): Promise<void> {
   // Avoid the names of the user's snapshots, because the cleanup removes snapshots by name.
   const taken = tryReadGuest(services, 'lxc', vmid)?.file.snapshots ?? {};
   const name = unusedName(purpose, (candidate) => candidate in taken);
   const keys = disks.map(({ key }) => key);
   task.undo(dropPointInTimeUndo, { vmid, name, keys: keys.join(' ') });
-  const capture = async () => {
-    await snapshotVolumes(services, disks, name);
-    await whileFrozen?.();
-  };
   try {
-    await withContainerFrozen(services, vmid, task, capture, { keys });
+    await snapshotVolumes(services, vmid, { ...options, name, disks }, task);
     await work(name);
   } finally {
     await drop(services, vmid, disks, name);

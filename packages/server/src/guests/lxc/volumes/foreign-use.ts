@@ -61,7 +61,7 @@ export async function mayBeMounted(path: string): Promise<boolean> {
   return findLoopDevices((file) => basename(file) === basename(path)).length > 0;
 }
 
-function loopDevicesOf(path: string): string[] {
+export function loopDevicesOf(path: string): string[] {
   const real = realpathSync(path);
   return findLoopDevices((file) => file === real);
 }

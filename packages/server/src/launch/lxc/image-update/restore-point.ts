@@ -1,4 +1,5 @@
 /** Takes the snapshot or backup before an image update, and returns the container to it. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { backupRun } from '@ryokan/api/methods/backup/backup.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
@@ -18,6 +19,8 @@ import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
 import { recordVolumeSize, reserveConfig } from '../../../guests/core/quota/reserve.ts';
+import { copiedDisks } from '../../../guests/core/snapshots/copy-space.ts';
+import { snapshotDisks } from '../../../guests/core/snapshots/operations.ts';
 import { rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { takeSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
@@ -107,10 +110,10 @@ export async function takeRestorePoint(
   );
 }
 
-/** Throws if the storages lack the space for the volumes that `goBack` creates. */
+/** Throws if the storages lack the space for the volumes that `goBack` creates, and for a snapshot that is still due. */
 export async function assertSpaceToGoBack(
   services: GuestServices,
-  { vmid, keepsData }: Pick<UpdateRecord, 'vmid' | 'keepsData'>,
+  { vmid, keepsData, snapshot }: Pick<UpdateRecord, 'vmid' | 'keepsData' | 'snapshot'>,
   usesBackup: boolean,
 ): Promise<void> {
   const properties = propertiesOf(services, vmid);
@@ -119,8 +122,13 @@ export async function assertSpaceToGoBack(
     volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : [],
   );
   // A backup can only be restored as a whole.
-  if (usesBackup && disks.length > 0)
-    disks.push(...rules.disksOf(properties).filter(({ key }) => key === 'rootfs'));
+  const all = snapshotDisks(lxcDriver, properties);
+  if (usesBackup && disks.length > 0) disks.push(...all.filter(({ key }) => key === 'rootfs'));
+  // Where a snapshot is a copy, a rollback makes another one.
+  const copied = usesBackup
+    ? []
+    : (await copiedDisks(services, all)).filter(({ copyBytes }) => copyBytes > 0);
+  disks.push(...copied, ...(snapshot === undefined ? copied : []));
   const plans = await Promise.all(disks.map((disk) => planCopy(services, lxcDriver, disk, {})));
   await assertSpaceForCopies(services, plans).catch((cause: unknown) => {
     throw new RyokanError(
@@ -155,6 +163,7 @@ const keptData = (key: string, volid: string) =>
 /** A rollback discards the present state of the volumes. */
 async function keepCopies(services: GuestServices, vmid: number, task: TaskContext): Promise<void> {
   for (const { key, value } of writableMounts(propertiesOf(services, vmid))) {
+    if (volumeKind(value) !== 'volume') continue;
     const plan = await planCopy(services, lxcDriver, { key, volid: value.volume }, {});
     await assertSpaceForCopies(services, [plan]).catch((cause: unknown) => {
       throw new RyokanError(

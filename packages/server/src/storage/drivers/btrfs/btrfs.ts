@@ -77,6 +77,7 @@ class BtrfsDriver implements StorageDriver {
     const all = [...formats, 'luks'] as const;
     this.capabilities = {
       ...this.files.capabilities,
+      copiedSnapshot: [],
       imageFormats: [...all].sort((a, b) => Number(b === format) - Number(a === format)),
       snapshot: subvolumeFormats,
       liveSnapshot: 'storage',

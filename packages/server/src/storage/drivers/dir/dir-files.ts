@@ -75,6 +75,9 @@ export async function makeFolder(root: string, path: string, mode: number): Prom
     await chmod(directory, mode);
 }
 
+/** The errors of a file system that cannot create a hard link. */
+export const linkErrors: readonly string[] = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK'];
+
 /**
  * Moves a staged file to its final name. Returns false if the name is taken. The move uses a hard link,
  * because a rename would overwrite an existing file. On file systems without hard links, the name is first
@@ -87,7 +90,7 @@ export async function claim(staged: string, path: string, onPlaced?: () => void)
     const code = errorCode(error);
     // If both names refer to the same file, an earlier claim was interrupted, so complete it.
     if (code === 'EEXIST' && !(await isSameFile(staged, path))) return false;
-    if (!['EEXIST', 'EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK'].includes(code)) throw error;
+    if (!['EEXIST', ...linkErrors].includes(code)) throw error;
     if (code !== 'EEXIST') return claimWithoutLinks(staged, path, onPlaced);
   }
   // Report the new name before removing the staging file. Until the name is reported, the undo step can find
@@ -98,7 +101,7 @@ export async function claim(staged: string, path: string, onPlaced?: () => void)
   return true;
 }
 
-async function isSameFile(path: string, other: string): Promise<boolean> {
+export async function isSameFile(path: string, other: string): Promise<boolean> {
   const [a, b] = await Promise.all([lstat(path), lstat(other).catch(() => undefined)]);
   return b !== undefined && a.ino === b.ino && a.dev === b.dev;
 }

@@ -13,7 +13,7 @@ import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
 import { stagingPrefix } from '../../sources/uploads/staging.ts';
 import { corruptImageError, type Layer, type LayerStore, type Moved } from '../layer-snapshots.ts';
-import { finalizeFile } from './dir-files.ts';
+import { finalizeFile, linkErrors } from './dir-files.ts';
 import type { SnapshotImage } from './dir-snapshots.ts';
 import { assertMergeFits } from './merge-space.ts';
 
@@ -138,7 +138,7 @@ async function linkOrRename(path: string, other: string): Promise<void> {
   try {
     await link(path, other);
   } catch (error) {
-    if (!['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK'].includes(errorCode(error))) throw error;
+    if (!linkErrors.includes(errorCode(error))) throw error;
     await rename(path, other);
   }
 }

@@ -9,6 +9,7 @@ import { run } from '../../../host/process/exec.ts';
 import type { Leftover } from '../../core/driver.ts';
 import { hasMounts, holdsReplacedVolume, stagingPrefix } from '../../sources/uploads/staging.ts';
 import { deleteSubvolume, isSubvolume, removeWithSubvolumes } from '../../tools/btrfs.ts';
+import { parseCopyName } from './copy-snapshots.ts';
 import { notFound } from './dir-files.ts';
 import type { DirLayout } from './dir-layout.ts';
 
@@ -71,6 +72,9 @@ async function classify(
   const image = /^snap-.*-((?:vm|base)-\d+-.*\.qcow2)$/.exec(file)?.[1];
   if (image !== undefined)
     return siblings.some((other) => file.endsWith(`-${other}`)) ? undefined : { kind: 'snapshot', image };
+  const copied = parseCopyName(file)?.image;
+  if (copied !== undefined)
+    return siblings.includes(copied) ? undefined : { kind: 'snapshot', image: copied };
   const subvolume = /^([^@]+)@/.exec(file)?.[1];
   if (subvolume === undefined || siblings.includes(subvolume) || !(await isSubvolume(path))) return undefined;
   return { kind: 'snapshot', image: subvolume.endsWith('.subvol') ? subvolume : `${subvolume}.raw` };

@@ -1,7 +1,7 @@
 /** Internal qcow2 snapshots, which keep a guest's disk in a single file. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ImageSource } from '../../core/driver.ts';
+import type { ImageSource, RollbackOptions } from '../../core/driver.ts';
 import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
 
 /** A resolved image on a `dir` storage. */
@@ -12,14 +12,14 @@ export interface SnapshotImage {
 }
 
 /**
- * Snapshot strategy of a `dir` storage. The image must be a qcow2 file that is not in use, and snapshot names
+ * Snapshot strategy of a `dir` storage. The image must not be in use, and snapshot names
  * must already be validated.
  */
 export interface DirSnapshots {
   list(image: SnapshotImage): Promise<string[]>;
-  create(image: SnapshotImage, snapshot: string): Promise<void>;
+  create(image: SnapshotImage, snapshot: string, draft?: string): Promise<void>;
   delete(image: SnapshotImage, snapshot: string): Promise<void>;
-  rollback(image: SnapshotImage, snapshot: string): Promise<void>;
+  rollback(image: SnapshotImage, snapshot: string, options?: RollbackOptions): Promise<void>;
   source(image: SnapshotImage, snapshot: string): Promise<ImageSource>;
   /** Returns the files that must be removed together with the image. */
   companions(image: SnapshotImage): Promise<string[]>;

@@ -1,6 +1,7 @@
 /**
  * Driver for the `dir` storage type, which stores volumes as files in a directory. The layout matches Proxmox
- * VE, so both can use the same directory. Images are qcow2 (with snapshots and linked clones), raw or vmdk.
+ * VE, so both can use the same directory. Images are qcow2 (with snapshots and linked clones), raw (with copies as
+ * snapshots) or vmdk.
  */
 
 import type { Stats } from 'node:fs';
@@ -32,6 +33,8 @@ import type {
   LinkedCloneOptions,
   QemuBlockSource,
   RenameOptions,
+  RollbackOptions,
+  SnapshotCopies,
   StorageCapabilities,
   StorageConfig,
   StorageDriver,
@@ -47,6 +50,7 @@ import { volumeSizeFor } from '../../images/luks.ts';
 import { createImage, type Preallocation, resizeImage } from '../../images/qemu-img.ts';
 import { removeStaleStagingFiles, stagingPath } from '../../sources/uploads/staging.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
+import { CopySnapshots } from './copy-snapshots.ts';
 import { adoptFile } from './dir-adopt.ts';
 import { DirDatastore } from './dir-datastore.ts';
 import {
@@ -95,6 +99,7 @@ class DirDriver implements StorageDriver {
   private readonly contents: DirList;
   private readonly owner: Owner | undefined;
   private readonly snapshots: DirSnapshots;
+  private readonly copies: CopySnapshots;
   readonly layers?: LayeredSnapshots;
   readonly finishRename?: (name: string, to: string) => Promise<void>;
   readonly datastore: DirDatastore;
@@ -123,6 +128,7 @@ class DirDriver implements StorageDriver {
     const layered = isOn(config.properties['snapshot-as-volume-chain']);
     const layers = new LayerSnapshots(new FileLayers(this.owner));
     this.snapshots = layered ? layers : new InternalSnapshots();
+    this.copies = new CopySnapshots(this.owner);
     if (layered) this.layers = layers.live((name) => this.liveImage(name));
     if (layered) this.finishRename = (name, to) => this.followRename(name, to);
     this.capabilities = {
@@ -132,6 +138,7 @@ class DirDriver implements StorageDriver {
       localPath: true,
       shared: isOn(shared),
       snapshot: ['qcow2'],
+      copiedSnapshot: ['raw'],
       liveSnapshot: layered ? 'layers' : 'qemu',
       rollbackToNewestOnly: false,
       linkedClone: ['raw', 'qcow2', 'vmdk'],
@@ -221,7 +228,7 @@ class DirDriver implements StorageDriver {
     if (this.datastore.has(name)) return this.datastore.remove(name);
     const { volume, path } = await this.find(name);
     if (volume.kind === 'image') {
-      const layers = volume.format === 'qcow2' ? await this.snapshots.companions({ name, path }) : [];
+      const layers = await this.snapshotsOf(name).companions({ name, path });
       // Remove the staged overlay first, so that the volume still exists and removal can be retried if this
       // fails.
       await rm(stagedLayerPath({ path }), { force: true });
@@ -288,24 +295,28 @@ class DirDriver implements StorageDriver {
     if (!isOpen) await resizeImage(path, format === 'luks' ? 'raw' : format, volumeSizeFor(format, size));
   }
 
-  async snapshotCreate(name: string, snapshot: string): Promise<void> {
-    await this.snapshots.create(await this.findSnapshotted(name), snapshot);
+  async snapshotCreate(name: string, snapshot: string, draft?: string): Promise<void> {
+    await this.snapshotsOf(name).create(await this.findSnapshotted(name), snapshot, draft);
   }
 
   async snapshotDelete(name: string, snapshot: string): Promise<void> {
-    await this.snapshots.delete(await this.findSnapshotted(name), snapshot);
+    await this.snapshotsOf(name).delete(await this.findSnapshotted(name), snapshot);
   }
 
-  async snapshotRollback(name: string, snapshot: string): Promise<void> {
-    await this.snapshots.rollback(await this.findSnapshotted(name), snapshot);
+  async snapshotRollback(name: string, snapshot: string, options?: RollbackOptions): Promise<void> {
+    await this.snapshotsOf(name).rollback(await this.findSnapshotted(name), snapshot, options);
   }
 
   async snapshotList(name: string): Promise<string[]> {
-    return this.snapshots.list(await this.findSnapshotted(name));
+    return this.snapshotsOf(name).list(await this.findSnapshotted(name));
+  }
+
+  async snapshotCopies(name: string): Promise<SnapshotCopies> {
+    return this.copies.describe(await this.findSnapshotted(name));
   }
 
   async snapshotSource(name: string, snapshot: string): Promise<ImageSource> {
-    return this.snapshots.source(await this.findSnapshotted(name), snapshot);
+    return this.snapshotsOf(name).source(await this.findSnapshotted(name), snapshot);
   }
 
   async makeBase(name: string): Promise<string> {
@@ -345,7 +356,8 @@ class DirDriver implements StorageDriver {
     const named = (volumeName: string) => (parent === undefined ? volumeName : `${parent}/${volumeName}`);
     const onPlaced = (volumeName: string) => options.onPlaced?.(named(volumeName));
     await makeFolder(this.layout.root, this.layout.imageFolder(vmid), folderMode('images'));
-    const file = await this.claimName(vmid, volume.format, options, path, onPlaced);
+    const move = (to: string, placed: () => void) => this.copies.claim({ name, path }, to, placed);
+    const file = await this.claimName(vmid, volume.format, options, move, onPlaced);
     if (hasLayers) await this.followRename(name, `${vmid}/${file}`);
     await rmdir(this.layout.imageFolder(volume.vmid)).catch(() => {});
     return named(`${vmid}/${file}`);
@@ -406,7 +418,8 @@ class DirDriver implements StorageDriver {
       try {
         await make(staged);
         await finalizeFile(staged, 0o600, this.owner);
-        return `${vmid}/${await this.claimName(vmid, format, naming, staged, onPlaced)}`;
+        const move = (to: string, placed: () => void) => claim(staged, to, placed);
+        return `${vmid}/${await this.claimName(vmid, format, naming, move, onPlaced)}`;
       } catch (error) {
         // Retry if the directory is gone. A concurrent removal of the guest's last image may have deleted it.
         if (attempt >= 3 || (await pathExists(folder))) throw error;
@@ -421,10 +434,10 @@ class DirDriver implements StorageDriver {
     vmid: number,
     format: ImageFormat,
     naming: Naming,
-    staged: string,
+    move: (path: string, onPlaced: () => void) => Promise<boolean>,
     onPlaced?: (name: string) => void,
   ): Promise<string> {
-    const take = (file: string) => claim(staged, pathOf(file), () => onPlaced?.(`${vmid}/${file}`));
+    const take = (file: string) => move(pathOf(file), () => onPlaced?.(`${vmid}/${file}`));
     const pathOf = (file: string) => this.layout.imagePath({ vmid, file, format, folder: true });
     return takeImageName(this.layout, { ...naming, vmid, format }, take);
   }
@@ -443,6 +456,10 @@ class DirDriver implements StorageDriver {
     if (volume.kind !== 'image')
       throw new RyokanError('unsupported', msg`[storage.notImage] volume '${name}' is not a disk image`);
     return { volume, path, stats };
+  }
+
+  private snapshotsOf(name: string): DirSnapshots {
+    return name.endsWith('.raw') ? this.copies : this.snapshots;
   }
 
   private async findSnapshotted(name: string): Promise<SnapshotImage> {
@@ -464,11 +481,11 @@ class DirDriver implements StorageDriver {
   }
 
   /**
-   * Throws if the image has snapshot layers. Layers refer to each other by file name, so such an image cannot
-   * be renamed on its own.
+   * Throws if the image has snapshots in files of their own. They belong to the image by their names, so it cannot
+   * be renamed without them.
    */
   private async assertNoLayers(name: string, path: string): Promise<void> {
-    if ((await this.snapshots.companions({ name, path })).length === 0) return;
+    if ((await this.snapshotsOf(name).companions({ name, path })).length === 0) return;
     throw new RyokanError('state', msg`[storage.hasSnapshots] '${name}' has snapshots. Remove them first`);
   }
 

@@ -130,6 +130,7 @@ class NetworkFolder implements StorageDriver {
   readonly snapshotDelete = this.remote('snapshotDelete');
   readonly snapshotRollback = this.remote('snapshotRollback');
   readonly snapshotList = this.remote('snapshotList');
+  readonly snapshotCopies = this.remote('snapshotCopies') as NonNullable<StorageDriver['snapshotCopies']>;
   readonly snapshotSource = this.remote('snapshotSource');
   readonly makeBase = this.remote('makeBase');
   readonly linkedClone = this.remote('linkedClone');

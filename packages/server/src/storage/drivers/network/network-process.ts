@@ -18,7 +18,7 @@ export const remoteMethods = [
   ...(['activate', 'status', 'list', 'info', 'allocate', 'remove', 'resize'] as const),
   ...(['snapshotCreate', 'snapshotDelete', 'snapshotRollback', 'snapshotList', 'snapshotSource'] as const),
   ...(['prepare', 'makeBase', 'linkedClone', 'rename', 'finishRename', 'adopt', 'setAttributes'] as const),
-  ...(['leftovers', 'removeLeftover', 'stagingFolder'] as const),
+  ...(['leftovers', 'removeLeftover', 'stagingFolder', 'snapshotCopies'] as const),
 ] satisfies readonly (keyof StorageDriver)[];
 export type RemoteMethod = (typeof remoteMethods)[number];
 
@@ -41,6 +41,7 @@ const methodTimeoutsMs: Readonly<Partial<Record<RemoteCall, number>>> = {
   list: 30_000,
   leftovers: 30_000,
   snapshotList: 10_000,
+  snapshotCopies: 30_000,
   stagingFolder: 30_000,
 };
 const defaultTimeoutMs = 600_000;
@@ -99,7 +100,7 @@ export class FolderProcess {
       this.stuck = running.child;
       this.end(this.offline());
     };
-    const limit = this.timeoutMs(name);
+    const limit = this.timeoutMs(name, args);
     const graceMs = running.isUp ? 0 : startupGraceMs;
     const timer =
       limit === undefined ? undefined : setTimeout(onTimeout, deadline(limit + graceMs, 'load').ms());
@@ -136,12 +137,14 @@ export class FolderProcess {
     ended?.child.kill('SIGKILL');
   }
 
-  private timeoutMs(name: RemoteCall): number | undefined {
+  private timeoutMs(name: RemoteCall, [volume]: readonly unknown[]): number | undefined {
     const limit = methodTimeoutsMs[name];
     // Nothing is known about the speed of such a mount, so its writes may take any time.
     if (this.options.isForeignMount) return limit === undefined ? undefined : limit + foreignMountTimeoutMs;
     // Copying a file can take arbitrarily long. Its task can be aborted instead.
-    return name === 'adopt' ? undefined : (limit ?? defaultTimeoutMs);
+    const copiesImage =
+      ['snapshotCreate', 'snapshotRollback'].includes(name) && String(volume).endsWith('.raw');
+    return name === 'adopt' || copiesImage ? undefined : (limit ?? defaultTimeoutMs);
   }
 
   private start(): Running {

@@ -212,6 +212,7 @@ export const backup = {
     'このタスクが完了しなかった場合、VM {0} は停止し、書き込まれたデータは保持されます。バックアップを削除せずに、次のコマンドで再開してください: qmrestore {1} {2} --live-restore 1',
   'backup.missingClusters': '「{0}」の一部がありません。',
   'backup.mode': 'バックアップモード: {0}',
+  'backup.snapshotIsCopy': '「{0}」のスナップショットはボリューム全体のコピーになります。',
   'backup.modeFailure': 'このモードは利用できません: {0}',
   'backup.notesNotSet': 'バックアップは完了しましたが、メモを保存できませんでした: {0}',
   'backup.fleecingOn': '{0}: フリーシングイメージをストレージ「{1}」に作成しました',

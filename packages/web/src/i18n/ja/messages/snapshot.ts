@@ -44,6 +44,11 @@ export const snapshot = {
   'snapshot.otherFormat':
     'このストレージでスナップショットに対応している形式: {0}。ディスクを移動すると変換できます。',
   'snapshot.otherStorage': 'スナップショットに対応したストレージ (btrfs など) にディスクを移動してください。',
+  'snapshot.pathExcluded':
+    '{0} はスナップショットに含まれません。「{1}」はノードのものであり、ロールバックしても内容は変わりません',
+  'snapshot.pausedForCopy': '一時停止している間にボリュームをコピーします。',
+  'snapshot.restoresHostMount':
+    '「{0}」にロールバックできるのは root@pam だけです。このスナップショットはノードの「{1}」を {2} としてマウントしますが、この設定はその後に削除または変更されています。',
   'snapshot.formatUnsupported': '「{0}」(ストレージ「{1}」) は {2} 形式です。{3}',
   'snapshot.cloneIncomplete':
     'スナップショット「{0}」は不完全なため、クローンできません (snapstate = {1})。これを削除し、別のスナップショットをクローンしてください。',

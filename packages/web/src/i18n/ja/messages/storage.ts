@@ -272,6 +272,8 @@ export const storage = {
   'storage.wrongTarget': '「{0}」には、コンテンツ「{1}」を保存できません。',
   'storage.deduplicatedNotCopied':
     '「{0}」は重複排除されたバックアップのため、ファイルとしてコピーまたはエクスポートできません。別のストレージへのコピーには「vzdump copy」を使用してください。',
+  'storage.copyFillsStorage':
+    'ストレージの空き容量がほとんどなくなったため、「{0}」のコピーを中止しました。空き容量を増やしてから、もう一度実行してください。',
   'storage.copyLosesSnapshots':
     '「{0}」には、コピーに含まれないスナップショットがあります: {1}。「delete」を指定せずにコピーし、スナップショットが不要になってから削除してください。',
   'storage.downloadFailed': '{0} をダウンロードできませんでした: {1}',

@@ -170,6 +170,11 @@ function Row(props: {
     >
       {row.isCurrent ? <span className="ry-subtle">{t('snapshot.nowBody')}</span> : snapshot.description}
       {snapshot.job ? <div className="ry-subtle">{t('snapshot.ofJob', { job: snapshot.job })}</div> : null}
+      {snapshot.excluded ? (
+        <div className="ry-subtle">
+          {t('snapshot.excluded', { keys: snapshot.excluded.replaceAll(',', ', ') })}
+        </div>
+      ) : null}
       {snapshot.expire ? (
         <div className="ry-subtle">{t('snapshot.expires', { when: format.dateTime(snapshot.expire) })}</div>
       ) : null}
