@@ -104,9 +104,9 @@ class Site {
   }
 
   /** Lets `other` read the backups of this site, and returns the name of the storage there. */
-  async shareWith(other: Site, grant = '--allow-switch 1'): Promise<string | undefined> {
+  async shareWith(other: Site): Promise<string | undefined> {
     const { code } = await this.json<{ code: string }>(
-      `site invite ${other.node} --storage backups --without-answer wait ${grant}`,
+      `site invite ${other.node} --storage backups --without-answer wait --allow-switch 1`,
     );
     return (await other.json<{ storages: string[] }>(`site pair ${this.node} ${code}`)).storages[0];
   }
@@ -232,14 +232,11 @@ test('loses only the records since the last received backup in a failover, and n
   expectContinuation(await second.laterRecords(), afterFailover);
   expect(await main.records()).toEqual(atLoss);
 
-  // The failback is a planned switch with the roles reversed.
-  await second.cli(`vzdump ${vm} ${ct} --storage backups`);
-  await main.cli(
-    `standby add back --source ${await second.shareWith(main, '--failback 1')} --points points --schedule yearly`,
-  );
-  await main.cli('standby switch back');
+  // One command brings the guests back.
+  const { code } = await second.json<{ code: string }>('site invite pve1 --failback 1');
+  await main.cli(`standby failback site2 ${code} --points points`);
   await second.expectLocked(/another site has taken it over/);
-  await expect(main.cli('pvesm list site2-backups')).rejects.toThrow('is not shared');
+  expect(await main.json('standby list')).toEqual([]);
   const atSwitch = await second.records();
   expectContinuation(atSwitch, afterFailover);
   await main.locateGuests();
@@ -250,6 +247,7 @@ test('loses only the records since the last received backup in a failover, and n
   const backups = await main.json<{ volid: string; notes?: string }[]>(
     'pvesh get /nodes/pve1/storage/points/content',
   );
+  expect(backups.map(({ notes }) => notes)).toEqual(Array(2).fill(expect.stringContaining('original')));
   const keptOf = (kind: string) =>
     backups.find(({ volid, notes }) => volid.includes(`/${kind}/`) && notes?.includes('original'))?.volid;
   await main.cli(`qmrestore ${keptOf('vm')} 200 --unique 1`);

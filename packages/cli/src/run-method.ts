@@ -101,7 +101,10 @@ export async function readParams(
     typeof params.end === 'string'
   )
     params.end = readEndDate(spec, params.end);
-  if (spec.words === 'ryokan standby failover' && typeof params.time === 'string')
+  if (
+    ['ryokan standby failover', 'ryokan standby rehearse'].includes(spec.words) &&
+    typeof params.time === 'string'
+  )
     params.time = readEndDate(spec, params.time, 'time');
   const keys = params.sshkeys;
   // The API expects percent-encoded keys, but users pass the path of a key file.

@@ -134,6 +134,10 @@ export const extraHandlerGrants: Readonly<
     grants: [{ path: '/vms/100', privs: ['VM.Snapshot'] }],
     reason: 'a snapshot is taken first by default',
   },
+  'standby.failback': {
+    grants: [{ path: '/vms', privs: ['VM.PowerMgmt'] }],
+    reason: 'it starts the guests that it brings back',
+  },
   'standby.switch': {
     grants: [{ path: '/vms', privs: ['VM.PowerMgmt'] }],
     reason: 'it starts all guests of the job',

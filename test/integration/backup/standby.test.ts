@@ -175,6 +175,9 @@ test('switches guests to the second site and back without loss', { timeout: 480_
   await expect(listAtMain()).rejects.toThrow('is not shared');
   await cli(main, 'standby switch back --start 0');
   await cli(main, 'standby remove back');
+  // The originals were released, so no protected backup is left of the failback.
+  const left = await main.admin.get<{ protected?: number }[]>(`${main.node.path}/storage/points/content`);
+  expect(left.map((backup) => Boolean(backup.protected))).toEqual([false, false]);
   await cli(main, `pvesm remove ${second.node.name}-store`);
   await io(main, vm, 'scsi0', 'write -P 0x53 8M 1M');
   await cli(main, `vzdump ${vm} --storage store`);

@@ -94,7 +94,11 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
     bootTestsCheck(store, guests),
     encryptionCheck(services),
     replicasCheck(services, (node) => peers.isOnline(node)),
-    sitesCheck(services, (vmid) => runningOn(vmid) !== undefined),
+    sitesCheck(
+      services,
+      (vmid) => runningOn(vmid) !== undefined,
+      (vmid) => resources.get(`${services.guests.get(vmid)?.type}/${vmid}`)?.status === 'paused',
+    ),
     jobsCheck(store, isOnline),
     snapshotsCheck(services),
     standbyCheck(store),

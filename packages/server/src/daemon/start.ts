@@ -62,6 +62,7 @@ import { startDailyRefresh } from '../procedures/updates/refresh.ts';
 import { superviseClusterUpdate } from '../procedures/updates/rolling/supervisor.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { beginBootHold } from '../sites/boot-hold.ts';
+import { pauseTakenOverGuests } from '../sites/pause.ts';
 import { startSnapshotExpiry } from '../snapshot-jobs/expiry.ts';
 import { snapshotJobType } from '../snapshot-jobs/schedule.ts';
 import { standbyJobType } from '../standby/job.ts';
@@ -218,6 +219,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
       async () => isNewBoot(paths) && beginBootHold(services),
       'the boot could not be recorded for the second sites',
     ),
+    fromStarter('pause of originals', () => pauseTakenOverGuests(services)),
     fromStarter('sites', () => services.sites.start()),
     fromComponent('HA', services.ha),
     // The schedulers stop before HA, so that no job starts while the shutdown waits for an HA round to end.

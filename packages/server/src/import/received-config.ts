@@ -28,8 +28,8 @@ import { allowedOptions } from './conversion/options.ts';
 
 export interface ReceivingSite {
   readonly vmid: number;
-  /** Returns the storage here for a storage of the source. */
-  storageFor(source: string): string;
+  /** Returns the storage here for the volume `key` on a storage of the source. */
+  storageFor(source: string, key: string): string;
   /** Returns the attachment here for that of the device `key` at the source. */
   networkFor(source: Attachment, key: string): Attachment;
 }
@@ -51,8 +51,8 @@ const isStateKey = (key: string): boolean =>
 
 export function receivedConfig(type: GuestType, text: string, receiving: ReceivingSite): ReceivedConfig {
   // A "storage" such as `/dev/sda,serial=` would turn a volume ID into a path.
-  const storageFor = (source: string) =>
-    receiving.storageFor(/^[a-z][\w.-]*$/i.test(source) ? source : 'local');
+  const storageFor = (source: string, key: string) =>
+    receiving.storageFor(/^[a-z][\w.-]*$/i.test(source) ? source : 'local', key);
   const site = { ...receiving, storageFor };
   const { config: rules } = guestDrivers[type];
   const saved =
@@ -138,7 +138,7 @@ function receivedDrive(
     if (disk) throw invalidVolume(key);
     return undefined;
   }
-  const storage = storageFor(disk?.storage || storageIn(drive.file));
+  const storage = storageFor(disk?.storage || storageIn(drive.file), key);
   if (isCloudInit(drive) && refersToVolume(drive))
     return { text: formatDrive(key, { file: `${storage}:vm-${vmid}-cloudinit`, media: 'cdrom' }) };
   if (isCdrom(drive))
@@ -157,7 +157,7 @@ const mountOptions = /^(?:acl|backup|keepattrs|mountoptions|mp|quota|replicate|r
 function receivedMount(key: string, text: string, site: ReceivingSite): ReceivedVolume | undefined {
   const mount = salvageVolume(key, text);
   if (!mount || volumeKind(mount) !== 'volume') return undefined;
-  const storage = site.storageFor(storageIn(mount.volume));
+  const storage = site.storageFor(storageIn(mount.volume), key);
   const options = Object.entries(mount).filter(([name]) => mountOptions.test(name));
   const hasData = key === 'rootfs' || mount.backup === true;
   const value = formatVolume(key, {

@@ -18,7 +18,7 @@ let services: ReturnType<typeof testServices>;
 const write = (path: string, text: string) => services.store.commit([], [{ path, text }]);
 const held = () => [100, 101].filter((vmid) => startHold(services, vmid) !== undefined);
 const report = (standby: string, active = '') =>
-  receiveReport(services.store, 'dr', { standby, active }, 'test');
+  receiveReport(services.store, 'dr', { standby, active }, 'test', async () => ['u100', 'u101']);
 
 async function bootWith(withoutAnswer: 'start' | 'wait'): Promise<void> {
   await invitePartner(services.store, 'dr', { storages: ['vault'], withoutAnswer }, 'test');
@@ -118,7 +118,11 @@ test('locks a guest that the user has unlocked again only if it fails over again
 test('reports a guest that stays locked although its failover has been withdrawn', async () => {
   await bootWith('wait');
   const findings = async () => {
-    const all = await sitesCheck(partial({ store: services.store }), () => false).run();
+    const all = await sitesCheck(
+      partial({ store: services.store }),
+      () => false,
+      () => false,
+    ).run();
     return all.map(({ id, guests }) => [id, guests]);
   };
   await report('', 'u100:1,u101:1');

@@ -20,7 +20,7 @@ const invite = (failback?: readonly string[]) =>
   );
 
 async function report(standby: string, active: string, running: readonly number[] = []): Promise<void> {
-  await receiveReport(store, 'hq', { standby, active }, 'test');
+  await receiveReport(store, 'hq', { standby, active }, 'test', async () => vmids.map((vmid) => `u${vmid}`));
   await narrowFailback(store, 'hq', (vmid) => running.includes(vmid), 'test');
 }
 

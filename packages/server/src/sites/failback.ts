@@ -3,11 +3,12 @@
  * site, and ends for each of them when it has failed back.
  */
 import { ParameterError } from '@ryokan/api/errors.ts';
+import type { PartnerStatus } from '@ryokan/api/methods/sites/partner.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
-import { reportOf, requirePartner, vmidsByUid } from './documents.ts';
+import { reportOf, requirePartner, sha256Hex, vmidsByUid } from './documents.ts';
 import { changeGrant } from './partners.ts';
 import { releasedGuests } from './release.ts';
 import type { SiteServices } from './services.ts';
@@ -28,6 +29,34 @@ export function guestsForFailback(services: SiteServices, site: string): string[
       failback: msg`[site.followsOthers] site '${site}' keeps standbys of other guests, which would lose their updates. Use its present access for the failback`,
     });
   return [...new Set(uids)];
+}
+
+/** Returns the storage that a failback shares by default: that of the recovery points, which every second site has. */
+export function storageForFailback(services: SiteServices, site: string): string | undefined {
+  const granted = catalog.sitePartner.read(services.store, site);
+  if (granted?.failback) return granted.storages[0];
+  return services.followedGuests?.(site).find(({ state, points }) => state === 'active' && points)?.points;
+}
+
+/** Describes the failback to the site that has been granted one. `isPolled` is true if this site's polls reach it. */
+export function describeFailback(
+  services: SiteServices,
+  site: string,
+  isPolled: () => boolean,
+): PartnerStatus['failback'] {
+  const { store } = services;
+  const { failback } = requirePartner(store, site);
+  if (!failback) return undefined;
+  const former = new Map(services.followedGuests?.(site).map(({ uid, sourceVmid }) => [uid, sourceVmid]));
+  const secret = catalog.siteLink.read(store, site)?.token.split(':')[1];
+  return {
+    guests: failback.map((uid) => {
+      const vmid = former.get(uid);
+      return { uid, ...(vmid !== undefined && { vmid }) };
+    }),
+    ...(secret !== undefined && { 'token-hash': sha256Hex(secret) }),
+    polls: secret !== undefined && isPolled() ? 1 : 0,
+  };
 }
 
 /** Returns whether the access of the site covers the guest with this VMID. */

@@ -13,11 +13,15 @@ const silentAfterSeconds = 2 * reportRefreshSeconds + 600;
 /** A planned switch locks its guests some minutes before the other site takes them over. */
 const strandedAfterSeconds = 600;
 
-export const sitesCheck = (services: ViewServices, isRunning: (vmid: number) => boolean): HealthCheck => ({
+export const sitesCheck = (
+  services: ViewServices,
+  isRunning: (vmid: number) => boolean,
+  isPaused: (vmid: number) => boolean,
+): HealthCheck => ({
   id: 'sites',
   scope: 'cluster',
   run: () => [
-    ...partnerNames(services.store).flatMap((site) => partnerFindings(services, site, isRunning)),
+    ...partnerNames(services.store).flatMap((site) => partnerFindings(services, site, isRunning, isPaused)),
     ...linkNames(services.store).flatMap((site) => linkFindings(services, site)),
   ],
 });
@@ -45,9 +49,13 @@ function partnerFindings(
   { store }: ViewServices,
   site: string,
   isRunning: (vmid: number) => boolean,
+  isPaused: (vmid: number) => boolean,
 ): Finding[] {
   const { active, standby, time = 0 } = reportOf(store, site);
-  const twice = active.length > 0 ? vmidsOf(vmidsByUid(store), active).filter(isRunning) : [];
+  const twice =
+    active.length > 0
+      ? vmidsOf(vmidsByUid(store), active).filter((vmid) => isRunning(vmid) || isPaused(vmid))
+      : [];
   const guests = guestsOfPartner(store, site);
   const held = guests.held.filter((vmid) => !isRunning(vmid));
   const stranded = guests.locked.filter((vmid) => {
@@ -56,15 +64,25 @@ function partnerFindings(
     return isStandbyThere && mark && !mark.isCopy && nowSeconds() - mark.since > strandedAfterSeconds;
   });
   const found = twice.map((vmid) =>
-    finding(
-      `site-runs-twice:${site}:${vmid}`,
-      'danger',
-      msg`[site.findingTwice] Guest ${vmid} runs here, although site '${site}' has taken it over`,
-      {
-        subject: `guest/${vmid}`,
-        remedy: msg`[site.remedyTwice] Stop one of the two. Data written here does not reach the other site`,
-      },
-    ),
+    isPaused(vmid)
+      ? finding(
+          `site-paused:${site}:${vmid}`,
+          'warning',
+          msg`[site.findingPaused] Guest ${vmid} is paused here, because site '${site}' has taken it over`,
+          {
+            subject: `guest/${vmid}`,
+            remedy: msg`[site.remedyPaused] Bring it back with 'ryokan standby failback', which keeps the present disks in a backup. Or stop it here`,
+          },
+        )
+      : finding(
+          `site-runs-twice:${site}:${vmid}`,
+          'danger',
+          msg`[site.findingTwice] Guest ${vmid} runs here, although site '${site}' has taken it over`,
+          {
+            subject: `guest/${vmid}`,
+            remedy: msg`[site.remedyTwice] Stop one of the two. Data written here does not reach the other site`,
+          },
+        ),
   );
   if (stranded.length > 0)
     found.push(

@@ -1,6 +1,11 @@
 /** Adds, changes and removes the sites that this one polls. */
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { partnerPair, partnerStatus, partnerUnpair } from '@ryokan/api/methods/sites/partner.ts';
+import {
+  type PartnerStatus,
+  partnerPair,
+  partnerStatus,
+  partnerUnpair,
+} from '@ryokan/api/methods/sites/partner.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { clusterId } from '../cluster/cluster-id.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
@@ -23,14 +28,19 @@ import { identifyPve } from './pve.ts';
 import { siteOfStorage } from './standby-interface.ts';
 
 /** Clients of the API give up after 30 s. */
-const requestTimeoutMs = 25_000;
+export const requestTimeoutMs = 25_000;
 const unpairTimeoutMs = 5000;
 
 export const storagesOfSite = ({ store, paths }: Pick<DefinitionContext, 'store' | 'paths'>, site: string) =>
   readStorageConfig(store, paths).storages.filter((config) => siteOfStorage(config) === site);
 
 /** The same cluster under two names would double its guests. The same name may be added again, to renew its token. */
-async function assertNewSite(store: ConfigStore, site: string, { id, type }: Pick<SiteLink, 'id' | 'type'>) {
+async function assertNewSite(
+  store: ConfigStore,
+  site: string,
+  { id, type }: Pick<SiteLink, 'id' | 'type'>,
+  replaces = false,
+) {
   if (id === (await clusterId(store, true)))
     throw new RyokanError(
       'parameter',
@@ -40,10 +50,10 @@ async function assertNewSite(store: ConfigStore, site: string, { id, type }: Pic
     const link = requireLink(store, name);
     if (link.id === id && name !== site)
       throw new RyokanError('exists', msg`[site.known] that site has already been added as '${name}'`);
-    if (name === site && (link.id !== id || link.type !== type))
+    if (name === site && ((link.id !== id && !replaces) || link.type !== type))
       throw new RyokanError(
         'exists',
-        msg`[site.nameTaken] the name '${site}' belongs to another site. Choose another name, or remove that site first`,
+        msg`[site.nameTaken] the name '${site}' belongs to another site. Choose another name. If that site was reinstalled, pair it with 'ryokan site pair ${site} --replace 1'`,
       );
   }
 }
@@ -52,6 +62,10 @@ export interface PairRequest {
   readonly site: string;
   readonly code: string;
   readonly addresses?: readonly string[] | undefined;
+  /** The site was reinstalled, so it has another ID than the link of that name. */
+  readonly replaces?: boolean | undefined;
+  /** Stores the token before the code is used up, so that a repetition can continue after any interruption. */
+  readonly isResumable?: boolean;
 }
 
 /** Pairs with a main site, and returns the storages that read its backups. */
@@ -69,21 +83,36 @@ export async function pairSite(context: DefinitionContext, request: PairRequest)
     token,
     keys: [],
   };
-  await assertNewSite(store, site, invited);
+  await assertNewSite(store, site, invited, request.replaces);
   if (skipInDryRun(`pairs with the site at ${addresses.join(', ')}, and adds its storages`)) return [];
   // The code works only once, so make sure first that the token can be stored.
   await store.commit([], []);
   return withTimeLimit(requestTimeoutMs, undefined, async (signal) => {
     const secret = newSecret();
-    await new SiteClient(site, () => invited).call(partnerPair, { 'token-hash': sha256Hex(secret) }, signal);
+    const earlier = catalog.siteLink.inspect(store.get(catalog.siteLink.path(site))?.text ?? '').value;
     const link = { ...invited, token: token.replace(/:.*/, `:${secret}`) };
-    await catalog.siteLink.update(store, [site], () => link, { author });
+    const save = (value: SiteLink | null) =>
+      store.commit(
+        [],
+        [{ path: catalog.siteLink.path(site), text: value && catalog.siteLink.format(value) }],
+        { author },
+      );
+    if (request.isResumable) await save(link);
     try {
-      const client = clientOf(store, site);
-      const status = await client.call(partnerStatus, {}, signal);
-      await fetchKeys(store, client, signal);
-      await learnFrom(store, client, status, signal);
-      for (const { storage } of status.storages) await addStorage(context, site, storage);
+      await new SiteClient(site, () => invited).call(
+        partnerPair,
+        { 'token-hash': sha256Hex(secret) },
+        signal,
+      );
+    } catch (error) {
+      // Without a response, the site may have accepted the token.
+      const isRefused = !(error instanceof RyokanError && error.code === 'unavailable');
+      if (request.isResumable && isRefused) await save(earlier ?? null);
+      throw error;
+    }
+    await save(link);
+    try {
+      await addSharedStorages(context, site, signal);
     } catch (cause) {
       throw new RyokanError(
         'failed',
@@ -93,6 +122,20 @@ export async function pairSite(context: DefinitionContext, request: PairRequest)
     }
     return storagesOfSite(context, site).map(({ storage }) => storage);
   });
+}
+
+/** Fetches the keys and addresses of a paired site, and adds the storages that it shares and this site lacks. */
+export async function addSharedStorages(
+  context: DefinitionContext,
+  site: string,
+  signal: AbortSignal,
+): Promise<PartnerStatus> {
+  const client = clientOf(context.store, site);
+  const status = await client.call(partnerStatus, {}, signal);
+  await fetchKeys(context.store, client, signal);
+  await learnFrom(context.store, client, status, signal);
+  for (const { storage } of status.storages) await addStorage(context, site, storage);
+  return status;
 }
 
 async function addStorage(context: DefinitionContext, site: string, datastore: string): Promise<void> {

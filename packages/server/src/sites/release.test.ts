@@ -166,7 +166,7 @@ test('leaves released guests locked if a later release fails', async () => {
 test('does not unlock a guest that the second site has taken over during a failed release', async () => {
   const site = await MainSite.make();
   const report = (active: string) =>
-    receiveReport(site.services.store, 'dr', { standby: '', active }, 'test');
+    receiveReport(site.services.store, 'dr', { standby: '', active }, 'test', async () => ['u100']);
   site.failsBackups = true;
   site.onSubtask = (subtask) => report(subtask === 'shutdown' ? 'u100:1' : '');
   await site.release();

@@ -16,6 +16,7 @@ import {
   standbyMarkOf,
   standbyMarks,
   standbyMarkWrite,
+  updateOriginalMark,
 } from '../guests/core/config/standby-mark.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { requireGuestOwner } from '../guests/core/guest-store.ts';
@@ -109,7 +110,10 @@ export async function releaseGuests(
     // A start that was under way before the lock was set has finished by now.
     await assertStopped(store, client, vmids);
     task.signal.throwIfAborted();
-    for (const vmid of vmids) await lockOriginal(store, vmid, site, task.user);
+    for (const vmid of vmids)
+      await updateOriginalMark(store, vmid, task.user, ({ isReleasing }) =>
+        isReleasing ? { isReleasing: undefined, isReleased: true } : undefined,
+      );
     const kept = releasedGuests(store, site).filter(
       ({ uid }) => !released.some((guest) => guest.uid === uid),
     );
@@ -174,14 +178,21 @@ async function assertStopped(
 
 type FinalBackup = Report['released'][number];
 
-async function takeFinalBackups(
+/** Backs up guests that keep running, so that their release has few changes left to send. */
+export async function backUpBeforeRelease(
+  services: GuestServices,
+  plan: ReleasePlan,
+  task: TaskContext,
+): Promise<void> {
+  await runBackups(services.store, clusterClient(services, { user: task.user, pollMs }), plan, task);
+}
+
+async function runBackups(
   store: ConfigStore,
   client: ClusterClient,
   { vmids, storage }: ReleasePlan,
   task: TaskContext,
-): Promise<FinalBackup[]> {
-  const lastVolume = (vmid: number) => backupState(store, vmid).backup?.volume;
-  const earlier = new Map(vmids.map((vmid) => [vmid, lastVolume(vmid)]));
+): Promise<void> {
   const runs = [...groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)].map(
     async ([node, guests]) => {
       const params = { node, storage, vmid: guests.join(','), remove: false };
@@ -196,6 +207,18 @@ async function takeFinalBackups(
   // All backups must have ended before a failure starts the guests again.
   await Promise.allSettled(runs);
   await Promise.all(runs);
+}
+
+async function takeFinalBackups(
+  store: ConfigStore,
+  client: ClusterClient,
+  plan: ReleasePlan,
+  task: TaskContext,
+): Promise<FinalBackup[]> {
+  const { vmids, storage } = plan;
+  const lastVolume = (vmid: number) => backupState(store, vmid).backup?.volume;
+  const earlier = new Map(vmids.map((vmid) => [vmid, lastVolume(vmid)]));
+  await runBackups(store, client, plan, task);
   const prefix = `${storage}:backup/`;
   const released: FinalBackup[] = [];
   for (const vmid of vmids) {

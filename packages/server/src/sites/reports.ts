@@ -3,7 +3,7 @@ import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { partnerReport } from '@ryokan/api/methods/sites/partner.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { hasStandbyMark, lockOriginal } from '../guests/core/config/standby-mark.ts';
+import { hasStandbyMark, lockOriginal, updateOriginalMark } from '../guests/core/config/standby-mark.ts';
 import {
   nowSeconds,
   type Report,
@@ -15,6 +15,7 @@ import {
   vmidsOf,
 } from './documents.ts';
 import type { SiteServices } from './services.ts';
+import { type BackupSearch, sharedGuests } from './shared-guests.ts';
 
 export type ReportParams = ParamsOf<typeof partnerReport>;
 
@@ -50,7 +51,7 @@ export function needsReport(store: ConfigStore, site: string, currentHash: strin
 }
 
 /**
- * Stores a report. Each failover locks its guest once, so that the guest stays unlocked after a failback or
+ * Stores a report, without the guests that were not shared with the site. Each failover locks its guest once, so that the guest stays unlocked after a failback or
  * `ryokan standby unlock`. The locks are written first, because storing the report ends the hold on starts.
  */
 export async function receiveReport(
@@ -58,17 +59,31 @@ export async function receiveReport(
   site: string,
   params: ReportParams,
   author: string,
+  search: BackupSearch,
 ): Promise<void> {
-  const { failback } = requirePartner(store, site);
-  const covered = (list: string) =>
-    splitList(list).filter((entry) => failback?.includes(uidIn(entry)) ?? true);
-  const [standby, takeovers] = [covered(params.standby), covered(params.active)];
+  const [kept, reported] = [splitList(params.standby), splitList(params.active)];
+  const shared = await sharedGuests(store, site, [...kept, ...reported.map(uidIn)], search);
   const known = new Set(reportOf(store, site).takeovers);
+  const takeovers = reported.filter((entry) => known.has(entry) || shared.has(uidIn(entry)));
   const takenOver = takeovers.filter((entry) => !known.has(entry)).map(uidIn);
-  const active = takeovers.map(uidIn);
-  if (takenOver.length > 0)
-    for (const vmid of vmidsOf(vmidsByUid(store), takenOver)) await lockOriginal(store, vmid, site, author);
-  const received = { standby, active, takeovers, hash: hashOfReport(params), time: nowSeconds() };
+  const active = takeovers.map(uidIn).filter((uid) => shared.has(uid));
+  const byUid = active.length > 0 ? vmidsByUid(store) : new Map<string, number>();
+  for (const vmid of vmidsOf(byUid, takenOver)) await lockOriginal(store, vmid, site, author);
+  // In a failback, the guests here have the only current data. An outdated report of the lost site must not stop them.
+  if (!requirePartner(store, site).failback)
+    for (const vmid of vmidsOf(byUid, active))
+      await updateOriginalMark(store, vmid, author, ({ mustPause, isReleasing }) =>
+        mustPause || isReleasing ? undefined : { mustPause: true },
+      );
+  const standby = kept.filter((uid) => shared.has(uid));
+  const received = {
+    standby,
+    active,
+    takeovers,
+    shared: [...shared],
+    hash: hashOfReport(params),
+    time: nowSeconds(),
+  };
   await updateReport(store, site, (report) => ({ ...withBootsAnswered(report), ...received }), author);
 }
 

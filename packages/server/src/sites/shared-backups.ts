@@ -30,11 +30,14 @@ export const storageConfigOf = (
 ): StorageConfig | undefined =>
   readStorageConfig(services.store, services.paths).storages.find((config) => config.storage === storage);
 
+export const isShareable = ({ type, properties }: StorageConfig): boolean =>
+  ['pbs', 's3'].includes(type) || isOn(properties.deduplicate);
+
 /** Throws a `ParameterError` unless new backups on each storage are deduplicated. */
 export function assertShareable(services: Services, storages: readonly string[]): void {
   for (const storage of storages) {
     const config = storageConfigOf(services, storage);
-    if (config && (['pbs', 's3'].includes(config.type) || isOn(config.properties.deduplicate))) continue;
+    if (config && isShareable(config)) continue;
     throw new ParameterError({
       storage: config
         ? msg`[site.notDeduplicated] a second site reads only deduplicated backups. Turn on 'deduplicate' for storage '${storage}', or choose another`

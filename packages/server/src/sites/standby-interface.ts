@@ -7,9 +7,11 @@ import {
   partnerReport,
   partnerStatus,
 } from '@ryokan/api/methods/sites/partner.ts';
+import { taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withTimeLimit } from '../host/net/sockets.ts';
 import type { StorageConfig } from '../storage/core/driver.ts';
+import type { SiteClient } from '../storage/datastore/site/client.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { printable } from '../util/text/printable.ts';
 import { retryWhile, waitUntil } from '../util/wait-until.ts';
@@ -35,6 +37,8 @@ export interface RemoteGuestState {
   readonly isRunning: boolean;
   /** The guest has been released or has failed over, and cannot start there. */
   readonly isLocked: boolean;
+  /** The site has granted a failback of the guest to this one. */
+  readonly isFailback: boolean;
 }
 
 /** Rejects if the site does not respond within a few seconds. */
@@ -43,14 +47,26 @@ export async function remoteGuestStates(
   site: string,
   signal?: AbortSignal,
 ): Promise<Map<string, RemoteGuestState>> {
-  const { summary } = await withTimeLimit(queryTimeoutMs, signal, (limit) =>
+  const { summary, failback } = await withTimeLimit(queryTimeoutMs, signal, (limit) =>
     clientOf(store, site).call(partnerStatus, {}, limit),
   );
+  const granted = new Set(failback?.guests.map(({ uid }) => uid));
   return new Map(
     summary.guests.flatMap(({ uid, vmid, name, status, lock }) =>
       uid === undefined
         ? []
-        : [[uid, { vmid, name, isRunning: status !== 'stopped', isLocked: lock === 'standby' }]],
+        : [
+            [
+              uid,
+              {
+                vmid,
+                name,
+                isRunning: status !== 'stopped',
+                isLocked: lock === 'standby',
+                isFailback: granted.has(uid),
+              },
+            ],
+          ],
     ),
   );
 }
@@ -69,6 +85,39 @@ export interface ReleasedGuest {
   readonly wasStopped: boolean;
 }
 
+function waitForRelease(client: SiteClient, started: { upid?: string }, signal: AbortSignal) {
+  const isTemporary = (error: unknown) => error instanceof RyokanError && error.code === 'unavailable';
+  const query = () => client.call(partnerReleases, started, signal);
+  return waitUntil(
+    async () => {
+      const current = await retryWhile(isTemporary, query, { ...releaseRetries, signal });
+      return !current.running && current;
+    },
+    { intervalMs: releasePollMs, signal },
+  );
+}
+
+/** Has a site that has granted a failback back up guests to `source` while they keep running. */
+export async function backUpAtSite(
+  { store }: SiteServices,
+  source: StorageConfig,
+  uids: readonly string[],
+  task: Pick<TaskContext, 'signal' | 'log'>,
+): Promise<void> {
+  const { site = '', datastore: storage = '' } = source.properties;
+  const client = clientOf(store, site);
+  const request = { storage, uids: uids.join(','), 'backup-only': true };
+  const started = await client.call(partnerRelease, request, task.signal);
+  if (started.upid === undefined) return;
+  task.log(msg`[site.backsUpFirst] Site '${site}' backs up the guests while they keep running`);
+  const { error = 'OK' } = await waitForRelease(client, started, task.signal);
+  if (taskOutcome(error) !== 'failed') return;
+  throw new RyokanError(
+    'failed',
+    msg`[site.backupFailed] site '${site}' could not back up the guests (${printable(error, 500).trim()}). See the log of its task`,
+  );
+}
+
 /**
  * Has the main site shut down and lock guests, and back them up to `source`, a storage of the type `site`.
  * Guests that are already released are left alone, so the call can be repeated.
@@ -84,16 +133,7 @@ export async function releaseAtSite(
   const started = await client.call(partnerRelease, { storage, uids: uids.join(',') }, task.signal);
   if (started.upid !== undefined)
     task.log(msg`[site.releasing] Site '${site}' shuts down the guests and backs them up`);
-  const { signal } = task;
-  const isTemporary = (error: unknown) => error instanceof RyokanError && error.code === 'unavailable';
-  const query = () => client.call(partnerReleases, started, signal);
-  const state = await waitUntil(
-    async () => {
-      const current = await retryWhile(isTemporary, query, { ...releaseRetries, signal });
-      return !current.running && current;
-    },
-    { intervalMs: releasePollMs, signal },
-  );
+  const state = await waitForRelease(client, started, task.signal);
   const wanted = state.guests.filter((guest) => guest.storage === storage && uids.includes(guest.uid));
   const released = new Map(
     wanted.map((guest) => [guest.uid, { backup: guest.backup, wasStopped: guest['was-stopped'] === 1 }]),

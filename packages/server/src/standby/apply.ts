@@ -1,12 +1,8 @@
 /** Brings a standby to the state of a recovery point. Reads only this site's storage, so the source may be gone. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { beginSnapshot } from '../backup/core/new-backup.ts';
 import { volumesIn } from '../backup/core/replaced-volumes.ts';
-import { planRun } from '../backup/core/run-plan.ts';
-import { backsUpEncryptedDisk, requireAutomaticKey } from '../backup/keep/encryption.ts';
 import { restoreDifferentiallyWithLock } from '../backup/restore/differential.ts';
 import { assertReplaceable } from '../backup/restore/preflight.ts';
 import { isLost, removeOldVolumes } from '../backup/restore/replaced-guest.ts';
@@ -15,6 +11,7 @@ import { backupStrategies } from '../backup/strategies.ts';
 import { recordRestoredDisks } from '../backup/vm/differential/known-disks.ts';
 import {
   type ConfigProperties,
+  type GuestConfigFile,
   newConfigFile,
   serializeConfigFile,
 } from '../guests/core/config/config-file.ts';
@@ -31,13 +28,19 @@ import {
 import { identityOf } from '../guests/core/identity.ts';
 import { type LockedGuest, withLockedGuest } from '../guests/guest.ts';
 import { reuseFreedMemory } from '../host/native/allocator.ts';
-import { retainKey } from '../storage/core/driver-host.ts';
-import { encryptionKeyOf, type StoredBackup } from '../storage/datastore/datastore.ts';
+import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { RateLimit } from '../util/rate-limit.ts';
 import { lacksFirewall } from './firewall.ts';
 import type { StandbyJobConfig } from './job.ts';
-import { pointsDatastore } from './points.ts';
+import {
+  backUpOriginal,
+  lostVolumes,
+  storagesOf,
+  volumesToPark,
+  withDetached,
+  withoutKeys,
+} from './original.ts';
 import { type FollowedGuest, nowSeconds, readFollowed, type StoredPoint, updateRecord } from './records.ts';
 import { chooseVmid } from './source.ts';
 import { type TrustedView, withTrustedView } from './trusted-view.ts';
@@ -98,43 +101,64 @@ export class Standby {
     return true;
   }
 
-  /**
-   * Backs up an original before its first update, because its disks may have data that no backup has. With the key of
-   * the `incoming` backup, the two share their chunks.
-   */
+  /** Backs up an original before its first update, because its disks may have data that no backup has. */
   async keepOriginal(incoming?: StoredBackup): Promise<void> {
     const { services, job, locked, task } = this;
-    const { state, mark, type, vmid } = this.guest;
-    if (state !== 'original') return;
-    assertReplaceable(services, type, vmid, { type, node: locked.node }, { ignoresProtection: true });
-    if (mark?.kept !== undefined && !(await isLost(services, mark.kept))) return;
-    const { writer } = backupStrategies[type];
-    const storage = job.points;
-    const datastore = await pointsDatastore(services, job);
-    const { store } = services;
-    const inherited = incoming && encryptionKeyOf(incoming);
-    const fallbackKey =
-      inherited ?? (backsUpEncryptedDisk(store, vmid) ? requireAutomaticKey(store, storage) : undefined);
-    if (fallbackKey) await retainKey(store, fallbackKey, 'standby');
-    const request = { type: writer.datastoreType, vmid, time: nowSeconds(), fallbackKey };
-    const settings = planRun({ storage, mode: 'stop', stdexcludes: false }, {}).settings(services.storage);
-    const hooks = { async beforePause() {}, async beforeResume() {}, async afterResume() {} };
-    const backup = await beginSnapshot(services, storage, datastore, request, task);
-    await writer
-      .writeDeduplicated(
-        services,
-        { guest: locked, settings, begin: new Date(), restart: false, hooks },
-        { storage, datastore, backup },
-        task,
-      )
-      .finally(() => backup.close());
-    const kept = formatVolumeId(storage, `backup/${backup.name}`);
-    await services.storage.setAttributes(kept, { protected: true, notes: `standby ${job.id}: original` });
+    if (this.guest.state !== 'original') return;
+    await this.prepareOriginal();
+    const { mark, type, vmid } = this.guest;
+    if (mark?.needsNewVolumes || (mark?.kept !== undefined && !(await isLost(services, mark.kept)))) return;
+    const kept = await backUpOriginal(services, job, locked, incoming, task);
+    // The other site has the final backup of a released guest, so this one is not the only copy of anything.
+    const isOnlyCopy = !mark?.isReleased;
+    await services.storage.setAttributes(kept, {
+      protected: isOnlyCopy,
+      notes: `standby ${job.id}: original`,
+    });
     await this.changeMark({ kept });
     task.keep();
-    task.log(
-      msg`[standby.originalKept] the protected backup '${kept}' has the former disks of ${guestLabel(type)} ${vmid}. Remove it when you no longer need it`,
-    );
+    if (isOnlyCopy)
+      task.log(
+        msg`[standby.originalKept] the protected backup '${kept}' has the former disks of ${guestLabel(type)} ${vmid}. Remove it when you no longer need it`,
+      );
+  }
+
+  /** Stops a paused original, and removes its references to lost volumes, whose names new volumes may get. */
+  private async prepareOriginal(): Promise<void> {
+    const { services, locked, task } = this;
+    const { mark, type, vmid } = this.guest;
+    // A clean shutdown would first let it run beside the guest at the other site.
+    if (mark?.mustPause && locked.isRunning()) await locked.stop();
+    assertReplaceable(services, type, vmid, { type, node: locked.node }, { ignoresProtection: true });
+    if (!mark?.storages) await this.changeMark({ storages: storagesOf(locked) });
+    const lost = await lostVolumes(services, locked);
+    if (lost.length === 0) return;
+    if (!mark?.needsNewVolumes)
+      task.log(
+        msg`[standby.volumesLost] these volumes of ${guestLabel(type)} ${vmid} no longer exist: ${lost.map(({ volid }) => volid).join(', ')}`,
+      );
+    if (lost.some(({ hasData }) => hasData)) await this.changeMark({ needsNewVolumes: true });
+    await this.dropKeys(lost.flatMap(({ key }) => (key === 'rootfs' ? [] : key)));
+  }
+
+  private async dropKeys(keys: readonly string[]): Promise<void> {
+    if (keys.length > 0) await this.editConfig((file) => withoutKeys(file, keys));
+  }
+
+  private editConfig(edit: (file: GuestConfigFile) => GuestConfigFile): Promise<void> {
+    return updateGuestConfigFile(this.services, this.locked.vmid, this.task.user, edit, {
+      recordsFact: true,
+    });
+  }
+
+  /** The mark comes first, so that the takeover finds every volume that was detached. */
+  private async parkOwnVolumes({ backedUp, readFacts }: TrustedView): Promise<void> {
+    const { locked, guest } = this;
+    if (guest.mark?.site === undefined) return;
+    const own = volumesToPark(locked, guest, backedUp, await readFacts());
+    if (Object.keys(own).length === 0) return;
+    await this.changeMark({ parked: { ...guest.mark.parked, ...own } });
+    await this.editConfig((file) => withDetached(locked, file, Object.keys(own)));
   }
 
   /**
@@ -147,12 +171,14 @@ export class Standby {
     const { state, type, vmid } = this.guest;
     if (state === 'active') throw conflictError(this.guest);
     await reuseFreedMemory();
+    if (state === 'original') await this.prepareOriginal();
     await withTrustedView(services, job, this.guest, point.volid, async (backup, view) => {
       await this.keepOriginal(backup);
       if (state === 'original') await this.suspendProtection();
       if (state === 'pending') await this.claim();
       else if (locked.config.properties.lock !== 'create')
         assertReplaceable(services, type, vmid, { type, node: locked.node });
+      await this.parkOwnVolumes(view);
       const revision = () => services.store.get(guestPath(type, locked.node, vmid))?.revision;
       const before = { mark: this.guest.mark, revision: revision() };
       const { networks } = view;
@@ -165,6 +191,10 @@ export class Standby {
           await services.store.commit([], [standbyMarkWrite(vmid, before.mark)], { author: task.user });
         throw error;
       }
+      if (before.mark?.needsNewVolumes)
+        await this.dropKeys(
+          (await lostVolumes(services, locked)).flatMap(({ key }) => (key.startsWith('unused') ? key : [])),
+        );
       const disks = this.volumesWithData(locked.config.properties, view);
       const volumes = [...new Set([...(await this.removeUnusedCopies()), ...Object.values(disks)])];
       const omitted = view.omitted.slice(0, maxOmitted).map((key) => key.slice(0, 40));
@@ -178,6 +208,7 @@ export class Standby {
         disks,
         volumes,
         isProtected,
+        needsNewVolumes: undefined,
       });
       warnAboutOmitted({ type, vmid, omitted: news }, task);
     });
@@ -216,7 +247,8 @@ export class Standby {
     const { config, vmid } = locked;
     // A restore into new volumes discards the snapshots, which only a user can have taken.
     const hasSnapshots = Object.keys(config.snapshots).length > 0;
-    if (config.properties.lock !== 'create' && (hasSnapshots || !prefersNewVolumes)) {
+    const mayOverwrite = config.properties.lock !== 'create' && !this.guest.mark?.needsNewVolumes;
+    if (mayOverwrite && (hasSnapshots || !prefersNewVolumes)) {
       const request = { vmid, archive: volid, storage: undefined, limitFor: () => undefined };
       const options = {
         takesSnapshot: false,

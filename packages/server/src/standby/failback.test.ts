@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import { afterEach, describe, expect, test } from 'vitest';
 import { lockOriginal } from '../guests/core/config/standby-mark.ts';
 import { registerGuest } from '../guests/core/guest-store.ts';
@@ -9,7 +9,7 @@ import { diskOf, StandbyBed } from './testing/standby-testbed.ts';
 let site: StandbyBed;
 afterEach(() => site?.cleanup());
 
-const timeout = 120_000;
+const timeout = 240_000;
 const uid = 'meta: uid=u100,rtime=1';
 
 describe('a failback', { timeout }, () => {
@@ -52,6 +52,52 @@ describe('a failback', { timeout }, () => {
     await site.failOver();
     expect([await site.letters(), site.config().protection]).toEqual(['ayx', '1']);
   });
+
+  const pathOf = (text = '') => site.services.storage.path(text.split(',')[0] ?? '');
+  const unusedDisks = () =>
+    Object.entries(site.config()).flatMap(([key, text]) => (key.startsWith('unused') ? text : []));
+
+  test('needs no backup of an original whose disks are all lost', async () => {
+    await lockedOriginal();
+    for (const key of ['scsi0', 'scsi1']) await rm(await pathOf(site.config()[key]));
+    await site.backUp('xyz');
+    await site.update();
+    await site.failOver();
+    expect([await site.letters(), site.config().scsi1, unusedDisks()]).toEqual(['xyz', undefined, []]);
+  });
+
+  test('keeps the remaining disk of an original that has lost another, wherever the update is interrupted', async () => {
+    for (let step = 0, isComplete = false; !isComplete; step++) {
+      if (step > 0) await site.cleanup();
+      await lockedOriginal();
+      await site.editConfig((properties) => ({
+        ...properties,
+        scsi1: properties.scsi1?.split(',')[0] ?? '',
+      }));
+      await rm(await pathOf(site.config().scsi1));
+      const survivor = site.config().scsi0;
+      await site.backUp('x');
+      isComplete = await site.update(step);
+      await site.update();
+      expect([await site.letters(), unusedDisks()], `step ${step}`).toEqual(['x', [survivor]]);
+      expect((await readFile(await pathOf(survivor))).equals(diskOf('abL'))).toBe(true);
+    }
+  });
+
+  test.each([{ received: [] }, { omitted: ['scsi0'] }])(
+    'keeps a volume attached that the other site never received, according to %j',
+    async (facts) => {
+      await lockedOriginal();
+      const { scsi0 } = site.config();
+      for (const letters of ['xyz', 'xyy']) {
+        await site.backUp(letters, { facts });
+        await site.update();
+      }
+      await site.failOver();
+      expect([site.config().scsi0, await site.letters(), unusedDisks().length]).toEqual([scsi0, 'abL', 1]);
+      expect((await readFile(await pathOf(unusedDisks()[0]))).equals(diskOf('xyy'))).toBe(true);
+    },
+  );
 
   test('does not overwrite an original with its own earlier backup, and accepts that it is unlocked', async () => {
     await lockedOriginal();

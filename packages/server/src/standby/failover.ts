@@ -17,6 +17,7 @@ import { snapshotTime } from '../storage/datastore/snapshots.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { Standby, warnAboutOmitted } from './apply.ts';
 import { type StandbyJobConfig, siteOfJob, standbyJobsOf } from './job.ts';
+import { withParkedVolumes } from './original.ts';
 import {
   type FollowedGuest,
   guestRecords,
@@ -28,6 +29,7 @@ import {
   updateRecord,
 } from './records.ts';
 import { stopRehearsal } from './rehearsal-reports.ts';
+import { adoptMemberships } from './site-facts.ts';
 import { supersedes } from './update.ts';
 
 export interface FailoverOptions {
@@ -185,7 +187,8 @@ async function removeMark(services: BackupServices, guest: LockedGuest, task: Ta
   const { store } = services;
   const { type, node, vmid } = guest;
   const markText = store.get(standbyMarks.path(vmid))?.text;
-  const { isProtected, point } = standbyMarks.inspect(markText ?? '').value ?? {};
+  const { isProtected, point, disks, parked } = standbyMarks.inspect(markText ?? '').value ?? {};
+  if (point !== undefined) await adoptMemberships(services, vmid, point, task);
   const [followed] = standbyJobsOf(store).flatMap((job) =>
     guestsOfJob(store, job, () => {})
       .filter((candidate) => candidate.vmid === vmid && candidate.mark && candidate.state !== 'conflict')
@@ -193,7 +196,8 @@ async function removeMark(services: BackupServices, guest: LockedGuest, task: Ta
   );
   const stored = readGuest(store, type, node, vmid);
   const { path: recordPath = '', takenFrom } = followed ?? {};
-  const protectedFile = { ...stored.file, properties: { ...stored.file.properties, protection: '1' } };
+  const file = withParkedVolumes(guest, parked, task);
+  const finalFile = isProtected ? { ...file, properties: { ...file.properties, protection: '1' } } : file;
   for (;;) {
     const document = store.get(recordPath);
     const record = document && guestRecords.inspect(document.text).value;
@@ -202,12 +206,13 @@ async function removeMark(services: BackupServices, guest: LockedGuest, task: Ta
       takenFrom,
       activeSince: nowSeconds(),
       activePoint: point,
+      ...(disks && { received: Object.keys(disks) }),
       isStartDone: undefined,
       localUid: identityOf(stored.file.properties).uid,
     };
     const writes = [
       standbyMarkWrite(vmid, undefined),
-      ...(isProtected ? [{ path: stored.path, text: serializeConfigFile(protectedFile, type) }] : []),
+      ...(isProtected || parked ? [{ path: stored.path, text: serializeConfigFile(finalFile, type) }] : []),
       ...(record
         ? [
             {

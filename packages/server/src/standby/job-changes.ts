@@ -1,4 +1,4 @@
-/** Creates, changes and removes standby jobs. None of this touches a standby or a recovery point. */
+/** Creates, changes and removes standby jobs. None of this touches a standby. */
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -10,19 +10,24 @@ import type { Retention } from '@ryokan/api/retention.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
+import { backupsInUse } from '../backup/core/guest-state.ts';
 import type { BackupServices } from '../backup/core/services.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
 import { configDigest } from '../config-store/digest.ts';
 import { type Section, withValues } from '../config-store/documents/section-document.ts';
+import { skipInDryRun } from '../config-store/dry-run.ts';
+import { listOf } from '../host/health-check.ts';
 import { changeJob, createJob, removeJob } from '../tasks/jobs/jobs.ts';
+import type { TaskContext } from '../tasks/task.ts';
 import {
   jobFromSection,
   jobLockName,
   requireStandbyJob,
   type StandbyJobConfig,
+  standbyJobsOf,
   standbySection,
 } from './job.ts';
-import { notDeduplicating } from './points.ts';
+import { notDeduplicating, removePoint } from './points.ts';
 import { guestRecords, guestsOfJob, updateRecord } from './records.ts';
 import { scheduleStateFolder } from './rehearsal-reports.ts';
 import { selectGuests } from './selection.ts';
@@ -51,6 +56,26 @@ export async function createStandbyJob(
   await assertValid(services, section, { ...settings, node }, author);
   await createJob(services.store, section, author.user);
   await forgetRemovedGuests(services, jobFromSection(section), author.user);
+}
+
+/**
+ * Creates or changes the temporary job of a failback, which runs only on request. Its points may be on any storage that
+ * can hold deduplicated backups, because a new installation has none that deduplicates by default.
+ */
+export async function saveFailbackJob(
+  services: BackupServices,
+  id: string,
+  { points, ...settings }: Settings,
+  author: Author,
+): Promise<void> {
+  const { store } = services;
+  const earlier = standbyJobsOf(store).find((job) => job.id === id)?.section;
+  const values = { ...settings, points, node: services.settings.node, enabled: false };
+  const section = withSettings(earlier ?? { type: standbySection, id, lines: [] }, values);
+  await assertValid(services, section, settings, author);
+  services.storage.assertContentAllowed(String(points), 'backup');
+  if (earlier) await changeJob(store, standbySection, id, () => section, author.user);
+  else await createJob(store, section, author.user);
 }
 
 /** Drops the records of an earlier job with this ID whose standby and recovery points the user has removed since. */
@@ -124,17 +149,26 @@ async function assertValid(
     throw notDeduplicating(job.points);
 }
 
+/** Removes the recovery points that only served a failback. Those of all other guests are kept, with a warning. */
 export async function removeStandbyJob(
-  { store, locks }: BackupServices,
+  services: BackupServices,
   id: string,
   author: string,
+  task: Pick<TaskContext, 'log' | 'warn'> = { log() {}, warn() {} },
 ): Promise<void> {
+  const { store, locks } = services;
   const job = requireStandbyJob(store, id);
   const holder = locks.holder(jobLockName(id));
   if (holder)
     throw new RyokanError(
       'locked',
       msg`[standby.jobBusy] the standby job '${id}' is running (${holder}). Stop that task, or wait for it to end`,
+    );
+  await removeFailbackPoints(services, job, task);
+  const left = guestsOfJob(store, job, () => {}).flatMap(({ points }) => points);
+  if (left.length > 0)
+    task.warn(
+      msg`[standby.pointsKept] these protected recovery points stay until a later job adopts them, or until you remove them: ${listOf(left.map(({ volid }) => volid))}`,
     );
   // A later job adopts the recovery points, and a main site that returns must still learn of the failovers.
   const kept = guestsOfJob(store, job, () => {})
@@ -151,6 +185,26 @@ export async function removeStandbyJob(
   await removeJob(store, standbySection, id, author);
   for (const { path } of [`standby/${id}/`, scheduleStateFolder(id)].flatMap((folder) => store.list(folder)))
     if (!keptPaths.includes(path)) await store.commit([], [{ path, text: null }], { author });
+}
+
+/** Their data is on the disks of the guests, and the other site keeps both its disks and its backups. */
+async function removeFailbackPoints(
+  services: BackupServices,
+  job: StandbyJobConfig,
+  task: Pick<TaskContext, 'log' | 'warn'>,
+): Promise<void> {
+  const { store, settings } = services;
+  // On another node, a point on a local storage would seem to be gone.
+  if (job.node !== settings.node) return;
+  const { inUse } = backupsInUse(store);
+  for (const { key, state, isFailback, points } of guestsOfJob(store, job, () => {})) {
+    if (state !== 'active' || !isFailback) continue;
+    for (const { volid } of points.filter((point) => !inUse.includes(point.volid)))
+      if (skipInDryRun(`removes the recovery point '${volid}'`) || (await removePoint(services, volid, task)))
+        await updateRecord(store, job, key, (record) => ({
+          points: record.points.filter((point) => point.volid !== volid),
+        }));
+  }
 }
 
 /** A job whose retention is invalid has pruned nothing, and must still be removable. */

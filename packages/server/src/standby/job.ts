@@ -33,7 +33,8 @@ export interface StandbyJobConfig {
   /** Throws 'parameter' if it is invalid. */
   retention(): Retention;
   selects(sourceVmid: number): boolean;
-  storageFor(source: string): string;
+  /** Returns undefined if the job does not map this storage. */
+  storageFor(source: string): string | undefined;
   /** Returns undefined if the job does not map this bridge. */
   networkFor(source: Attachment): Attachment | undefined;
   /** Returns the VMID that the user has chosen for a new standby. */
@@ -60,7 +61,7 @@ export function jobFromSection(section: Section): StandbyJobConfig {
     settingsDigest: configDigest(JSON.stringify(['bridge', 'network-map'].map(value))),
     retention: () => parseRetention(value('retention') ?? standbyDefaults.retention),
     selects: (vmid) => (named.size === 0 || named.has(vmid)) && !excluded.has(vmid),
-    storageFor: (source) => mapped('storage-map', source) ?? value('storage') ?? source,
+    storageFor: (source) => mapped('storage-map', source) ?? value('storage'),
     networkFor(source) {
       const [bridge, vlan = source.vlan] =
         (mapped('network-map', source.bridge) ?? value('bridge'))?.split(':') ?? [];

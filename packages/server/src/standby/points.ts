@@ -31,11 +31,11 @@ import { backupWith } from './trusted-view.ts';
 /** A small guest changes most of its few chunks with any write. */
 const minSuspiciousChunks = 16;
 /** The files that a restore reads. The names become paths at this site, so no others are copied. */
-const neededFile = /^(?:(?:qemu-server|pct|fw|fw-resolved)\.conf\.blob|\w[\w.-]{0,100}\.[fd]idx)$/;
+const neededFile = /^(?:(?:qemu-server|pct|fw|fw-resolved|site)\.conf\.blob|\w[\w.-]{0,100}\.[fd]idx)$/;
 
 export async function pointsDatastore(services: GuestServices, job: StandbyJobConfig): Promise<Datastore> {
   const { datastore } = await services.storage.driver(job.points);
-  if (!datastore?.isTarget) throw notDeduplicating(job.points);
+  if (!datastore) throw notDeduplicating(job.points);
   await prepareBackupKeys(services.store, services.storage.config(job.points));
   return datastore;
 }
@@ -192,7 +192,11 @@ export async function prunePoints(
 }
 
 /** Returns false if the backup still exists. */
-async function removePoint(services: GuestServices, volid: string, task: TaskContext): Promise<boolean> {
+export async function removePoint(
+  services: GuestServices,
+  volid: string,
+  task: Pick<TaskContext, 'log' | 'warn'>,
+): Promise<boolean> {
   const { storage } = services;
   if (await isLost(services, volid)) return true;
   try {

@@ -51,6 +51,10 @@ export interface GuestRecord extends Problem {
   /** A copy that has begun and is not a point yet. */
   readonly incoming?: string | undefined;
   readonly omitted?: readonly string[];
+  /** The keys of the volumes that had data of the source at the failover. */
+  readonly received?: readonly string[] | undefined;
+  /** The last planned switch has brought the guest back to its main site. */
+  readonly isFailback?: boolean | undefined;
   readonly activeSince?: number | undefined;
   /** The recovery point that the disks held at the failover. */
   readonly activePoint?: string | undefined;
@@ -225,18 +229,21 @@ export function followedGuests(
   const followed = standbyJobsOf(store)
     .filter((job) => siteOfJob(services, job) === site)
     .flatMap((job) =>
-      guestsOfJob(store, job).filter(
-        ({ state, sourceVmid }) => state === 'active' || (state !== 'conflict' && job.selects(sourceVmid)),
-      ),
+      guestsOfJob(store, job)
+        .filter(
+          ({ state, sourceVmid }) => state === 'active' || (state !== 'conflict' && job.selects(sourceVmid)),
+        )
+        .map((guest) => ({ ...guest, storage: job.points })),
     );
   return [...followed, ...guestsTakenFrom(store, site)].flatMap(
-    ({ identity: { uid }, state, activeSince, failoverProcess }): ReportedGuest[] => {
+    ({ identity: { uid }, state, activeSince, failoverProcess, sourceVmid, storage }): ReportedGuest[] => {
       if (uid === undefined) return [];
-      if (state === 'active') return [{ uid, state, takeover: activeSince }];
+      const guest = { uid, sourceVmid, points: storage };
+      if (state === 'active') return [{ ...guest, state, takeover: activeSince }];
       return [
         failoverProcess
-          ? { uid, state: 'failing-over', takeover: failoverProcess.startTime }
-          : { uid, state: 'standby' },
+          ? { ...guest, state: 'failing-over', takeover: failoverProcess.startTime }
+          : { ...guest, state: 'standby' },
       ];
     },
   );
@@ -246,7 +253,7 @@ export function followedGuests(
 function guestsTakenFrom(
   store: ConfigStore,
   site: string,
-): Pick<FollowedGuest, 'identity' | 'state' | 'activeSince' | 'failoverProcess'>[] {
+): (FollowedGuest & { readonly storage: string | undefined })[] {
   const local = new LocalGuests(store);
   return store.list('standby/').flatMap(({ path }) => {
     const key = catalog.standbyGuest.match(path)?.word;
@@ -255,6 +262,6 @@ function guestsTakenFrom(
     const vmid = local.find(key, record);
     return vmid === undefined || hasStandbyMark(store, vmid)
       ? []
-      : { identity: record.identity, state: 'active', activeSince: record.activeSince };
+      : { ...record, key, state: 'active', storage: record.points[0]?.volid.split(':')[0] };
   });
 }

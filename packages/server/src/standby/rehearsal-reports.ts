@@ -98,7 +98,10 @@ export function rehearsalFindings(
   newestFirst: readonly Rehearsal[],
   now: number,
 ): Finding[] {
-  const results = newestFirst.flatMap(({ time, guests }) => guests.map((result) => ({ result, time })));
+  // A search for the last clean point says nothing about the newest one.
+  const results = newestFirst
+    .filter(({ until }) => until === undefined)
+    .flatMap(({ time, guests }) => guests.map((result) => ({ result, time })));
   const lastOf = new Map(results.reverse().map((entry) => [entry.result.vmid, entry]));
   const schedule = scheduleOf(job.section);
   const remedy = msg`[rehearsal.healthRemedy] Run 'ryokan standby rehearse ${job.id}'. With the option 'rehearsal-schedule', the job does so regularly.`;

@@ -1,4 +1,4 @@
-/** A rehearsal boots temporary copies of a job's newest recovery points together, and reports what a failover would achieve. */
+/** A rehearsal boots temporary copies of a job's recovery points together, and reports what a failover would achieve. */
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -77,12 +77,13 @@ async function rehearseWithLock(
 ): Promise<void> {
   const { store, settings } = services;
   const guests = guestsToRehearse(services, job, request.guests, (error) => task.warn(textOf(error)));
-  const heading = { upid: task.upid, node: settings.node, time: nowSeconds() };
+  const until = request.time === undefined ? {} : { until: request.time };
+  const heading = { upid: task.upid, node: settings.node, time: nowSeconds(), ...until };
   const members: GroupMember[] = [];
   const unprepared: RehearsedGuest[] = [];
   for (const guest of guests) {
     try {
-      members.push(await memberOf(services, job, guest, request.storage));
+      members.push(await memberOf(services, job, guest, request));
     } catch (error) {
       task.signal.throwIfAborted();
       task.warn(msg`[backup.bootTestFailed] boot test of guest ${guest.vmid} failed: ${textOf(error)}`);
@@ -129,11 +130,11 @@ async function memberOf(
   services: BackupServices,
   job: StandbyJobConfig,
   { key }: FollowedGuest,
-  storage: string | undefined,
+  { storage, time }: Request,
 ): Promise<GroupMember> {
   const guest = requireFollowed(services, job, key);
   const { vmid, type } = guest;
-  const points = pointsUntil(services, guest);
+  const points = pointsUntil(services, guest, time);
   assertHasPoint(guest, points);
   const volume = points[0]?.volid ?? '';
   const open: GroupMember['open'] = (work) => withTrustedView(services, job, guest, volume, work);
@@ -172,7 +173,10 @@ function rowOf(
   };
 }
 
-function summarize(heading: Pick<Rehearsal, 'upid' | 'node' | 'time'>, guests: RehearsedGuest[]): Rehearsal {
+function summarize(
+  heading: Pick<Rehearsal, 'upid' | 'node' | 'time' | 'until'>,
+  guests: RehearsedGuest[],
+): Rehearsal {
   const has = (state: RehearsedGuest['state']) => guests.some((guest) => guest.state === state);
   const durations = guests.flatMap((guest) => guest['up-after'] ?? []);
   const times = guests.flatMap(({ time }) => time ?? []);

@@ -107,9 +107,11 @@ async function checkMainSite(
   if (!isForced)
     throw new RyokanError(
       'state',
-      msg`[standby.stillRunning] site '${site}' still runs these guests: ${vmids}. Move them without loss with 'ryokan standby switch ${job.id}', or add --force 1 to run them at both sites`,
+      msg`[standby.stillRunning] site '${site}' still runs these guests: ${vmids}. Move them without loss with 'ryokan standby switch ${job.id}', or add --force 1, which pauses them there`,
     );
-  task.warn(msg`[standby.runsTwice] site '${site}' still runs these guests: ${vmids}. Stop them there`);
+  task.warn(
+    msg`[standby.runsTwice] site '${site}' has not stopped these guests: ${vmids}. Check that it has paused them`,
+  );
   return true;
 }
 
@@ -136,12 +138,16 @@ export function requirePairedSite(services: BackupServices, job: StandbyJobConfi
   );
 }
 
-/** Can be repeated after any failure. The guests keep running at the main site until their standbys are up to date. */
+/**
+ * Can be repeated after any failure. The guests keep running at the main site until their standbys are up to date.
+ * `returning` has the uids of the guests that a failback must bring back.
+ */
 export async function runSwitch(
   services: BackupServices,
   job: StandbyJobConfig,
   params: ParamsOf<typeof standbySwitch>,
   task: TaskContext,
+  returning?: readonly string[],
 ): Promise<void> {
   const { store } = services;
   const site = requirePairedSite(services, job);
@@ -149,7 +155,18 @@ export async function runSwitch(
     const update = new Update(services, job, task);
     const remote = await remoteGuestStates(services, site, task.signal);
     const named = params.guests ? requireGuests(store, job, params.guests) : undefined;
-    await update.run(named && new Set(named.map(({ key }) => key)));
+    // Once its guests are back, a failback has no access to the source any more.
+    const earlier = guestsOfJob(store, job, () => {});
+    const isBack = (uid: string) =>
+      earlier.some(({ identity, state }) => identity.uid === uid && state === 'active');
+    if (!returning?.every(isBack)) await update.run(named && new Set(named.map(({ key }) => key)));
+    const known = guestsOfJob(store, job, () => {}).map(({ identity }) => identity.uid);
+    const lacking = returning?.filter((uid) => !known.includes(uid)) ?? [];
+    if (lacking.length > 0)
+      throw new RyokanError(
+        'state',
+        msg`[standby.noBackupAtSite] site '${site}' shares no backup of these guests: ${listOf(lacking.map((uid) => remote.get(uid)?.vmid ?? uid))}. Back them up there, then repeat the command`,
+      );
     const selected = requireGuests(store, job, params.guests, (error) => {
       throw error;
     });
@@ -165,7 +182,11 @@ export async function runSwitch(
       .map(([, { vmid }]) => vmid);
     if (staying.length > 0)
       task.log(msg`[standby.staying] these guests of site '${site}' keep running there: ${listOf(staying)}`);
-    for (const guest of notActive(selected)) await update.prepareTakeover(guest.key);
+    for (const { key, identity } of notActive(selected)) {
+      const isFailback = returning !== undefined || remote.get(identity.uid ?? '')?.isFailback;
+      await updateRecord(store, job, key, { isFailback: isFailback || undefined });
+      await update.prepareTakeover(key);
+    }
     await report(services, job, task);
     const finals = await receiveFinalBackups(services, job, update, notActive(selected), task);
     const pointsOf = ({ key, points }: FollowedGuest) =>

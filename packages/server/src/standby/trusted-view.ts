@@ -5,6 +5,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { revealMeta } from '../backup/container/portable-config.ts';
 import { noConfig, withStoredBackup } from '../backup/core/source.ts';
+import type { SiteFacts } from '../backup/core/standby-blobs.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { Attachment, StandbyMark } from '../guests/core/config/standby-mark.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -17,6 +18,7 @@ import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import { rulesForStandby } from './firewall.ts';
 import type { StandbyJobConfig } from './job.ts';
 import type { FollowedGuest } from './records.ts';
+import { siteFactsIn } from './site-facts.ts';
 
 const configBlobs: Readonly<Record<GuestType, string>> = { qemu: 'qemu-server.conf', lxc: 'pct.conf' };
 const firewallBlob = 'fw.conf';
@@ -28,6 +30,7 @@ export interface TrustedView {
   readonly omitted: readonly string[];
   readonly isProtected: boolean;
   readonly networks: StandbyMark['networks'];
+  readFacts(): Promise<SiteFacts>;
   /** Adds the options that were set at this site. They are not in the backup, so that no restore acts on them. */
   withOwnOptions(restored: ConfigProperties): ConfigProperties;
 }
@@ -76,7 +79,13 @@ export function withTrustedView<T>(
       const [known, own] = networks[key] ?? [];
       return job.networkFor(source) ?? (isDeepStrictEqual(known, source) ? own : undefined) ?? source;
     };
-    const site = { vmid, storageFor: job.storageFor, networkFor };
+    // Likewise, an original's new volumes belong on its former storages, as far as these still exist.
+    const storageFor = (source: string, key: string) => {
+      const own = mark?.storages?.[key];
+      const exists = own !== undefined && services.storage.configs().some(({ storage }) => storage === own);
+      return job.storageFor(source) ?? (exists ? own : source);
+    };
+    const site = { vmid, storageFor, networkFor };
     const received = receivedConfig(type, await configTextIn(backup, type), site);
     const { protection, template: _template, ...allowed } = received.properties;
     assertPrivilegesAllowed(job, type, allowed);
@@ -109,6 +118,7 @@ export function withTrustedView<T>(
       backedUp: received.backedUp,
       omitted: received.omitted.filter((key) => !(key in own)),
       networks,
+      readFacts: () => siteFactsIn(backup),
       isProtected: protection === '1',
       withOwnOptions: (restored) => ({ ...restored, ...Object.fromEntries(kept) }),
     });

@@ -116,6 +116,7 @@ const texts: Readonly<Record<string, Key>> = {
   clustercreate: 'task.clustercreate',
   clusterjoin: 'task.clusterjoin',
   restoremissing: 'task.restoremissing',
+  standbyfailback: 'task.standbyfailback',
   standbyfailover: 'task.standbyfailover',
   standbyrehearse: 'task.standbyrehearse',
   standbyswitch: 'task.standbyswitch',

@@ -1,7 +1,7 @@
 /** API methods for rehearsals, which boot temporary copies of the guests of a standby job on an isolated network. */
 import { defineMethod } from '../../method.ts';
 import { Enum, Node, type Static, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
-import { standbyJob, standbyJobCreate, standbyRun } from './standby.ts';
+import { standbyFailover, standbyJob, standbyJobCreate, standbyRun } from './standby.ts';
 
 const Optional = Type.Optional;
 const { id, guests } = standbyRun.params.properties;
@@ -29,6 +29,7 @@ const Rehearsal = Type.Object({
   upid: Type.String(),
   node: Type.String(),
   time: Time('Start of the rehearsal.'),
+  until: Optional(Time('Set if the rehearsal has used the recovery points of this earlier time.')),
   status: Enum(['ok', 'warning', 'failed'], {
     description: 'warning: no guest failed, but the boot of some could not be confirmed.',
   }),
@@ -47,11 +48,12 @@ export const standbyRehearse = defineMethod({
   verb: 'POST',
   path: '/nodes/{node}/standby/{id}/rehearse',
   description:
-    'Boots temporary copies of the newest recovery points together, in start order, on an isolated network, and stores a report. The standbys and the main site are not affected.',
+    'Boots temporary copies of the newest or of earlier recovery points together, in start order, on an isolated network, and stores a report. The standbys and the main site are not affected.',
   params: Type.Object({
     node: Node(),
     id,
     guests,
+    time: standbyFailover.params.properties.time,
     storage: Optional(StorageId('Storage for the temporary disks. Default: chosen for each guest.')),
     timeout: settings['rehearsal-timeout'],
     marker: settings['rehearsal-marker'],
@@ -85,7 +87,7 @@ export const standbyRehearsals = defineMethod({
   cli: {
     command: 'ryokan standby rehearsals',
     args: ['id'],
-    columns: ['time', 'status', 'recovery-time', 'data-age'],
+    columns: ['time', 'until', 'status', 'recovery-time', 'data-age'],
   },
 });
 

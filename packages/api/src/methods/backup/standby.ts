@@ -14,6 +14,8 @@ import {
   Type,
   Vmid,
 } from '../../schema/types.ts';
+import { sitePair } from '../sites/sites.ts';
+import { SiteName } from '../sites/values.ts';
 import { backupJobUpdate } from './backup-jobs.ts';
 
 const Optional = Type.Optional;
@@ -301,7 +303,7 @@ export const standbyJobDelete = defineMethod({
   dryRun: 'documents',
   path: `${base}/{id}`,
   description:
-    'Removes a standby job. Its standbys stay locked. Its recovery points are kept, and a later job for the same guests adopts them.',
+    'Removes a standby job. Its standbys stay locked. Its recovery points are kept, and a later job for the same guests adopts them. Those of a completed failback are removed.',
   params: Type.Object({ id }),
   returns: Null(),
   permission: modifies,
@@ -380,11 +382,68 @@ export const standbySwitch = defineMethod({
   verb: 'POST',
   path: `${ofNode}/switch`,
   description:
-    'Moves guests here from the paired site without loss: shuts them down and locks them there, fetches their final backups and starts the standbys. Also used for failback.',
+    'Moves guests here from the paired site without loss: shuts them down and locks them there, fetches their final backups and starts the standbys.',
   params: Type.Object({ node: Node(), id, guests, start }),
   ...task,
   task: { type: 'standbyswitch', id: 'id' },
   cli: { command: 'ryokan standby switch', args: ['id'] },
+});
+
+export const standbyFailback = defineMethod({
+  id: 'standby.failback',
+  verb: 'POST',
+  path: '/nodes/{node}/standby-failback',
+  description:
+    'Brings the guests back from the site that they have failed over to, also to a reinstalled main site: pairs the sites, runs a planned switch and cleans up. Can be repeated.',
+  params: Type.Object({
+    node: Node(),
+    site: SiteName(),
+    'pairing-code': Optional(
+      Type.String({
+        maxLength: 4096,
+        secret: true,
+        description:
+          "The code of the other site's invitation with --failback 1. A repetition does not need it.",
+      }),
+    ),
+    address: sitePair.params.properties.address,
+    guests: Optional(
+      Format('pve-vmid-list', { description: 'Only these guests, by their VMIDs at the other site.' }),
+    ),
+    points: Optional(
+      StorageId(
+        'Backup storage for the transfer, which a reinstalled site also shares with the other site. Default: a deduplicating one, or else that of the default backup job.',
+      ),
+    ),
+    storage: Optional(
+      StorageId(
+        'Storage for new volumes. Default: that of the original, or else the one with the same name.',
+      ),
+    ),
+    'storage-map': settings['storage-map'],
+    bridge: settings.bridge,
+    'network-map': settings['network-map'],
+    bwlimit: settings.bwlimit,
+    'allow-privileged': settings['allow-privileged'],
+    'without-answer': Optional(
+      Enum(['start', 'wait'], { description: 'For the new pairing of a reinstalled site. Default: wait.' }),
+    ),
+    'allow-switch': Optional(
+      Type.Boolean({
+        description:
+          'For the new pairing of a reinstalled site: the other site may request a planned switch.',
+      }),
+    ),
+    local: Optional(
+      Type.Boolean({ default: false, description: 'Only the guests whose originals are on this node.' }),
+    ),
+    start,
+  }),
+  ...task,
+  // A reinstalled site shares a storage with the other one.
+  permission: { and: [...modifies.and, { perm: '/', privs: ['Permissions.Modify'] }] },
+  task: { type: 'standbyfailback', id: 'site' },
+  cli: { command: 'ryokan standby failback', args: ['site', 'pairing-code'] },
 });
 
 export const standbyUnlock = defineMethod({

@@ -1,6 +1,7 @@
 /** The methods that a second site calls at the main site. They are all that its token permits. */
 import { defineMethod } from '../../method.ts';
 import { Bit, Bytes, Enum, Node, Null, type Static, StorageId, Type, Upid } from '../../schema/types.ts';
+import { siteRelease } from './sites.ts';
 import { addressPattern, Fingerprint, maxSiteGuests, Seconds, SiteSummary, Word } from './values.ts';
 
 const Optional = Type.Optional;
@@ -60,6 +61,28 @@ const PartnerStatus = Type.Object({
     Type.Object({ storage: Word(), key: Optional(Fingerprint('Fingerprint of its encryption key.')) }),
     { maxItems: 64 },
   ),
+  failback: Optional(
+    Type.Object(
+      {
+        guests: Type.Array(
+          Type.Object({
+            uid: Word(),
+            vmid: Optional(
+              Type.Integer({
+                minimum: 100,
+                maximum: 999_999_999,
+                description: 'Its VMID before the failover.',
+              }),
+            ),
+          }),
+          { maxItems: maxSiteGuests },
+        ),
+        'token-hash': Optional(Sha256('SHA-256 of the secret with which this site polls the calling one.')),
+        polls: Bit('The last of these polls has succeeded.'),
+      },
+      { description: 'Set while the calling site may take guests back.' },
+    ),
+  ),
   'needs-report': Bit('The calling site must send its report.'),
 });
 export type PartnerStatus = Static<typeof PartnerStatus>;
@@ -78,7 +101,8 @@ export const partnerReport = defineMethod({
   id: 'partner.report',
   verb: 'PUT',
   path: '/cluster/partner/report',
-  description: 'Reports which guests the calling site keeps ready, and locks those that it has taken over.',
+  description:
+    'Reports which guests the calling site keeps ready, and locks and pauses those that it has taken over. Guests that were not shared with it are ignored.',
   params: Type.Object({
     standby: Uids('Permanent IDs of the guests that have a standby.'),
     active: Type.String({
@@ -89,6 +113,23 @@ export const partnerReport = defineMethod({
   }),
   returns: Null(),
   dryRun: 'documents',
+  ...forSites,
+});
+
+export const partnerRelink = defineMethod({
+  id: 'partner.relink',
+  verb: 'POST',
+  path: '/cluster/partner/relink',
+  description:
+    'During a failback, pairs this site with the calling one again, which may have been reinstalled.',
+  params: Type.Object({
+    'pairing-code': Type.String({
+      maxLength: 4096,
+      secret: true,
+      description: 'A pairing code of the calling site.',
+    }),
+  }),
+  returns: Null(),
   ...forSites,
 });
 
@@ -107,7 +148,11 @@ export const partnerRelease = defineMethod({
   verb: 'POST',
   path: '/cluster/partner/release',
   description: 'Starts the release of guests for a planned switch, if this site has granted that.',
-  params: Type.Object({ storage: StorageId(), uids: Uids('Permanent IDs of the guests.') }),
+  params: Type.Object({
+    storage: StorageId(),
+    uids: Uids('Permanent IDs of the guests.'),
+    'backup-only': siteRelease.params.properties['backup-only'],
+  }),
   returns: Type.Object({
     upid: Optional(
       Type.String({ maxLength: 512, description: 'Absent if all guests are already released.' }),

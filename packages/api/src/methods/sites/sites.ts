@@ -140,7 +140,7 @@ export const siteInvite = defineMethod({
     failback: Optional(
       Type.Boolean({
         description:
-          'Lets a former main site take back the guests that have failed over from it. The access covers only these guests, includes allow-switch, and ends when they are back.',
+          'Lets a former main site take back the guests that have failed over from it. The access covers only these guests, includes allow-switch, and ends when they are back. By default, it shares the storage of the recovery points.',
       }),
     ),
     address: Optional(Addresses('Where the other site reaches this node. Default: its own address.')),
@@ -164,6 +164,12 @@ export const sitePair = defineMethod({
       description: 'The pairing code of the main site.',
     }),
     address: Optional(Addresses('Replaces the addresses in the code.')),
+    replace: Optional(
+      Type.Boolean({
+        default: false,
+        description: 'The site of this name was reinstalled. Its standby jobs follow the new installation.',
+      }),
+    ),
   }),
   returns: Type.Object({ storages: Type.Array(Type.String()) }),
   permission: {
@@ -230,6 +236,9 @@ export const siteRelease = defineMethod({
       Format('pve-vmid-list', { description: 'The guests. Default: all of which the site keeps a standby.' }),
     ),
     storage: Optional(StorageId('Shared storage for the final backups. Required if there are several.')),
+    'backup-only': Optional(
+      Type.Boolean({ default: false, description: 'Only back the guests up, and leave them running.' }),
+    ),
   }),
   returns: Type.String(),
   task: { type: 'siterelease', id: 'site' },

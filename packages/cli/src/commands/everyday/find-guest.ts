@@ -15,6 +15,7 @@ export type GuestRow = {
   readonly status?: string;
   readonly template?: 0 | 1;
   readonly lock?: string;
+  readonly standby?: 'copy' | 'original';
   readonly 'ha-frozen'?: 0 | 1;
   readonly uid?: string;
   readonly maxcpu?: number;

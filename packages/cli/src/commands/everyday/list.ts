@@ -15,6 +15,7 @@ const cellsOf = (guest: GuestRow): string[] => [
   guest.type === 'lxc' ? 'container' : 'VM',
   [
     guest.template ? 'template' : guest.status,
+    guest.standby && (guest.standby === 'copy' ? '(standby)' : '(locked original)'),
     guest['ha-frozen'] && '(frozen)',
     guest.lock && `(${guest.lock})`,
   ]

@@ -11,7 +11,7 @@ import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
-import { addSelfContainedRules } from '../core/firewall-blob.ts';
+import { addStandbyBlobs } from '../core/standby-blobs.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';
 import { containerDocuments } from './archived-config.ts';
@@ -39,7 +39,7 @@ export async function storeContainer(
   const { vmid } = backup;
   for (const { name, text } of containerDocuments(services, vmid, options.omitted, options.origin))
     await backup.addBlob(name === 'pct.fw' ? 'fw.conf' : name, Buffer.from(text));
-  await addSelfContainedRules(services.store, backup);
+  await addStandbyBlobs(services.store, backup);
   const onUnreadable = (error: unknown, file: 'journal' | 'archive') =>
     task.warn(
       file === 'archive'

@@ -12,9 +12,9 @@ import { type ReadVmOptions, readVm, type VmContent } from '../../guests/qemu/po
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit, type ReadLimits } from '../../util/rate-limit.ts';
-import { addSelfContainedRules } from '../core/firewall-blob.ts';
 import type { BackupSettings } from '../core/options.ts';
 import { withOrigin } from '../core/origin.ts';
+import { addStandbyBlobs } from '../core/standby-blobs.ts';
 import type { BackupWriter, DiskCoverage, TaskLog, WriteRequest } from '../core/strategy.ts';
 import { archiveVm } from './archive-vm.ts';
 import { indexRecorder } from './differential/known-disks.ts';
@@ -48,7 +48,7 @@ export const vmWriter: BackupWriter = {
     const tracking = { storage, uuid: backup.uuid, since, untracked };
     const recordIndex = await indexRecorder(services, request.guest, options.disks);
     await readWithHooks(services, request, { ...options, tracking }, task, async (content) => {
-      await addSelfContainedRules(services.store, backup);
+      await addStandbyBlobs(services.store, backup);
       await storeVm(
         content,
         await configFiles(services, request, content.disks),

@@ -64,6 +64,8 @@ export const siteDocuments = {
       active: texts,
       /** The entries of `active` as they were reported, each with the number of its failover. */
       takeovers: Optional(texts),
+      /** The reported guests that are known to have been shared with the site. See sites/shared-guests.ts. */
+      shared: Optional(texts),
       /** The final backups of released guests. An entry applies while the guest has the lock from `lockedAt`. */
       released: Type.Array(
         Type.Object({

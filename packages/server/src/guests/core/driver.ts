@@ -330,6 +330,8 @@ export interface Lifecycle extends GuestRuntime {
   shutdown(services: GuestServices, vmid: number, options: ShutdownOptions, task: TaskContext): Promise<void>;
   /** Stops the guest immediately. Succeeds if the guest is not running. */
   stop(services: GuestServices, vmid: number, task: TaskContext): Promise<void>;
+  /** Pauses a running guest, and returns false if it was not executing. Needs no guest lock. */
+  pause(services: GuestServices, vmid: number, signal: AbortSignal): Promise<boolean>;
   /** Like `stop`, but without the pre-stop hook, for a guest that is about to be removed. */
   kill(services: GuestServices, vmid: number, log: Pick<TaskContext, 'log' | 'warn'>): Promise<void>;
   /** Returns true if the running guest writes to a volume's file through the node's page cache. VMs only. */

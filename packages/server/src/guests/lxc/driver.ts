@@ -6,6 +6,7 @@ import { containerCloning } from './copy/clone.ts';
 import { containerVolumes } from './copy/volume-operations.ts';
 import { containerInterfaces } from './interfaces.ts';
 import { assertContainerRemovable } from './lifecycle/destroy.ts';
+import { freezeContainer } from './lifecycle/freeze.ts';
 import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
 import { assertContainerStartable, startContainer } from './lifecycle/start.ts';
@@ -29,6 +30,7 @@ export const lxcDriver: GuestDriver = {
     start: startContainer,
     shutdown: shutDown,
     stop: stopContainer,
+    pause: freezeContainer,
     recoveryDelaySeconds,
     kill: async (services, vmid, log) => {
       if (containerRuntime.isRunning(services.paths, vmid)) await kill(services, vmid, log);

@@ -8,7 +8,8 @@ import { switchInProgress } from './copy/copy-undos.ts';
 import { vmVolumes } from './copy/volume-operations.ts';
 import { assertVmRemovable } from './lifecycle/destroy.ts';
 import { writesThroughPageCache } from './lifecycle/direct-io.ts';
-import { killVm, requireRunningVm, stopVm } from './lifecycle/power.ts';
+import { pauseIfRunning } from './lifecycle/pause.ts';
+import { killVm, requireRunningVm, stopVm, withQmp } from './lifecycle/power.ts';
 import { vmProcess } from './lifecycle/process.ts';
 import { vmRuntime } from './lifecycle/runtime.ts';
 import { shutDown } from './lifecycle/shutdown.ts';
@@ -33,6 +34,7 @@ export const qemuDriver: GuestDriver = {
     shutdown: shutDown,
     stop: stopVm,
     kill: killVm,
+    pause: (services, vmid) => withQmp(services, vmid, (qmp) => pauseIfRunning(qmp)),
     moveTarget(paths, vmid) {
       const move = switchInProgress({ paths }, vmid);
       return move && { key: String(move.disk), volid: String(move.volid) };

@@ -6,6 +6,7 @@ import type { standbyFailover, standbyJobUpdate } from '@ryokan/api/methods/back
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { backupUndos } from '../../backup/backup-undos.ts';
 import { withStoredBackup } from '../../backup/core/source.ts';
+import { type SiteFacts, siteFactsBlob } from '../../backup/core/standby-blobs.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { guestOwner, readGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { guestUndos } from '../../guests/guest-undos.ts';
@@ -55,6 +56,7 @@ export interface SourceBackup {
   /** Lines of the config. By default, the guest has a uid, as in a backup by Ryokan. */
   readonly config?: string;
   readonly firewall?: string;
+  readonly facts?: SiteFacts;
   readonly storage?: string;
 }
 
@@ -147,6 +149,7 @@ export class StandbyBed {
     const text = `scsi0: local-lvm:vm-${vmid}-disk-0,size=${disk.length / 1024}K\n${config}\n${map}\n`;
     await backup.addBlob('qemu-server.conf', Buffer.from(text));
     if (options.firewall) await backup.addBlob('fw.conf', Buffer.from(options.firewall));
+    if (options.facts) await backup.addBlob(siteFactsBlob, Buffer.from(JSON.stringify(options.facts)));
     const [sink, index] = [
       await backup.beginIndex('drive-scsi0.img', disk.length),
       new FixedIndex(disk.length),

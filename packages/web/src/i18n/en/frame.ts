@@ -201,6 +201,7 @@ export const frame = {
   'task.siterelease': 'Release guests to site {{id}}',
   'task.snapshotjob': 'Snapshot job {{id}}',
   'task.snapshotexpire': 'Guest {{id}} – Delete expired snapshot',
+  'task.standbyfailback': 'Site {{id}} – Failback',
   'task.standbyfailover': 'Standby job {{id}} – Fail over',
   'task.standbyrehearse': 'Standby job {{id}} – Rehearse',
   'task.standbyswitch': 'Standby job {{id}} – Planned switch',

@@ -103,19 +103,31 @@ export const standby = {
   'standby.cannotAsk':
     'The main site is not paired. Make sure yourself that the guests do not run there, and do not start when it returns.',
   'standby.force': 'Even if {{site}} still runs these guests',
-  'standby.forceWarning': 'A guest then runs at both sites until you stop it there.',
+  'standby.forceWarning':
+    'That site pauses the guests. What they wrote since their last backups will be missing here.',
   'standby.switch': 'Planned switch',
   'standby.switchTitle': 'Move the guests here from {{site}}?',
   'standby.switchSubmit': 'Shut down and switch',
   'standby.switchBody':
     'The guests are shut down, backed up and locked at {{site}}. Their last changes are then brought here, so no data is lost. They are unavailable in the meantime.',
+  'standby.rehearsePoint': 'Recovery points to boot',
+  'standby.newestPoints': 'The newest ones',
+  'standby.rehearsePointHelp':
+    'With an earlier time, you can find the last clean point without failing over.',
+  'standby.until': 'data until {{time}}',
+  'standby.failback': 'Fail back',
+  'standby.failbackTitle': 'Bring the guests back to this site?',
+  'standby.failbackBody':
+    'The guests that have failed over are copied here, shut down at the second site, and started here with their last changes. No data is lost, and you can repeat an interrupted failback.',
+  'standby.failbackSite': 'Name of the second site',
+  'standby.failbackCodeHelp':
+    'At the second site, invite this site for a failback. A repetition needs no code.',
   'standby.copyTitle': 'This guest is a standby',
   'standby.copyBody':
     'It is a copy of a guest at another site. Each update overwrites its disks and settings, and only a failover or a planned switch starts it.',
   'standby.originalTitle': 'This guest is locked, because it belongs to another site',
-  'standby.originalBody':
-    'It cannot start here. To bring it back with its new data, add a standby job that follows that site, and run a planned switch.',
-  'standby.runsTwiceBody': 'It still runs here, so it may run at both sites. Shut it down here.',
+  'standby.originalBody': 'It cannot start here. To bring it back with its new data, fail back.',
+  'standby.runsTwiceBody': 'It still runs here, so it may run at both sites. Stop it here.',
   'standby.unlock': 'Unlock',
   'standby.unlockTitle': 'Unlock {{guest}}?',
   'standby.unlockBody':

@@ -201,6 +201,7 @@ export const frame = {
   'task.siterelease': 'サイト {{id}} へのゲストの引き渡し',
   'task.snapshotjob': 'スナップショットジョブ {{id}}',
   'task.snapshotexpire': 'ゲスト {{id}} – 期限切れスナップショットの削除',
+  'task.standbyfailback': 'サイト {{id}} – フェイルバック',
   'task.standbyfailover': 'スタンバイジョブ {{id}} – フェイルオーバー',
   'task.standbyrehearse': 'スタンバイジョブ {{id}} – リハーサル',
   'task.standbyswitch': 'スタンバイジョブ {{id}} – 計画切り替え',

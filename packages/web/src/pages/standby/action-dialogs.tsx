@@ -59,8 +59,17 @@ export function RehearseDialog({ job, vmid, onClose }: JobDialogProps) {
   const t = useT();
   const format = useFormat();
   const { id, node } = job;
-  const { guests, checks, field } = useGuestChoice(job.guests.filter(isRecoverable), vmid);
-  const [{ hold, storage }, bind] = useFields({ hold: '', storage: '' });
+  const { guests, selected, checks, field } = useGuestChoice(job.guests.filter(isRecoverable), vmid);
+  const [{ hold, storage, time }, bind] = useFields({ hold: '', storage: '', time: '' });
+  const times = [...new Set(job.guests.flatMap(({ points }) => points.map((point) => point.time)))];
+  const lacking = selected.filter(
+    ({ points }) => time !== '' && points.every((point) => point.time > Number(time)),
+  );
+  if (lacking.length > 0)
+    checks.push({
+      state: 'error',
+      text: t('standby.noPointThen', { guests: lacking.map((guest) => guestDisplayName(guest)).join(', ') }),
+    });
   const { storages } = useTargetStorages(node, 'images');
   return (
     <FormDialog
@@ -72,12 +81,22 @@ export function RehearseDialog({ job, vmid, onClose }: JobDialogProps) {
         node,
         id,
         guests,
+        time: Number(time) || undefined,
         hold: Number(hold) || undefined,
         storage: storage || undefined,
       })}
     >
       <p>{t('standby.rehearseBody')}</p>
       {field}
+      <SelectField
+        {...bind('time')}
+        label={t('standby.rehearsePoint')}
+        help={t('standby.rehearsePointHelp')}
+        empty={t('standby.newestPoints')}
+        choices={times
+          .sort((a, b) => b - a)
+          .map((value) => ({ value: String(value), label: format.dateTime(value) }))}
+      />
       <SelectField
         {...bind('hold')}
         label={t('standby.hold')}

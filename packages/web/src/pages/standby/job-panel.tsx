@@ -184,7 +184,7 @@ function LastUpdate({ job }: { job: StandbyJob }) {
 
 function useColumns(job: StandbyJob, reports: readonly Rehearsal[], open: Open): Column<StandbyGuest>[] {
   const t = useT();
-  const rehearsed = reports.flatMap(({ guests }) => guests);
+  const rehearsed = reports.flatMap(({ guests, until }) => (until === undefined ? guests : []));
   return [
     {
       key: 'guest',

@@ -108,9 +108,13 @@ export function ReportDialog({ job: { id }, onClose }: JobDialogProps) {
           label={t('column.started')}
           value={upid}
           onChange={setUpid}
-          choices={reports.map(({ upid: value, time, status }) => ({
+          choices={reports.map(({ upid: value, time, until, status }) => ({
             value,
-            label: `${format.dateTime(time)} · ${t(results[status][0])}`,
+            label: [
+              format.dateTime(time),
+              t(results[status][0]),
+              ...(until ? [t('standby.until', { time: format.dateTime(until) })] : []),
+            ].join(' · '),
           }))}
         />
         <Facts

@@ -10,6 +10,7 @@ import { Empty } from '../../components/feedback/empty.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useT } from '../../i18n/index.ts';
 import { ForgetDialog, RehearseDialog, RemoveDialog, SwitchDialog } from './action-dialogs.tsx';
+import { FailbackDialog } from './failback-dialog.tsx';
 import { FailoverDialog } from './failover-dialog.tsx';
 import { JobDialog } from './job-dialog.tsx';
 import { JobPanel, type OpenDialog } from './job-panel.tsx';
@@ -32,7 +33,7 @@ export default function StandbyPage() {
   const t = useT();
   const can = useCan();
   const answer = useCall(standbyJobs, {}, { everyMs: 10_000, staleTime: 0 });
-  const [open, setOpen] = useState<OpenDialog | 'add'>();
+  const [open, setOpen] = useState<OpenDialog | 'add' | 'failback'>();
   useEffect(
     () =>
       onTaskEnd(({ type }) => {
@@ -43,9 +44,16 @@ export default function StandbyPage() {
   const mayModify =
     can('/', 'Sys.Modify') && can('/vms', 'VM.Allocate') && can('/storage', 'Datastore.Allocate');
   const add = mayModify ? (
-    <Button icon={<PlusIcon />} onClick={() => setOpen('add')}>
-      {t('standby.add')}
-    </Button>
+    <>
+      <Button icon={<PlusIcon />} onClick={() => setOpen('add')}>
+        {t('standby.add')}
+      </Button>{' '}
+      {can('/', 'Permissions.Modify') ? (
+        <Button variant="secondary" onClick={() => setOpen('failback')}>
+          {t('standby.failback')}
+        </Button>
+      ) : null}
+    </>
   ) : null;
   const jobs = answer.data ?? [];
   const close = () => setOpen(undefined);
@@ -76,6 +84,8 @@ export default function StandbyPage() {
       </Loaded>
       {open === 'add' ? (
         <JobDialog job={undefined} usedIds={jobs.map(({ id }) => id)} onClose={close} />
+      ) : open === 'failback' ? (
+        <FailbackDialog onClose={close} />
       ) : (
         open && dialogOf(open)
       )}

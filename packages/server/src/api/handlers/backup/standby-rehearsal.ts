@@ -7,6 +7,7 @@ import {
 } from '@ryokan/api/methods/backup/standby-rehearsal.ts';
 import type { BackupServices } from '../../../backup/core/services.ts';
 import { errorCode } from '../../../host/files.ts';
+import { assertHasPoint, pointsUntil } from '../../../standby/failover.ts';
 import { requireLocalJob, requireStandbyJob } from '../../../standby/job.ts';
 import { guestsToRehearse, rehearsalScreenshotPath, rehearse } from '../../../standby/rehearsal.ts';
 import { rehearsalsOf } from '../../../standby/rehearsal-reports.ts';
@@ -23,7 +24,9 @@ export function rehearsalHandlers(table: HandlerTable, services: BackupServices)
   });
   table.onTask(standbyRehearse, {
     check(params) {
-      guestsToRehearse(services, requireLocalJob(services, params.id), params.guests);
+      const guests = guestsToRehearse(services, requireLocalJob(services, params.id), params.guests);
+      if (params.time !== undefined)
+        for (const guest of guests) assertHasPoint(guest, pointsUntil(services, guest, params.time));
       if (params.storage !== undefined) storage.config(params.storage);
     },
     run: (params, task) => rehearse(services, requireLocalJob(services, params.id), params, task),

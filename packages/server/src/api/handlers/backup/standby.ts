@@ -1,6 +1,7 @@
 /** Handlers for standby jobs, their updates and failovers. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
+  standbyFailback,
   standbyFailover,
   standbyForget,
   standbyGuests,
@@ -14,11 +15,13 @@ import {
   standbySwitch,
   standbyUnlock,
 } from '@ryokan/api/methods/backup/standby.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { hasStandbyMark } from '../../../guests/core/config/standby-mark.ts';
 import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
+import { decodePairingCode } from '../../../sites/pairing-code.ts';
 import { describeJob, describePoint } from '../../../standby/describe.ts';
+import { runFailback } from '../../../standby/failback.ts';
 import { unlockGuest } from '../../../standby/failover.ts';
 import { requireLocalJob, requireStandbyJob, standbyJobsOf } from '../../../standby/job.ts';
 import {
@@ -30,7 +33,7 @@ import {
 import { requireGuests, selectGuests } from '../../../standby/selection.ts';
 import { requirePairedSite, runFailover, runSwitch } from '../../../standby/takeover.ts';
 import { Update, withJobLock } from '../../../standby/update.ts';
-import type { Call, HandlerTable } from '../../handler-table.ts';
+import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { authorizeGuests } from '../../policy/guest-list.ts';
 
 export function standbyHandlers(table: HandlerTable, services: Services): void {
@@ -45,7 +48,11 @@ export function standbyHandlers(table: HandlerTable, services: Services): void {
   );
   table.on(standbyJobCreate, (params, call) => createStandbyJob(services, params, call).then(() => null));
   table.on(standbyJobUpdate, (params, call) => changeStandbyJob(services, params, call).then(() => null));
-  table.on(standbyJobDelete, ({ id }, call) => removeStandbyJob(services, id, call.user).then(() => null));
+  table.on(standbyJobDelete, async ({ id }, call) => {
+    const warnings: AnyText[] = [];
+    await removeStandbyJob(services, id, call.user, { log() {}, warn: (text) => void warnings.push(text) });
+    return warnings.length > 0 ? new Reply(null, withTexts({ warnings })) : null;
+  });
   table.on(standbyForget, ({ id, vmid }, call) =>
     forgetGuest(services, id, vmid, call.user).then(() => null),
   );
@@ -82,6 +89,14 @@ function taskHandlers(table: HandlerTable, services: Services): void {
       requirePairedSite(services, jobOf(id));
     },
     run: (params, task) => runSwitch(services, jobOf(params.id), params, task),
+  });
+  table.onTask(standbyFailback, {
+    check(params, call) {
+      call.authorize('/vms', ['VM.PowerMgmt']);
+      if (params['pairing-code'] !== undefined) decodePairingCode(params['pairing-code']);
+      if (params.points !== undefined) services.storage.assertContentAllowed(params.points, 'backup');
+    },
+    run: (params, task) => runFailback(services, params, task),
   });
   table.onTask(standbyUnlock, {
     check({ vmid }, call) {

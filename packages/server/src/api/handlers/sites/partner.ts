@@ -13,6 +13,7 @@ import {
   partnerPair,
   partnerRelease,
   partnerReleases,
+  partnerRelink,
   partnerReport,
   partnerStatus,
   partnerStorage,
@@ -26,13 +27,13 @@ import { msg } from '@ryokan/api/text.ts';
 import { rootUser } from '../../../access/user-config.ts';
 import { backupState, lastGoodTime, storedTimes } from '../../../backup/core/guest-state.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { hasStandbyMark } from '../../../guests/core/config/standby-mark.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { nodeAddress } from '../../../host/node-settings.ts';
 import { apiVersion } from '../../../host/version.ts';
 import { nowSeconds, requirePartner, vmidsByUid } from '../../../sites/documents.ts';
-import { coversGuest, narrowFailback } from '../../../sites/failback.ts';
+import { coversGuest, describeFailback, narrowFailback } from '../../../sites/failback.ts';
 import { redeemInvitation, removePartner, siteOfUser } from '../../../sites/partners.ts';
 import { planRelease, releasedGuests } from '../../../sites/release.ts';
 import { needsReport, receiveReport } from '../../../sites/reports.ts';
@@ -44,7 +45,9 @@ import {
   sharedKeys,
   storageConfigOf,
 } from '../../../sites/shared-backups.ts';
+import { backupSearch } from '../../../sites/shared-guests.ts';
 import { summarize } from '../../../sites/summary.ts';
+import { followReinstalledSite } from '../../../standby/relink.ts';
 import { isForNode, isShared } from '../../../storage/core/config/storage-config.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { BytesReply, type Call, type HandlerTable } from '../../handler-table.ts';
@@ -64,12 +67,24 @@ export function partnerHandlers(table: HandlerTable, services: DaemonServices): 
     const site = siteOfUser(user);
     // A site that can read no backups has no standbys, and must not be able to lock guests.
     if (requirePartner(store, site).withoutAnswer === undefined) return null;
-    await receiveReport(store, site, params, user);
+    await receiveReport(store, site, params, user, backupSearch(services));
     const isRunning = (vmid: number) =>
       services.resources.get(`${guestOwner(store, vmid)?.type}/${vmid}`)?.status !== 'stopped';
     await narrowFailback(store, site, isRunning, user);
     return null;
   });
+  const relink = async (params: ParamsOf<typeof partnerRelink>, { user }: Call) => {
+    const site = siteOfUser(user);
+    if (!requirePartner(store, site).failback)
+      throw new RyokanError(
+        'forbidden',
+        msg`[site.relinkNeedsFailback] only a site that has been granted a failback may renew the pairing`,
+      );
+    await followReinstalledSite(services, { site, code: params['pairing-code'] }, user);
+    if (!isInDryRun()) await services.sites.poll(site);
+    return null;
+  };
+  table.on(partnerRelink, relink, { plan: async (params, call) => void (await relink(params, call)) });
   table.on(partnerKeys, (_params, { user }) =>
     sharedKeys(services, requirePartner(store, siteOfUser(user)).storages),
   );
@@ -131,7 +146,9 @@ function statusFor(services: DaemonServices, site: string, reportHash: string | 
   const summary = ownSummary(services);
   const canStoreReport = withoutAnswer !== undefined && summary.quorate === 1;
   services.sites.contacts.set(site, nowSeconds());
+  const failback = describeFailback(services, site, () => services.sites.stateOf(site).isOnline === true);
   return {
+    ...(failback && { failback }),
     summary,
     authority: ownAuthority(services),
     endpoints: nodes.map((node) => ({ address: joinHostPort(node), fingerprint: node.fingerprint })),
@@ -190,7 +207,7 @@ function storageState(services: DaemonServices, storage: string): ResultOf<typeo
 
 async function startRelease(
   { store, tasks }: DaemonServices,
-  { storage, uids }: ParamsOf<typeof partnerRelease>,
+  { storage, uids, 'backup-only': isBackupOnly = false }: ParamsOf<typeof partnerRelease>,
   { user }: Call,
 ): Promise<ResultOf<typeof partnerRelease>> {
   const site = siteOfUser(user);
@@ -198,7 +215,8 @@ async function startRelease(
   const released = releasedGuests(store, site).filter((guest) => guest.storage === storage);
   const wanted = [...new Set(splitList(uids))].filter((uid) => !released.some((guest) => guest.uid === uid));
   if (wanted.length === 0) return {};
-  if (!requirePartner(store, site).allowsSwitch)
+  const { allowsSwitch, failback } = requirePartner(store, site);
+  if (!allowsSwitch)
     throw new RyokanError(
       'forbidden',
       msg`[site.switchNotAllowed] the second site may not shut down guests. At the main site, run 'ryokan site release ${site}' first, or 'ryokan site set ${site} --allow-switch 1'`,
@@ -207,12 +225,8 @@ async function startRelease(
   const vmids = wanted.map((uid) => {
     const vmid = byUid.get(uid);
     // Otherwise the site could obtain a backup of a guest that nobody has shared with it.
-    if (
-      vmid !== undefined &&
-      coversGuest(store, site, vmid) &&
-      storedTimes(backupState(store, vmid)).some(([name]) => name === storage)
-    )
-      return vmid;
+    const wasBackedUp = storedTimes(backupState(store, vmid ?? 0)).some(([name]) => name === storage);
+    if (vmid !== undefined && (failback?.includes(uid) ?? wasBackedUp)) return vmid;
     throw new RyokanError(
       'not-found',
       msg`[site.guestNotShared] no guest with the ID '${uid}' has been backed up to '${storage}'`,
@@ -225,7 +239,12 @@ async function startRelease(
     .rows.find(({ id }) => id === site);
   return {
     upid:
-      running?.upid ?? (await tasks.start(siteRelease, { site, storage, vmid: vmids.join(',') }, rootUser)),
+      running?.upid ??
+      (await tasks.start(
+        siteRelease,
+        { site, storage, vmid: vmids.join(','), 'backup-only': isBackupOnly },
+        rootUser,
+      )),
   };
 }
 

@@ -5,7 +5,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestsKeptRunning } from '../../../ha/kept-running.ts';
 import type { Services } from '../../../node/services.ts';
-import { planRelease, releaseGuests } from '../../../sites/release.ts';
+import { backUpBeforeRelease, planRelease, releaseGuests } from '../../../sites/release.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { authorizeGuests } from '../../policy/guest-list.ts';
 
@@ -23,8 +23,12 @@ export function siteReleaseHandler(table: HandlerTable, services: Services): voi
       call.authorize(`/storage/${storage}`, ['Datastore.AllocateSpace']);
     },
     plan(params) {
-      for (const vmid of planOf(params).vmids) skipInDryRun(`shuts down, locks and backs up guest ${vmid}`);
+      for (const vmid of planOf(params).vmids)
+        skipInDryRun(`${params['backup-only'] ? '' : 'shuts down, locks and '}backs up guest ${vmid}`);
     },
-    run: (params, task) => releaseGuests(services, planOf(params), guestsKeptRunning(services), task),
+    run: (params, task) =>
+      params['backup-only']
+        ? backUpBeforeRelease(services, planOf(params), task)
+        : releaseGuests(services, planOf(params), guestsKeptRunning(services), task),
   });
 }

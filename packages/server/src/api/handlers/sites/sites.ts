@@ -23,13 +23,14 @@ import {
   unknownSite,
   updateReport,
 } from '../../../sites/documents.ts';
-import { guestsForFailback } from '../../../sites/failback.ts';
+import { guestsForFailback, storageForFailback } from '../../../sites/failback.ts';
 import { addPveSite, pairSite, removeLink, setAddresses } from '../../../sites/links.ts';
 import { encodePairingCode } from '../../../sites/pairing-code.ts';
 import { changeGrant, type Grant, invitePartner, removePartner } from '../../../sites/partners.ts';
 import { withBootsAnswered } from '../../../sites/reports.ts';
 import { assertShareable } from '../../../sites/shared-backups.ts';
 import { siteGuestRows, siteRows } from '../../../sites/view.ts';
+import { followReinstalledSite } from '../../../standby/relink.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
 import { ownAuthority, ownEndpoint } from './partner.ts';
@@ -47,12 +48,16 @@ export function siteHandlers(table: HandlerTable, services: DaemonServices): voi
   table.on(siteGuests, ({ site }) => siteGuestRows(services, site));
 
   table.on(siteInvite, async (params, call) => {
-    const grant = grantOf(services, params, call);
-    if (params.failback && !grant.storages?.length)
+    const failback = params.failback && guestsForFailback(services, params.site);
+    const defaults = failback && {
+      storage: params.storage || storageForFailback(services, params.site) || '',
+      'without-answer': params['without-answer'] ?? 'wait',
+    };
+    const grant = grantOf(services, { ...params, ...defaults }, call);
+    if (failback && !grant.storages?.length)
       throw new ParameterError({
         storage: msg`[site.failbackNeedsStorage] choose the storage with the backups of the guests for the failback`,
       });
-    const failback = params.failback && guestsForFailback(services, params.site);
     const { token, expires } = await invitePartner(
       store,
       params.site,
@@ -64,8 +69,14 @@ export function siteHandlers(table: HandlerTable, services: DaemonServices): voi
     return { code: encodePairingCode({ id, addresses, authority: ownAuthority(services), token }), expires };
   });
 
-  const pair = async ({ site, 'pairing-code': code, address }: ParamsOf<typeof sitePair>, call: Call) => {
-    const storages = await pairSite(contextOf(call), { site, code, addresses: listOf(address) });
+  const pair = async (
+    { site, 'pairing-code': code, address, replace }: ParamsOf<typeof sitePair>,
+    call: Call,
+  ) => {
+    const request = { site, code, addresses: listOf(address) };
+    const storages = await (replace
+      ? followReinstalledSite(services, request, call.user)
+      : pairSite(contextOf(call), request));
     if (!isInDryRun()) await sites.poll(site);
     return { storages };
   };

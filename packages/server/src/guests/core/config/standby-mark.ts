@@ -22,6 +22,10 @@ export interface StandbyMark {
   readonly wasStopped?: boolean | undefined;
   /** An unfinished release has set the lock, and no takeover has been reported. A release that fails removes the lock. */
   readonly isReleasing?: boolean | undefined;
+  /** A release has shut the guest down and backed it up, so the other site could get all of its data. */
+  readonly isReleased?: boolean | undefined;
+  /** The other site has reported that it runs the guest. See sites/pause.ts. */
+  readonly mustPause?: boolean | undefined;
   /** The standby job that keeps the guest. */
   readonly job?: string | undefined;
   /** Identifies the guest of the source. See standby/records.ts. */
@@ -40,8 +44,14 @@ export interface StandbyMark {
   readonly isProtected?: boolean | undefined;
   /** By network device: its attachment at the source at the first update of an original, and the original's own. */
   readonly networks?: Readonly<Record<string, readonly [source: Attachment, own: Attachment]>> | undefined;
+  /** By config key: the storages that the volumes of an original were on. */
+  readonly storages?: Readonly<Record<string, string>> | undefined;
   /** The backup that holds what an original had before its first update. */
   readonly kept?: string | undefined;
+  /** The original has lost disks, so it has no such backup. The next update must not write to the remaining ones. */
+  readonly needsNewVolumes?: boolean | undefined;
+  /** Config entries of the original's volumes that never reached the other site. They are unused disks until the takeover. */
+  readonly parked?: Readonly<Record<string, string>> | undefined;
 }
 
 type Reader = Pick<ConfigStore, 'get'>;
@@ -64,7 +74,7 @@ export const standbyMarkWrite = (vmid: number, mark: StandbyMark | undefined): W
 
 /**
  * Locks the original of a guest that `site` takes over. An existing mark is kept. Needs no guest lock and works from any
- * node. A guest that is running continues to run. With `release`, a new lock is provisional until a call without it.
+ * node. It does not pause the guest. With `release`, a new lock is provisional until a call without it.
  */
 export async function lockOriginal(
   store: ConfigStore,
@@ -78,6 +88,28 @@ export async function lockOriginal(
   const created = { since: Math.floor(Date.now() / 1000), site, ...release, isReleasing: true };
   const edit = (mark: StandbyMark = created) => (release ? mark : { ...mark, isReleasing: undefined });
   await standbyMarks.update(store, [vmid], edit, { author });
+}
+
+/** Changes an intact mark of an original. Does nothing for any other guest, or if `change` returns nothing. */
+export async function updateOriginalMark(
+  store: ConfigStore,
+  vmid: number,
+  author: string,
+  change: (mark: StandbyMark) => Partial<StandbyMark> | undefined,
+): Promise<void> {
+  const present = standbyMarks.inspect(store.get(standbyMarks.path(vmid))?.text ?? '').value;
+  if (!present || present.isCopy || !change(present)) return;
+  await standbyMarks.update(store, [vmid], (mark) => (mark ? { ...mark, ...change(mark) } : null), {
+    author,
+  });
+}
+
+export const mustStayPaused = (store: Reader, vmid: number): boolean =>
+  standbyMarks.inspect(store.get(standbyMarks.path(vmid))?.text ?? '').value?.mustPause === true;
+
+/** Throws 'locked' if another site runs the guest. */
+export function assertMayResume(store: Reader, vmid: number, label: string): void {
+  if (mustStayPaused(store, vmid)) assertNotStandby(store, vmid, label);
 }
 
 /** Call before the disks of a guest get other data. If it is a standby, the next update or failover then restores it. */
@@ -107,6 +139,6 @@ export function assertNotStandby(store: Reader, vmid: number, label: string): vo
     'locked',
     isCopy && job !== undefined
       ? msg`[standby.isStandby] ${label} ${vmid} is the standby of a guest at another site, so it cannot start. To take over from that site, run 'ryokan standby failover ${job} --guests ${vmid}'`
-      : msg`[standby.isLockedOriginal] ${label} ${vmid} is locked, because another site has taken it over. Bring it back with a planned switch. If it does not run there, you can also run 'ryokan standby unlock ${vmid}'`,
+      : msg`[standby.isLockedOriginal] ${label} ${vmid} is locked, because another site has taken it over. Bring it back with 'ryokan standby failback'. If it does not run there, you can also run 'ryokan standby unlock ${vmid}'`,
   );
 }

@@ -7,6 +7,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { assertMayResume } from '../../core/config/standby-mark.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { assertLocalGuestUnlocked } from '../../core/guest-store.ts';
@@ -30,6 +31,7 @@ export function assertContainerSuspendable(services: GuestServices, vmid: number
 
 export function assertContainerResumable(services: GuestServices, vmid: number): void {
   requireRunningContainer(services, vmid);
+  assertMayResume(services.store, vmid, 'CT');
   if (!cgroupOf(services, vmid).frozen())
     throw new RyokanError('state', msg`[lxc.notSuspended] CT ${vmid} is not suspended`, {
       context: { vmid },
@@ -56,6 +58,18 @@ export async function suspendContainer(
     }
     task.keep();
   });
+}
+
+/** Returns false if the container was already frozen. */
+export async function freezeContainer(
+  services: GuestServices,
+  vmid: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const cgroup = cgroupOf(services, vmid);
+  if (cgroup.frozen()) return false;
+  await cgroup.freeze(signal);
+  return true;
 }
 
 export async function resumeContainer(

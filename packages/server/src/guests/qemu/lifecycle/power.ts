@@ -8,6 +8,7 @@ import { isAlive } from '../../../host/process/procfs.ts';
 import { killAndWait, waitForSlowExit } from '../../../host/process/terminate.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { assertNoPostponedUndo, TemporaryError } from '../../../tasks/temporary-error.ts';
+import { assertMayResume } from '../../core/config/standby-mark.ts';
 import { guestLock } from '../../core/guest-lock.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
@@ -187,6 +188,7 @@ export async function resumeVm(services: GuestServices, vmid: number, task: Task
   await guestLock(services, 'qemu', vmid, task, async () => {
     requireRunningVm(services, vmid);
     assertDiskSwitchRecorded(services.paths, vmid);
+    assertMayResume(services.store, vmid, 'VM');
     await withQmp(services, vmid, async (qmp) => {
       const state = await qmp.execute<{ status: string }>('query-status');
       // No task holds the lock, so this is the rest of a memory snapshot or migration that has failed.
