@@ -3,7 +3,7 @@
  *
  * @module-tag safety
  */
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
@@ -131,11 +131,30 @@ it.each([
   },
 );
 
-it('zeroes only the added part of an enlarged thick disk', async () => {
-  await setVolumes([{ lv_name: disk, lv_attr: '-wi-ao----', pool_lv: '', lv_size: String(4 * mib) }]);
+it('enlarges a thick disk only with extents that are already zeroed', async () => {
+  const row = { lv_name: disk, lv_attr: '-wi-ao----', pool_lv: '', lv_size: String(4 * mib) };
+  await setVolumes([row]);
+  await rename(join(folder, 'lvs'), join(folder, 'volumes'));
+  const segments = JSON.stringify({ report: [{ seg: [{ seg_pe_ranges: '/dev/sdb:7-11' }] }] });
+  await install('lvs', `case "$*" in *seg_pe_ranges*) echo '${segments}' ;; *) volumes ;; esac`);
   await fakeDevice(false);
   await thick().resize(disk, 24 * mib, true);
-  expect((await calls()).match(/^blkdiscard.*/gm)).toEqual([`blkdiscard ${range(4 * mib)}`]);
+  const staged = `test/tmp_${disk}_growth`;
+  expect((await calls()).trim().split('\n')).toEqual([
+    expect.stringMatching(`^lvcreate .* --size ${20 * mib}b test$`),
+    expect.stringMatching(`^blkdiscard --offset 0 .* /dev/${staged}$`),
+    `lvremove --force ${staged}`,
+    `lvextend --size ${24 * mib}b test/${disk} --stripes 1 /dev/sdb:7-11`,
+  ]);
+});
+
+it('leaves a thick disk at its size if zeroing the added extents fails', async () => {
+  await setVolumes([{ lv_name: disk, lv_attr: '-wi-ao----', pool_lv: '' }]);
+  await fakeDevice(false);
+  await fake('blkdiscard', 'exit 1');
+  await expect(thick().resize(disk, 24 * mib, true)).rejects.toThrow();
+  expect(await calls()).not.toContain('lvextend');
+  expect(await calls()).toContain(`lvremove --force test/tmp_${disk}_growth`);
 });
 
 it('refuses to open a disk whose zeroing was interrupted', async () => {

@@ -237,18 +237,34 @@ export class VolumeGroup implements FlatBackend {
   }
 
   private async extend(file: string, size: number): Promise<void> {
-    const oldSize = await this.exclusive(async () => {
-      const row = this.capabilities.thin ? undefined : await this.volume(file);
-      await lvm('lvextend', ['--size', `${size}b`, this.nameOf(file)]);
-      return row && Number(row.lv_size);
+    const grow = (...where: string[]) => lvm('lvextend', ['--size', `${size}b`, this.nameOf(file), ...where]);
+    if (this.capabilities.thin) return void (await this.exclusive(() => grow()));
+    // The extents are zeroed in a temporary volume first, so that the disk never has old data, even after a crash.
+    const staged = stagingName(`${file}_growth`);
+    await this.exclusive(async () => {
+      if (await this.volume(staged)) await this.removeVolumes(staged);
+      const added = size - Number((await this.volume(file))?.lv_size ?? 0);
+      if (!(await this.createThickVolume(staged, added))) throw exists(staged);
     });
-    if (oldSize === undefined) return;
+    try {
+      await this.activateVolumes([staged]);
+      await zeroFrom(this.path(staged), 0);
+      // udev briefly opens a device after a writer has closed it.
+      await waitForUdev();
+      await this.exclusive(async () => {
+        const segments = await lvmReport('lvs', ['seg_pe_ranges'], this.nameOf(staged));
+        await this.removeVolumes(staged);
+        // LVM allocates only from these ranges, and fails if another volume has taken them in between.
+        await grow('--stripes', '1', ...segments.flatMap((row) => row.seg_pe_ranges.split(' ')));
+      });
+    } catch (error) {
+      await this.exclusive(() => this.removeVolumes(staged)).catch(() => {});
+      throw error;
+    }
     await this.activateVolumes([file]);
-    await zeroFrom(this.path(file), oldSize);
   }
 
   private async volume(file: string): Promise<LogicalVolume | undefined> {
-    // A cached size that is too small would have the guest's data zeroed.
     clearOperationCache();
     return (await this.volumes()).find((row) => row.lv_name === file);
   }
