@@ -208,6 +208,49 @@ test('refuses an update before the shutdown if there is no space to go back', as
   await cli('pvesm', 'set', 'small', '--disable', '1');
 });
 
+test('counts the volumes of a failed update for the quota before it begins', async () => {
+  await lab.admin.call('POST', '/pools', { poolid: 'tight' });
+  const volumes = { rootfs: 'local:0.05', mp0: 'local:0.2,mp=/data' };
+  await lab.create(108, { ostemplate: await image('counted', serve), ...volumes, pool: 'tight' });
+  await lab.admin.call('PUT', '/cluster/quotas', { poolid: 'tight', disk: 0.4 });
+  const next = await image('uncounted', serve);
+  expect(await failing('update-image', '108', next)).toContain('the quota has no room');
+  expect((await lab.config(108)).unused0).toBeUndefined();
+  await lab.admin.call('PUT', '/cluster/quotas', { poolid: 'tight', disk: 0.6 });
+  // A reservation that outlasted the first update would not leave room for the second.
+  for (const ostemplate of [next, await image('third', serve)])
+    await cli('update-image', '108', ostemplate, '--wait', '0');
+});
+
+test('counts a decompressed image for the quota of the user who unpacks it', async () => {
+  const [userid, password, poolid] = ['student@pve', 'a long password', 'student'];
+  await lab.admin.call('POST', '/pools', { poolid });
+  await lab.admin.call('POST', '/access/users', { userid, password });
+  for (const [path, roles] of [
+    ['/pool/student', 'PVEVMAdmin,PVEPoolUser'],
+    ['/storage/local', 'PVEDatastoreUser'],
+  ])
+    await lab.admin.call('PUT', '/access/acl', { path, roles, users: userid });
+  const ostemplate = `${await image('packed', serve)}.gz`;
+  const archive = join(lab.node.dataDir, 'storage/template/cache/packed.tar');
+  await run('truncate', ['--size', '+40M', archive]);
+  await run('gzip', ['-1', archive]);
+  const student = await logIn(lab.node.url, userid, password);
+  onTestFinished(() => student.close());
+  const create = async (vmid: number, limit: number) => {
+    await lab.admin.call('PUT', '/cluster/quotas', { poolid, 'extra-storage': limit });
+    await student.run('POST', `${lab.node.path}/lxc`, {
+      vmid,
+      ostemplate,
+      rootfs: 'local:0.05',
+      pool: poolid,
+      unprivileged: 1,
+    });
+  };
+  await expect(create(120, 0.02)).rejects.toThrow('extra-storage');
+  for (const vmid of [120, 121]) await create(vmid, 0.06);
+});
+
 describe.each([
   ['backup', 'local', 110],
   ['snapshot', 'snap', 111],

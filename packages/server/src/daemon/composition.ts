@@ -43,7 +43,7 @@ import { withTransactionHooks } from '../config-store/hooks/transaction-hooks.ts
 import type { ConfigStore } from '../config-store/store.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
 import { currentIdentity } from '../guests/core/identity.ts';
-import { admitFile } from '../guests/core/quota/charge.ts';
+import { admitFile, temporaryCharge } from '../guests/core/quota/charge.ts';
 import { settleGuest } from '../guests/core/quota/settle.ts';
 import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
@@ -70,9 +70,11 @@ import { startHold } from '../sites/boot-hold.ts';
 import { followedGuests } from '../standby/records.ts';
 import { createStorageManager } from '../storage/core/configured-storages.ts';
 import { loadExternalDrivers } from '../storage/core/external-drivers.ts';
+import { SpaceReservations } from '../storage/core/space-reservations.ts';
 import { VolumeClaims } from '../storage/images/volume-claims.ts';
 import { registerStorageUndos } from '../storage/sources/uploads/undos.ts';
 import { ClusterLog } from '../tasks/cluster-log.ts';
+import { currentTask } from '../tasks/current-task.ts';
 import { NodeDb } from '../tasks/node-db.ts';
 import { NodeLocks } from '../tasks/node-locks.ts';
 import type { Tasks } from '../tasks/tasks.ts';
@@ -147,6 +149,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     log,
     logToTask: options.logToTask,
     admitFile: (file, adopt) => admitFile(services, file, adopt),
+    reservations: new SpaceReservations(locks, () => temporaryCharge(services, currentTask()?.user)),
     fenceGate: (volid, use) => fenceBeforeUse(services, volid, use),
     async forgetMissingVolumes(storageId, vmid) {
       await forgetMissingReplicaVolumes(services, storageId, vmid);

@@ -5,7 +5,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { TaskContext } from './task.ts';
 
-export type CurrentTask = Pick<TaskContext, 'signal' | 'log'>;
+export type CurrentTask = Pick<TaskContext, 'signal' | 'log'> & Partial<Pick<TaskContext, 'user'>>;
 
 const storage = new AsyncLocalStorage<CurrentTask>();
 

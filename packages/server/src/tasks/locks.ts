@@ -46,6 +46,8 @@ export interface Locks {
    */
   mark?(name: string, upid?: string): () => void;
   isMarked?(name: string): boolean;
+  /** Returns the marks whose names begin with `prefix`. `isOwn` is true for those of the current task. */
+  marks?(prefix: string): { readonly name: string; readonly isOwn: boolean }[];
 }
 
 /** Take this lock only through `guestLock` (guests/core/guest-lock.ts). */

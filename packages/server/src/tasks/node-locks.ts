@@ -88,6 +88,18 @@ export class NodeLocks implements Locks {
     });
   }
 
+  marks(prefix: string): { name: string; isOwn: boolean }[] {
+    return this.db.lockNames(prefix).flatMap((row) => {
+      const [name = '', id] = row.split(markPrefix(''));
+      const holder = id === undefined ? undefined : this.db.lockHolder(row);
+      if (!holder) return [];
+      if (this.isUnfinished(holder)) return [{ name, isOwn: taskOf(holder) === this.owner() }];
+      // `mark` only removes stale rows of the same name, which may never be used again.
+      this.release(row, holder);
+      return [];
+    });
+  }
+
   /** Retries in the background while node.db is unwritable, because a leftover row holds until its process exits. */
   private release(row: string, me: LockOwner): void {
     const key = `${row} ${me.owner}`;

@@ -114,7 +114,11 @@ export async function inspectArchive(
   task: LaunchTask,
 ): Promise<ArchiveContent> {
   const requested = parseVolumes(request.volume);
-  const options = { scratch: services.paths.run, signal: task.signal };
+  const options = {
+    scratch: services.paths.run,
+    reservations: services.storage.reservations,
+    signal: task.signal,
+  };
   const volumes = await withImage(await pathOf(services, location), options, async ({ info, readTree }) => {
     const declared = request['image-volumes'] === false ? [] : info.volumes.slice(0, lxcMountPoints);
     if (requested.length + declared.length === 0) return [];

@@ -30,6 +30,7 @@ import { fileNameOf, StagedVolumes } from '../deletion/staged-volumes.ts';
 import { createdVolumes } from '../deletion/volume-marks.ts';
 import { diskKey, keyFile } from '../images/disk-keys.ts';
 import { addOwner, dropOwner } from '../images/disk-owners.ts';
+import { noSpace } from '../images/image-names.ts';
 import { formatLuks } from '../images/luks.ts';
 import { PendingRenames } from '../images/pending-renames.ts';
 import { referencedNames } from '../images/referenced-names.ts';
@@ -54,6 +55,7 @@ import type {
 } from './driver.ts';
 import type { IncomingFile, StorageManager, StorageSummary, Volume } from './manager.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
+import type { SpaceReservations } from './space-reservations.ts';
 
 export interface StorageManagerOptions {
   readonly store: ConfigStore;
@@ -71,6 +73,7 @@ export interface StorageManagerOptions {
   readonly forgetMissingVolumes?: (storage: string, vmid: number) => Promise<void>;
   /** Runs around each `adopt` of a task, and rejects to keep the file out. Quotas use this hook. */
   readonly admitFile?: (file: IncomingFile, adopt: () => Promise<string>) => Promise<string>;
+  readonly reservations?: SpaceReservations;
   readonly fenceGate?: FenceGate;
   /** Without claims, volumes are never released. */
   readonly claims?: VolumeClaims;
@@ -86,6 +89,7 @@ class Manager implements StorageManager {
   readonly store: ConfigStore;
   readonly paths: StorageManagerOptions['paths'];
   readonly node: string;
+  readonly reservations: SpaceReservations | undefined;
   private readonly log: Logger;
   private readonly types: StorageTypes;
   private readonly forgetMissingVolumes: StorageManagerOptions['forgetMissingVolumes'];
@@ -100,6 +104,7 @@ class Manager implements StorageManager {
     const { store, paths, node, log, logToTask = () => {}, types = storageTypes } = options;
     this.store = store;
     this.admitFile = options.admitFile;
+    this.reservations = options.reservations;
     this.paths = paths;
     this.node = node;
     this.log = log;
@@ -139,12 +144,20 @@ class Manager implements StorageManager {
   }
 
   async availableBytes(storage: string): Promise<number> {
-    return (await this.statuses.query(storage)).available;
+    const { available } = await this.statuses.query(storage);
+    return Math.max(0, available - (this.reservations?.reserved(storage).others ?? 0));
+  }
+
+  /** A task with its own reservation is never held back, because two such tasks would wait for each other. */
+  private async needsReservedSpace(storage: string, bytes: number): Promise<boolean> {
+    const { own = 0, others = 0 } = this.reservations?.reserved(storage) ?? {};
+    return others > 0 && own === 0 && (await this.availableBytes(storage)) < Math.max(bytes, 1);
   }
 
   async mustWait(storage: string): Promise<boolean> {
     const driver = await this.driver(storage);
-    return this.waiting.update(storage, (await driver.isNearlyFull?.()) ?? false);
+    const isFull = (await driver.isNearlyFull?.()) || (await this.needsReservedSpace(storage, 0));
+    return this.waiting.update(storage, isFull);
   }
 
   assertContentAllowed(storage: string, content: ContentType): void {
@@ -207,6 +220,8 @@ class Manager implements StorageManager {
   async allocate(storage: string, request: AllocateRequest): Promise<string> {
     assertNotDryRun(`a change of '${storage}'`);
     const driver = await this.driver(storage);
+    if (await this.needsReservedSpace(storage, driver.capabilities.thin ? 0 : request.size))
+      throw noSpace('the disk', storage, request.size, await this.availableBytes(storage));
     await this.beforeCreate(storage, request.vmid);
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
       driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),

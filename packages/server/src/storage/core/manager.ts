@@ -19,6 +19,7 @@ import type {
   VolumeAttributes,
   VolumeInfo,
 } from './driver.ts';
+import type { SpaceReservations } from './space-reservations.ts';
 
 export interface StorageSummary extends StorageStatus {
   readonly config: StorageConfig;
@@ -51,6 +52,7 @@ export interface IncomingFile {
 }
 
 export interface StorageManager {
+  readonly reservations?: SpaceReservations | undefined;
   /** Returns the storages configured for this node, including disabled ones, in the order of storage.cfg. */
   configs(): StorageConfig[];
   /**
@@ -60,7 +62,10 @@ export interface StorageManager {
   driver(storage: string): Promise<StorageDriver>;
   config(storage: string): StorageConfig;
   summary(storage: string): Promise<StorageSummary>;
-  /** Returns the free space in bytes. Rejects with the cause if the storage is offline, where `summary` reports 0. */
+  /**
+   * Returns the free space in bytes, without what other tasks have reserved. Rejects with the cause if the storage is
+   * offline, where `summary` reports 0.
+   */
   availableBytes(storage: string): Promise<number>;
   /**
    * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if

@@ -1,4 +1,5 @@
 /** Charges what a member stores outside the disks of a guest. The transaction hook refuses a charge beyond the limit. */
+
 import { randomUUID } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -12,6 +13,7 @@ import { isInDryRun } from '../../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import type { IncomingFile } from '../../../storage/core/manager.ts';
+import type { TemporaryCharge } from '../../../storage/core/space-reservations.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { type Charge, chargeGib } from './charged-volumes.ts';
 import { assertRoomForData } from './enforce.ts';
@@ -94,6 +96,50 @@ export function storableBytes(store: ConfigStore, request: StoreRequest): number
   return Math.floor(Math.max(0, Math.min(...withParents(pool).map(left))) * 1024 ** 3);
 }
 
+const write = (id: string, value?: Charge) => ({
+  path: catalog.chargedVolume.path(id),
+  text: value ? catalog.chargedVolume.format(value) : null,
+});
+
+/** A charge without a volume ends with the process that has written it. */
+const thisProcess = () => ({ pid: process.pid, started: processStat(process.pid)?.startTime ?? 0 });
+
+const minChargeStepBytes = 16 * 1024 ** 2;
+
+/** Charges scratch files, which belong to no storage. Returns undefined if no limit applies to the user. */
+export function temporaryCharge(
+  services: ChargeServices,
+  user: string | undefined,
+): TemporaryCharge | undefined {
+  if (user === undefined) return undefined;
+  const { store, settings, log } = services;
+  const request = { user, storage: 'local' };
+  const pool = payingPool(store, request);
+  if (pool === undefined) return undefined;
+  const id = randomUUID();
+  let charged = 0;
+  return {
+    async growTo(needed) {
+      if (needed <= charged) return;
+      await afterRelease(services, pool, async () => {
+        // Each write is a transaction, so the charge runs ahead as far as the limit allows.
+        const ahead = Math.ceil(needed + Math.max(needed / 4, minChargeStepBytes));
+        const bytes = Math.max(needed, Math.min(ahead, charged + storableBytes(store, request)));
+        const charge = { pool, node: settings.node, bytes, creator: thisProcess() };
+        await store.commit([], [write(id, charge)], { author: user });
+        charged = bytes;
+      });
+    },
+    async release() {
+      if (charged === 0) return;
+      charged = 0;
+      await store
+        .commit([], [write(id)], { author: user, recordsFact: true })
+        .catch((error: unknown) => log.warn({ err: error }, 'the quota record was not updated'));
+    },
+  };
+}
+
 /** Creates a volume if `bytes` fit. They stay charged for as long as the volume exists. */
 export async function withCharge<Created extends string | { readonly volid: string }>(
   services: ChargeServices,
@@ -111,14 +157,9 @@ export async function withCharge<Created extends string | { readonly volid: stri
     bytes,
     vmid: request.isBackup ? undefined : request.vmid,
   };
-  const write = (id: string, value?: Charge) => ({
-    path: catalog.chargedVolume.path(id),
-    text: value ? catalog.chargedVolume.format(value) : null,
-  });
   const id = randomUUID();
-  const creator = { pid: process.pid, started: processStat(process.pid)?.startTime ?? 0 };
   await afterRelease(services, pool, () =>
-    store.commit([], [write(id, { ...charge, creator })], { author: request.user }),
+    store.commit([], [write(id, { ...charge, creator: thisProcess() })], { author: request.user }),
   );
   let volid: string | undefined;
   try {

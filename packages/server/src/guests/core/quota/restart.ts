@@ -1,4 +1,4 @@
-/** Keeps a guest's share of the running limits while it is stopped only to be started again. */
+/** Keeps a guest's share of the limits between the steps of a task, such as a stop that is followed by a start. */
 import type { GuestServices } from '../guest-services.ts';
 import { hasQuotas } from './quotas.ts';
 import { chargedGuest } from './usage.ts';
@@ -21,3 +21,12 @@ export function holdRunningShare(
   const hasShare = wasRunning || (hasQuotas(store) && chargedGuest(store, vmid)?.record.running);
   return hasShare && locks.mark ? locks.mark(markName(vmid), upid) : () => {};
 }
+
+const keptReservationMark = (vmid: number): string => `quota-reservation-${vmid}`;
+
+/** Keeps the guest's reservation across several holds of its lock, until the task ends or the result is called. */
+export const keepReservation = ({ locks }: Pick<GuestServices, 'locks'>, vmid: number): (() => void) =>
+  locks.mark?.(keptReservationMark(vmid)) ?? (() => {});
+
+export const isReservationKept = ({ locks }: Pick<GuestServices, 'locks'>, vmid: number): boolean =>
+  locks.isMarked?.(keptReservationMark(vmid)) === true;

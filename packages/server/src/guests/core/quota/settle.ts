@@ -6,7 +6,7 @@ import { guestOwner, usedVmids } from '../guest-store.ts';
 import { isUnfinished, statedSizes } from './footprint.ts';
 import { hasQuotas } from './quotas.ts';
 import { recordVolumeSize, updateRecord } from './reserve.ts';
-import { isRestarting } from './restart.ts';
+import { isReservationKept, isRestarting } from './restart.ts';
 import { type ChargedGuest, chargedGuest, recordText, type UsageRecord, UsageView } from './usage.ts';
 
 type IsRunning = (vmid: number) => boolean;
@@ -33,7 +33,7 @@ function settled(
     sizes: Object.fromEntries(
       Object.entries(record.sizes ?? {}).filter(([volid]) => unsized.includes(volid)),
     ),
-    reserved: undefined,
+    reserved: record.reserved && isReservationKept({ locks }, vmid) ? record.reserved : undefined,
   };
 }
 

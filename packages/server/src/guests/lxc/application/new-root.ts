@@ -48,6 +48,7 @@ export async function unpackNewRoot(
       root,
       ids,
       scratch: services.paths.run,
+      reservations: services.storage.reservations,
       signal: context.signal,
       mustWait: mustWaitFor(services.storage, [storage]),
       onProgress: (fraction) => context.progress?.(fraction, msg`[lxc.extracting] extracting`),

@@ -169,6 +169,7 @@ async function populateVolumes(
       root,
       ids,
       scratch: services.paths.run,
+      reservations: services.storage.reservations,
       signal: context.signal,
       mustWait: mustWaitFor(services.storage, storagesIn(values)),
       onProgress: (fraction) => context.progress?.(fraction, msg`[lxc.extracting] extracting`),

@@ -3,6 +3,7 @@
  * (root-sandbox.ts) that exposes only the container's root file system. See
  * docs/decisions/0012-container-trees.md.
  */
+
 import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -15,6 +16,7 @@ import type { MustWait } from '../../../host/process/pause-when-full.ts';
 import { withStreamPipe } from '../../../host/process/stream-pipe.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
 import { allAttributeOptions } from '../../../host/tar-attributes.ts';
+import type { SpaceReservations } from '../../../storage/core/space-reservations.ts';
 import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/sources/oci/image.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { readableSize } from '../../../util/readable-size.ts';
@@ -68,6 +70,7 @@ export interface UnpackOptions {
   readonly maxEntries?: number;
   /** Root-owned directory for pipes and the decompressed layers of an OCI image. Defaults to the archive's directory. */
   readonly scratch?: string;
+  readonly reservations?: SpaceReservations | undefined;
 }
 
 export interface UnpackedTemplate {
@@ -193,8 +196,8 @@ async function initRootDirectory(root: string, ids: readonly IdRange[]): Promise
 /** Returns undefined, without writing anything, if the archive is not an OCI image. */
 async function unpackImage(name: string, options: UnpackOptions): Promise<UnpackedTemplate | undefined> {
   const { archive, ids, signal, log, onProgress, maxEntries = defaultMaxEntries } = options;
-  const { scratch = dirname(archive) } = options;
-  const image = await withImage(archive, { scratch, signal }, async ({ info, readTree }) => {
+  const { scratch = dirname(archive), reservations } = options;
+  const image = await withImage(archive, { scratch, reservations, signal }, async ({ info, readTree }) => {
     onProgress?.(0);
     const tree = await readTree({ maxEntries, verifies: true });
     const content = tree.toTar(ids, (fraction) => onProgress?.(0.3 + fraction * 0.7));

@@ -13,14 +13,11 @@ import type { ConfigProperties, GuestConfigFile } from '../../../guests/core/con
 import { settleCopyUndo } from '../../../guests/core/copy/undo-names.ts';
 import { allocateCopyTarget, assertSpaceForCopies, planCopy } from '../../../guests/core/copy/volume-copy.ts';
 import { addUnused, dropVolume, moveToVolume } from '../../../guests/core/copy/volume-switch.ts';
-import type { GuestDisk } from '../../../guests/core/driver.ts';
 import { guestLock } from '../../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { updateGuestConfigFile } from '../../../guests/core/guest-store.ts';
 import { removeDroppedVolumes } from '../../../guests/core/owned-volumes.ts';
 import { recordVolumeSize, reserveConfig } from '../../../guests/core/quota/reserve.ts';
-import { copiedDisks } from '../../../guests/core/snapshots/copy-space.ts';
-import { snapshotDisks } from '../../../guests/core/snapshots/operations.ts';
 import { rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { takeSnapshot } from '../../../guests/core/snapshots/snapshot.ts';
 import { loadLocalGuest } from '../../../guests/guest.ts';
@@ -42,13 +39,13 @@ export const propertiesOf = (services: GuestServices, vmid: number): ConfigPrope
   loadLocalGuest(services, 'lxc', vmid).config.properties;
 
 /** Returns the mount points that the program can write to. */
-const writableMounts = (properties: ConfigProperties) =>
+export const writableMounts = (properties: ConfigProperties) =>
   lxcMountKeys.flatMap((key) => {
     const value = properties[key] === undefined ? undefined : parseVolume(key, properties[key]);
     return value && !value.ro ? [{ key, value }] : [];
   });
 
-const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boolean =>
+export const isBackedUp = ({ value }: ReturnType<typeof writableMounts>[number]): boolean =>
   volumeKind(value) === 'volume' && value.backup !== false;
 
 /** Returns the parameters of the backup, or undefined if a snapshot is taken instead. */
@@ -108,35 +105,6 @@ export async function takeRestorePoint(
     'failed',
     msg`[application.noBackup] CT ${vmid} was not backed up, so its image was not updated. See the task log`,
   );
-}
-
-/** Throws if the storages lack the space for the volumes that `goBack` creates, and for a snapshot that is still due. */
-export async function assertSpaceToGoBack(
-  services: GuestServices,
-  { vmid, keepsData, snapshot }: Pick<UpdateRecord, 'vmid' | 'keepsData' | 'snapshot'>,
-  usesBackup: boolean,
-): Promise<void> {
-  const properties = propertiesOf(services, vmid);
-  const mounts = writableMounts(properties).filter((mount) => (usesBackup ? isBackedUp(mount) : keepsData));
-  const disks: GuestDisk[] = mounts.flatMap(({ key, value }) =>
-    volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : [],
-  );
-  // A backup can only be restored as a whole.
-  const all = snapshotDisks(lxcDriver, properties);
-  if (usesBackup && disks.length > 0) disks.push(...all.filter(({ key }) => key === 'rootfs'));
-  // Where a snapshot is a copy, a rollback makes another one.
-  const copied = usesBackup
-    ? []
-    : (await copiedDisks(services, all)).filter(({ copyBytes }) => copyBytes > 0);
-  disks.push(...copied, ...(snapshot === undefined ? copied : []));
-  const plans = await Promise.all(disks.map((disk) => planCopy(services, lxcDriver, disk, {})));
-  await assertSpaceForCopies(services, plans).catch((cause: unknown) => {
-    throw new RyokanError(
-      'no-space',
-      msg`[application.noSpaceToGoBack] CT ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,
-      { cause },
-    );
-  });
 }
 
 /**

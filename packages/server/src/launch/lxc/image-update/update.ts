@@ -1,13 +1,14 @@
 /**
  * Updates the image of an application container (decision 25):
  *
- * 1. Wait for other backups, unpack the image into a new volume and check the space, while the program still runs.
+ * 1. Wait for other backups, unpack the image into a new volume and reserve space to go back, while the program still runs.
  * 2. Shut down, take a snapshot or backup, and make the new volume the root in one config write.
  * 3. Start and watch the new program. If it exits, go back.
  *
  * The snapshot and the backup discard the task's undos when they succeed. From the end of step 1, an `UpdateRecord`
  * therefore takes their place, and `settle` can complete the update from any point.
  */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { ociImageFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
@@ -44,8 +45,8 @@ import { replicationJobs } from '../../../replication/jobs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { LaunchTask } from '../../steps.ts';
+import { GoBackSpace } from './go-back-space.ts';
 import {
-  assertSpaceToGoBack,
   goBack,
   imageOptions,
   plannedBackup,
@@ -131,11 +132,13 @@ function updateReserved(
         'state',
         msg`[application.nodeShutsDown] CT ${vmid} was not updated, because the node is shutting down. Repeat the update afterwards`,
       );
-    const staged = await locked(services, vmid, task, () => stage(services, request, task));
+    const space = new GoBackSpace(services, request);
+    const staged = await locked(services, vmid, task, () => stage(services, request, space, task));
     let { record } = staged;
     try {
       record = await switchRoot(services, request, staged, task);
     } catch (error) {
+      space.release();
       await task.rollBack();
       // A write that failed for lack of a quorum may have succeeded, which only a resumed update can find out.
       if (error instanceof RyokanError && error.code === 'unavailable') throw error;
@@ -143,7 +146,7 @@ function updateReserved(
       throw error;
     }
     onSwitched?.();
-    await settle(services, record, task);
+    await settle(services, record, task, space);
   });
 }
 
@@ -170,7 +173,12 @@ const ownerOf = (services: GuestServices, vmid: number) => ({
   ids: idRanges(requireLxcConfig(propertiesOf(services, vmid), vmid)),
 });
 
-async function stage(services: UpdateServices, request: UpdateRequest, task: TaskContext) {
+async function stage(
+  services: UpdateServices,
+  request: UpdateRequest,
+  space: GoBackSpace,
+  task: TaskContext,
+) {
   const { vmid, archive, waitSeconds, keepsData } = request;
   const oldRoot = assertUpdatable(services, vmid);
   const properties = propertiesOf(services, vmid);
@@ -179,7 +187,8 @@ async function stage(services: UpdateServices, request: UpdateRequest, task: Tas
   const wasRestarting = awaitsRestart(services, vmid);
   const { volid, settings } = await unpackNewRoot(ownerOf(services, vmid), properties, archive, task);
   const backup = await plannedBackup(services, vmid, request.backupStorage, task.user);
-  await assertSpaceToGoBack(services, { vmid, keepsData }, backup !== undefined);
+  await space.reserveOnStorages(backup !== undefined);
+  await space.reserveInQuota(backup !== undefined);
   const { uid } = identityOf(properties);
   const record = await saveRecord(services.paths, {
     vmid,
@@ -194,13 +203,13 @@ async function stage(services: UpdateServices, request: UpdateRequest, task: Tas
   });
   await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(rules, file, volid));
   task.keep();
-  return { record, settings };
+  return { record, settings, space };
 }
 
 async function switchRoot(
   services: UpdateServices,
   { vmid, source, backupStorage }: UpdateRequest,
-  staged: { readonly record: UpdateRecord; readonly settings: string },
+  staged: { readonly record: UpdateRecord; readonly settings: string; readonly space: GoBackSpace },
   task: LaunchTask,
 ): Promise<UpdateRecord> {
   const { oldRoot, newRoot, wasRunning, previous } = staged.record;
@@ -217,8 +226,8 @@ async function switchRoot(
   const options = { 'oci-config': staged.settings, ...(origin === '' ? {} : { 'oci-image': origin }) };
   await locked(services, vmid, task, async () => {
     await carryOverVolumes(ownerOf(services, vmid), propertiesOf(services, vmid), newRoot, task);
-    // The backup and the new root may have taken the space that was free before the shutdown.
-    await assertSpaceToGoBack(services, record, record.backup !== undefined);
+    // The program may have written more data since, and the backup and the new root have taken space.
+    await staged.space.reserveOnStorages(record.backup !== undefined, { hasRestorePoint: true });
     task.signal.throwIfAborted();
     await updateGuestConfigFile(services, vmid, task.user, (file) =>
       withImageOptions(moveToVolume(rules, dropVolume(rules, file, newRoot), oldRoot, newRoot), options),
@@ -231,7 +240,12 @@ const usesNewRoot = (services: GuestServices, { vmid, newRoot }: UpdateRecord): 
   rules.volumeOf('rootfs', propertiesOf(services, vmid).rootfs ?? '') === newRoot;
 
 /** Decides between the two images and ends the update. Rejects unless the new image stays. */
-async function settle(services: GuestServices, record: UpdateRecord, cancelable: TaskContext): Promise<void> {
+async function settle(
+  services: GuestServices,
+  record: UpdateRecord,
+  cancelable: TaskContext,
+  space?: GoBackSpace,
+): Promise<void> {
   const { vmid } = record;
   const task = uncancelable(cancelable);
   const isSwitched = usesNewRoot(services, record);
@@ -243,6 +257,7 @@ async function settle(services: GuestServices, record: UpdateRecord, cancelable:
     settled = await saveRecord(services.paths, { ...record, failure: String(failure) });
     await returnToPrevious(services, record, failure, task);
   }
+  space?.release();
   await finish(services, settled, task);
   if (isSwitched) await replicateNow(services, vmid, task);
   if (failure !== undefined)

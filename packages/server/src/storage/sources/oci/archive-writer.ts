@@ -2,8 +2,6 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { compressionOf } from '../../../host/archive-compression.ts';
 import { encodePaxRecords, encodeTarHeader, tarEnd, tarPadding, tarPaddingBytes } from '../../../util/tar.ts';
 import { type Blob, decompress, readBlob, wholeFile } from './blob.ts';
@@ -27,7 +25,8 @@ export interface ArchiveOptions {
   readonly reference: string;
   /** Stores the layers uncompressed, so that each later use saves that work. */
   readonly decompresses: boolean;
-  readonly maxBytes: number;
+  /** Called before each write, and rejects if there is no space for it. */
+  readonly takeSpace: (bytes: number) => Promise<void>;
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
 }
@@ -39,12 +38,11 @@ class TarFile {
 
   constructor(
     private readonly file: FileHandle,
-    private readonly maxBytes: number,
+    private readonly takeSpace: ArchiveOptions['takeSpace'],
   ) {}
 
   private async write(bytes: Buffer, position: number): Promise<void> {
-    if (position + bytes.length > this.maxBytes)
-      throw new RyokanError('no-space', msg`[storage.full] there is no space left on the storage`);
+    await this.takeSpace(bytes.length);
     for (let done = 0; done < bytes.length; )
       done += (await this.file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
@@ -115,7 +113,7 @@ export async function writeArchive(folder: string, target: string, options: Arch
   const diffIds = diffIdsOf(config, digests.length);
   const file = await open(target, 'wx', 0o644);
   try {
-    const tar = new TarFile(file, options.maxBytes);
+    const tar = new TarFile(file, options.takeSpace);
     const json = (value: object) => Buffer.from(JSON.stringify(value));
     const add = (path: string, bytes: Buffer) => tar.add(path, (write) => write(bytes));
     const addBlob = async (type: string, bytes: Buffer) => ({

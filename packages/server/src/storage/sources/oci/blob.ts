@@ -1,14 +1,13 @@
 /** Reads and decompresses parts of files. */
-import { type FileHandle, open, rm, statfs } from 'node:fs/promises';
+import { type FileHandle, open, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { type Compression, decompressCommand } from '../../../host/archive-compression.ts';
 import { run } from '../../../host/process/exec.ts';
 import { sandboxed } from '../../../host/process/sandbox.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { asDamage, damaged } from './errors.ts';
+import type { ScratchSpace } from './scratch-space.ts';
 
 /** A range of bytes in an open file. */
 export interface Blob {
@@ -83,25 +82,17 @@ export async function decompress(
 /** Temporary files without a name, which disappear even if the process is killed. */
 export class ScratchFiles {
   private readonly files: FileHandle[] = [];
-  private freeBytes: number | undefined;
 
-  constructor(private readonly folder: string) {}
+  constructor(private readonly space: ScratchSpace) {}
 
-  /** Rejects with 'no-space' before the file system is full, because it also holds the node's databases. */
   async decompress(blob: Blob, compression: Compression, signal?: AbortSignal): Promise<Blob> {
-    const { bavail, bsize } = await statfs(this.folder);
-    this.freeBytes ??= bavail * bsize * 0.8;
-    const path = stagingPath(this.folder);
+    const path = stagingPath(this.space.folder);
     const file = await open(path, 'wx+', 0o600);
     this.files.push(file);
     await rm(path);
     const write = async (bytes: Buffer) => {
-      this.freeBytes = (this.freeBytes ?? 0) - bytes.length;
-      if (this.freeBytes >= 0) return file.writeFile(bytes);
-      throw new RyokanError(
-        'no-space',
-        msg`[oci.noScratchSpace] there is not enough free space in '${this.folder}' to decompress the image`,
-      );
+      await this.space.take(bytes.length);
+      await file.writeFile(bytes);
     };
     await decompress(blob, compression, write, signal);
     return wholeFile(file);

@@ -148,6 +148,7 @@ export async function provideImage(
   });
   const info = await readImageInfo(await services.storage.path(volid), {
     scratch: services.paths.run,
+    reservations: services.storage.reservations,
     signal,
   });
   return { volid, reference: name, digest: info?.id };

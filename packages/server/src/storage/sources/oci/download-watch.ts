@@ -11,6 +11,8 @@ export interface WatchedDownload {
   readonly folder: string;
   /** The image's reference, for messages. */
   readonly name: string;
+  /** Receives the bytes that have arrived since its last call. A rejection ends the download. */
+  readonly takeSpace?: (bytes: number) => Promise<void>;
   readonly idleTimeoutMs?: number;
   readonly intervalMs?: number;
 }
@@ -26,22 +28,28 @@ async function bytesIn(folder: string): Promise<number> {
 
 /** Reports the bytes that `download` writes to the folder. Aborts it and rejects if none arrive for too long. */
 export async function watchDownload(
-  { folder, name, idleTimeoutMs = defaultIdleTimeoutMs, intervalMs = 1000 }: WatchedDownload,
+  { folder, name, takeSpace, idleTimeoutMs = defaultIdleTimeoutMs, intervalMs = 200 }: WatchedDownload,
   task: Pick<TaskContext, 'signal' | 'progress'>,
   download: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<void> {
   const stalled = new AbortController();
+  const full = new AbortController();
+  let takenBytes = 0;
   let last = { bytes: 0, at: performance.now() };
   const watch = every('the progress of a pull', intervalMs, async () => {
     const bytes = await bytesIn(folder);
+    if (bytes > takenBytes)
+      await takeSpace?.(bytes - takenBytes).catch((error: unknown) => full.abort(error));
+    takenBytes = Math.max(takenBytes, bytes);
     if (bytes !== last.bytes) last = { bytes, at: performance.now() };
     else if (performance.now() - last.at > idleTimeoutMs) stalled.abort();
     // The total is unknown, because a request for the platform's manifest would count against a pull limit.
     task.progress(0, msg`[oci.downloaded] downloaded ${readableSize(bytes)}`);
   });
   try {
-    await download(AbortSignal.any([task.signal, stalled.signal]));
+    await download(AbortSignal.any([task.signal, stalled.signal, full.signal]));
   } catch (cause) {
+    full.signal.throwIfAborted();
     if (!stalled.signal.aborted) throw cause;
     const text = msg`[oci.stalled] the registry has sent no data of '${name}' for ${Math.round(idleTimeoutMs / 1000)} s. Check the connection to it, and try again`;
     throw new RyokanError('failed', text, { cause });

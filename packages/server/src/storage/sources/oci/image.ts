@@ -1,9 +1,11 @@
 /** Reads an image from an archive that skopeo, podman or `docker save` has written, whether compressed or not. */
+
 import { open } from 'node:fs/promises';
 import { basename, posix } from 'node:path';
 import { formatImageReference, parseImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { compressionOf } from '../../../host/archive-compression.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
+import type { SpaceReservations } from '../../core/space-reservations.ts';
 import { listMembers, startsLikeImage } from './archive.ts';
 import { type Blob, readBlob, ScratchFiles, wholeFile } from './blob.ts';
 import { damaged, withImageName } from './errors.ts';
@@ -16,6 +18,7 @@ import {
   objectOf,
   stringOf,
 } from './manifest.ts';
+import { withScratchSpace } from './scratch-space.ts';
 
 /** The annotation in index.json that records where a pull has found the image. */
 export const referenceAnnotation = 'ryokan.source.reference';
@@ -40,6 +43,7 @@ export interface OpenImage {
 export interface ReadOptions {
   /** Root-owned directory for decompressed data. */
   readonly scratch: string;
+  readonly reservations?: SpaceReservations | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -61,14 +65,25 @@ export async function isImageArchive(path: string): Promise<boolean> {
 /**
  * Calls `work` with the image in the archive. Returns undefined if the file is something else, such as a root file
  * system. Rejects with RyokanError 'unsupported' if it is an archive without an image that this node can run.
+ * `work` is repeated if `readTree` has to wait for space, so it must change nothing before that call.
  */
-export async function withImage<T>(
+export function withImage<T>(
   path: string,
-  { scratch: folder, signal }: ReadOptions,
+  { scratch, reservations, signal }: ReadOptions,
+  work: (image: OpenImage) => Promise<T>,
+): Promise<T | undefined> {
+  return withScratchSpace(scratch, reservations, signal, (space) =>
+    openImage(path, new ScratchFiles(space), signal, work),
+  );
+}
+
+async function openImage<T>(
+  path: string,
+  scratch: ScratchFiles,
+  signal: AbortSignal | undefined,
   work: (image: OpenImage) => Promise<T>,
 ): Promise<T | undefined> {
   const file = await open(path, 'r');
-  const scratch = new ScratchFiles(folder);
   const uncompressed = async (blob: Blob) => {
     const compression = blob.size > 0 ? await compressionOf(blob.file, blob.start) : undefined;
     return compression ? scratch.decompress(blob, compression, signal) : blob;

@@ -1,4 +1,5 @@
 /** Queries registries, and downloads their images as container templates. */
+
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ParameterError } from '@ryokan/api/errors.ts';
@@ -28,6 +29,7 @@ import {
   requireDigest,
   stringOf,
 } from './manifest.ts';
+import { ScratchSpace } from './scratch-space.ts';
 import { type RegistryClient, type RegistryServices, runSkopeo } from './skopeo.ts';
 
 /** Registries can take several seconds to return a long list of tags. */
@@ -136,9 +138,11 @@ export async function downloadImage(
   task.undo(stagedFileUndo, { path: folder });
   const [blobs, archive] = [join(folder, 'blobs'), join(folder, 'image.tar')];
   await mkdir(blobs, { mode: 0o700, recursive: true });
+  const space = new ScratchSpace(folder, storage.reservations);
+  const takeSpace = (bytes: number) => space.take(bytes);
   try {
     const source = addressOf(format === 'index' ? { ...reference, digest: expected } : reference);
-    await watchDownload({ folder: blobs, name }, task, (signal) =>
+    await watchDownload({ folder: blobs, name, takeSpace }, task, (signal) =>
       runSkopeo(services, client, reference, {
         command: 'copy',
         // `dir:` stores the manifest and the layers as the registry sends them.
@@ -151,12 +155,15 @@ export async function downloadImage(
     const options = {
       reference: name,
       decompresses: target.decompresses,
-      maxBytes: (await (await storage.driver(target.storage)).status()).available,
+      takeSpace,
       signal: task.signal,
       onProgress: (fraction: number) => task.progress(fraction, msg`[oci.storing] storing the image`),
     };
     const written = await withImageName(name, () => writeArchive(blobs, archive, options));
     const digest = format === 'schema1' ? expected : written;
+    await rm(blobs, { recursive: true });
+    // The archive is charged again when it enters the storage.
+    await space.release();
     const volid = await storage.adopt(target.storage, 'vztmpl', target.fileName(digest), archive, task);
     task.progress(1);
     task.log(msg`[storage.volumeCreated] created volume '${volid}'`);
@@ -165,6 +172,7 @@ export async function downloadImage(
     throw asDiskFullError(error) ?? error;
   } finally {
     await rm(folder, { recursive: true, force: true });
+    await space.release();
   }
 }
 

@@ -1,5 +1,7 @@
 /** Japanese messages about application containers. */
 export const application = {
+  'application.noQuotaToGoBack':
+    '更新に失敗するとデータのコピーが残りますが、クォータに空きがないため、CT {0} は更新しませんでした。--keep-data 0 を指定すると、そのデータは破棄されます: {1}',
   'application.settingsTooLarge':
     'イメージのコマンドと環境変数が {0} KiB を超えています。これらのデータをファイルとして持つイメージを作成してください。',
   'application.settingsDamaged':

@@ -29,6 +29,7 @@ export const oci = {
   'oci.untrustedCertificate':
     '{0}。レジストリがプライベート CA を使用している場合は、「ryokan registry set {1} --ca」でその証明書を保存してください。',
   'oci.upToDate': '「{0}」はイメージの最新版です',
+  'oci.waitsForScratchSpace': '「{0}」の容量を使用しているほかのタスクを待っています',
   'oci.wrongPlatform':
     '{0} 用のイメージですが、このノードには linux/{1} が必要です。このプラットフォーム用のイメージを使用してください。',
 };

@@ -1,0 +1,87 @@
+/** Reserves the volumes that `goBack` creates, on their storages and in the quota of the container's pool. */
+
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { assertSpaceForCopies, planCopy, spaceForCopy } from '../../../guests/core/copy/volume-copy.ts';
+import type { GuestDisk } from '../../../guests/core/driver.ts';
+import type { GuestServices } from '../../../guests/core/guest-services.ts';
+import { reserveDiskSpace } from '../../../guests/core/quota/reserve.ts';
+import { keepReservation } from '../../../guests/core/quota/restart.ts';
+import { copiedDisks } from '../../../guests/core/snapshots/copy-space.ts';
+import { snapshotDisks } from '../../../guests/core/snapshots/operations.ts';
+import type { UpdateRecord } from '../../../guests/image-update-record.ts';
+import { lxcDriver } from '../../../guests/lxc/driver.ts';
+import { volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
+import { isBackedUp, propertiesOf, writableMounts } from './restore-point.ts';
+
+/** The caller must hold the guest lock while it reserves. The reservations outlast that lock, but not the task. */
+export class GoBackSpace {
+  private storageReservations: (() => void)[] = [];
+  private endQuotaReservation = () => {};
+
+  constructor(
+    private readonly services: GuestServices,
+    private readonly update: Pick<UpdateRecord, 'vmid' | 'keepsData'>,
+  ) {}
+
+  /** Throws if the storages lack the space, also for a snapshot that is still due. Replaces the reservations of an earlier call. */
+  async reserveOnStorages(usesBackup: boolean, { hasRestorePoint = false } = {}): Promise<void> {
+    const { services } = this;
+    const { vmid } = this.update;
+    const disks = this.mountsToCopy(usesBackup);
+    const all = snapshotDisks(lxcDriver, propertiesOf(services, vmid));
+    // A backup can only be restored as a whole.
+    if (usesBackup && disks.length > 0) disks.push(...all.filter(({ key }) => key === 'rootfs'));
+    // Where a snapshot is a copy, a rollback makes another one.
+    const copied = usesBackup
+      ? []
+      : (await copiedDisks(services, all)).filter(({ copyBytes }) => copyBytes > 0);
+    disks.push(...copied, ...(hasRestorePoint ? [] : copied));
+    const plans = await Promise.all(disks.map((disk) => planCopy(services, lxcDriver, disk, {})));
+    const earlier = this.storageReservations.splice(0);
+    for (const plan of plans) {
+      const end = services.storage.reservations?.reserve(plan.storage, await spaceForCopy(services, plan));
+      if (end) this.storageReservations.push(end);
+    }
+    for (const end of earlier) end();
+    await assertSpaceForCopies(services, plans).catch((cause: unknown) => {
+      throw new RyokanError(
+        'no-space',
+        msg`[application.noSpaceToGoBack] CT ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,
+        { cause },
+      );
+    });
+  }
+
+  /** Throws if the quota has no room for the volumes that stay after going back, which itself is never refused. */
+  async reserveInQuota(usesBackup: boolean): Promise<void> {
+    const { store, storage } = this.services;
+    const { vmid, keepsData } = this.update;
+    if (!keepsData) return;
+    this.endQuotaReservation = keepReservation(this.services, vmid);
+    try {
+      for (const { volid } of this.mountsToCopy(usesBackup))
+        await reserveDiskSpace(store, vmid, (await storage.info(volid)).size);
+    } catch (cause) {
+      this.endQuotaReservation();
+      if (!(cause instanceof RyokanError) || cause.text?.id !== 'quota.exceeded') throw cause;
+      throw new RyokanError(
+        cause.code,
+        msg`[application.noQuotaToGoBack] CT ${vmid} was not updated, because a failed update keeps a copy of its data, for which the quota has no room. With --keep-data 0, that data is discarded instead: ${textOf(cause)}`,
+        { cause },
+      );
+    }
+  }
+
+  /** The usage record is corrected when the guest lock is next released. */
+  release(): void {
+    for (const end of this.storageReservations.splice(0)) end();
+    this.endQuotaReservation();
+  }
+
+  private mountsToCopy(usesBackup: boolean): GuestDisk[] {
+    return writableMounts(propertiesOf(this.services, this.update.vmid))
+      .filter((mount) => (usesBackup ? isBackedUp(mount) : this.update.keepsData))
+      .flatMap(({ key, value }) => (volumeKind(value) === 'volume' ? [{ key, volid: value.volume }] : []));
+  }
+}
