@@ -4,7 +4,7 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { cryptPassword } from '../../../host/crypt-password.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -13,7 +13,8 @@ import type { SetUpOptions } from './options.ts';
 import type { SetupFiles } from './setup-files.ts';
 
 export async function setUpLogin(files: SetupFiles, options: SetUpOptions): Promise<void> {
-  if (options.password !== undefined) await setRootPassword(files, options.password);
+  if (options.password !== undefined)
+    await setRootPassword(files, options.password, options.origin === undefined);
   if (options.sshKeys !== undefined) addSshKeys(files, options.sshKeys);
   if (!options.origin) return;
   clearMachineId(files);
@@ -30,11 +31,17 @@ function hasLogin(files: SetupFiles): boolean {
 }
 
 /** Sets root's password hash and last-change date in /etc/shadow. See shadow(5). */
-async function setRootPassword(files: SetupFiles, password: string): Promise<void> {
+async function setRootPassword(files: SetupFiles, password: string, isReplacement: boolean): Promise<void> {
   if (/[\n\0]/.test(password))
     throw new ParameterError({
       password: msg`[lxc.passwordLineBreak] the password must not contain a line break`,
     });
+  // The caller relies on the old password being gone.
+  if (isReplacement && files.isIgnored('/etc/shadow'))
+    throw new RyokanError(
+      'state',
+      msg`[lxc.shadowIgnored] the password of root was not replaced, because /etc/shadow is marked with '.pve-ignore.shadow' or managed by Nix. Change it inside the container`,
+    );
   const hash = await cryptPassword(password);
   const today = String(Math.floor(Date.now() / 86_400_000));
   const change = (text: string): string => {

@@ -1,5 +1,7 @@
 /** Japanese messages about containers. */
 export const lxc = {
+  'lxc.shadowIgnored':
+    '/etc/shadow は「.pve-ignore.shadow」で保護されているか Nix で管理されているため、root のパスワードは変更されませんでした。コンテナ内で変更してください。',
   'lxc.volumeWithoutOwner': '{0}: 「{1}」はどのゲストのボリュームでもありません。',
   'lxc.mountFolderMissing':
     '「{1}」を含むボリュームが読み取り専用でマウントされているため、マウントポイント「{0}」のディレクトリを作成できません。コンテナを一度 stop モードでバックアップすると作成されます。',
