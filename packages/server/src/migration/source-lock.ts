@@ -28,7 +28,7 @@ export async function waitForLockedConfig(
 ): Promise<StoredGuest> {
   const offeredConfig = () => {
     const guest = readGuest(store, type, source, vmid);
-    return guest.digest === digest && guest;
+    return guest.textHash === digest && guest;
   };
   const guest = await waitUntil(offeredConfig, { intervalMs: 5, timeoutMs: configTimeoutMs, signal });
   if (guest) return guest;

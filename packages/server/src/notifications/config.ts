@@ -6,7 +6,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
-import { configDigest } from '../config-store/digest.ts';
+import { keyedDigest } from '../config-store/digest.ts';
 import {
   formatSections,
   parseSections,
@@ -121,7 +121,7 @@ export async function editSections(
 ): Promise<void> {
   let secrets: Section['lines'] = [];
   const editText = (text = '') => {
-    if (digest !== undefined && digest !== configDigest(text)) throw digestMismatch();
+    if (digest !== undefined && digest !== keyedDigest(store, text)) throw digestMismatch();
     const stored = parseSections(text);
     const result = edit(withBuiltins(stored));
     secrets = result.secrets;

@@ -5,10 +5,12 @@ import { addedBackupVolumes } from './steps/added-volumes.ts';
 import { existingUses } from './steps/approvals.ts';
 import { classDocuments } from './steps/classes.ts';
 import { defaultBackupJob } from './steps/default-job.ts';
+import { digestKey } from './steps/digest-key.ts';
 import { guestUids } from './steps/guest-uids.ts';
 import { mountParentMode } from './steps/mount-parent.ts';
 import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
 import { relativeStoragePaths } from './steps/storage-paths.ts';
+import { outputInTasks } from './steps/task-output.ts';
 import { vmLogOwner } from './steps/vm-logs.ts';
 import { vmRunFiles } from './steps/vm-run-files.ts';
 
@@ -26,4 +28,6 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   vmRunFiles(),
   defaultBackupJob,
   addedBackupVolumes,
+  digestKey,
+  outputInTasks,
 ];

@@ -58,7 +58,7 @@ export function requireRealm(store: ConfigStore, realm: string): RealmConfig {
   return found;
 }
 
-/** Returns the document's SHA-1 digest, which clients use to detect concurrent changes. */
+/** Returns the document's digest, which clients use to detect concurrent changes. */
 export const realmsDigest = (store: ConfigStore): string => sectionsDigest(store, domainsCfg);
 
 /** Realm settings as received in API parameters, excluding secrets. */

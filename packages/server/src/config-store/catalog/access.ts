@@ -29,8 +29,20 @@ export const accessDocuments = {
     onDamage: 'reset',
     indent: 1,
   }),
+  /** By full token ID, the session that has received the token's secret. */
+  tokenOrigins: defineDocument({
+    path: 'priv/token-origins.json',
+    ...secret,
+    onJoin: 'discard',
+    schema: Type.Record(
+      Type.String(),
+      Type.Object({ user: Type.String(), session: Type.String(), secretHash: Type.String() }),
+    ),
+    onDamage: 'reset',
+  }),
   signingKey: defineDocument({ path: 'priv/authkey.key', ...secret, onJoin: 'discard', file: 'read-only' }),
   csrfKey: defineDocument({ path: 'priv/csrf.key', ...secret, onJoin: 'discard', file: 'read-only' }),
+  digestKey: defineDocument({ path: 'priv/digest.key', ...secret, onJoin: 'discard', file: 'read-only' }),
   realms: defineDocument({
     path: 'domains.cfg',
     ...setting,

@@ -4,7 +4,7 @@
  */
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { configDigest } from '../digest.ts';
+import { keyedDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
 import { decodeComment, fileLines, normalizeBoolean } from './file-text.ts';
 
@@ -15,7 +15,7 @@ export function readOptions(
   path: string,
 ): { options: Options; digest: string } {
   const text = store.get(path)?.text ?? '';
-  return { options: parseOptions(text), digest: configDigest(text) };
+  return { options: parseOptions(text), digest: keyedDigest(store, text) };
 }
 
 export interface OptionsChange {
@@ -36,7 +36,7 @@ export async function changeOptions(
     store,
     path,
     (text = '') => {
-      if (change.digest !== undefined && change.digest !== configDigest(text)) {
+      if (change.digest !== undefined && change.digest !== keyedDigest(store, text)) {
         throw digestMismatch();
       }
       const options: Record<string, string> = { ...parseOptions(text) };

@@ -5,7 +5,7 @@
  */
 import { digestMismatch } from '@ryokan/api/errors.ts';
 import { sectionSchemas } from '../catalog/section-schemas.ts';
-import { configDigest } from '../digest.ts';
+import { keyedDigest } from '../digest.ts';
 import { type ConfigStore, update } from '../store.ts';
 import { booleanKeysOf, decodeComment, fileLines, normalizeBoolean } from './file-text.ts';
 
@@ -175,9 +175,9 @@ export function withValues(
   return { ...section, lines: [...kept, ...added] };
 }
 
-/** Returns the document's SHA-1, which clients send back as `digest`. */
+/** Returns the value that clients send back as `digest`. */
 export function sectionsDigest(store: ConfigStore, path: string): string {
-  return configDigest(store.get(path)?.text ?? '');
+  return keyedDigest(store, store.get(path)?.text ?? '');
 }
 
 export interface SectionEdit {
@@ -196,7 +196,7 @@ export async function changeSections(
     store,
     path,
     (text = '') => {
-      if (digest !== undefined && digest !== configDigest(text)) {
+      if (digest !== undefined && digest !== keyedDigest(store, text)) {
         throw digestMismatch();
       }
       return formatSections(edit(parseSections(text)), text);

@@ -3,7 +3,7 @@
 import { digestMismatch, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog, guestDocumentPaths } from '../../config-store/catalog/catalog.ts';
-import { configDigest } from '../../config-store/digest.ts';
+import { configDigest, keyedDigest } from '../../config-store/digest.ts';
 import { endGuestMutes } from '../../config-store/documents/health-mutes.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
 import { commitWithUsedId, usedBeforeReason } from '../../config-store/documents/used-guest-ids.ts';
@@ -17,6 +17,7 @@ import {
   salvageConfigFile,
   serializeConfigFile,
 } from './config/config-file.ts';
+import { mayHaveSecrets } from './config/config-secrets.ts';
 import { assertNoUnfinishedRestore } from './config/unfinished-restore.ts';
 import { cancelDiskExpiry } from './disk-expiry.ts';
 
@@ -61,8 +62,17 @@ export interface StoredGuest {
   readonly vmid: number;
   readonly path: string;
   readonly revision: number;
+  /** The value that clients see and send back. */
   readonly digest: string;
+  /** The SHA-1 of the text, which nodes exchange. It reveals weak secrets, so it is never shown. */
+  readonly textHash: string;
   readonly file: GuestConfigFile;
+}
+
+/** Without secrets, the digest is the SHA-1 of the file, as in Proxmox VE. */
+function digestsOf(store: ConfigStore, text: string): Pick<StoredGuest, 'digest' | 'textHash'> {
+  const textHash = configDigest(text);
+  return { textHash, digest: mayHaveSecrets(text) ? keyedDigest(store, text) : textHash };
 }
 
 /** Exists if the guest's latest migration went to another cluster. See ha/failover-locks.ts. */
@@ -78,7 +88,7 @@ export const backupStatePath = (vmid: number): string => catalog.backupState.pat
 export function readGuest(store: ConfigStore, type: GuestType, node: string, vmid: number): StoredGuest {
   const { path, doc } = guestDocument(store, type, node, vmid);
   const file = parseConfigFile(doc.text, path);
-  return { vmid, path, revision: doc.revision, digest: configDigest(doc.text), file };
+  return { vmid, path, revision: doc.revision, ...digestsOf(store, doc.text), file };
 }
 
 /**
@@ -93,7 +103,7 @@ export function salvageGuest(
 ): StoredGuest & { readonly text: string; readonly problems: readonly ConfigProblem[] } {
   const { path, doc } = guestDocument(store, type, node, vmid);
   const { text, revision } = doc;
-  return { vmid, path, revision, text, digest: configDigest(text), ...salvageConfigFile(text) };
+  return { vmid, path, revision, text, ...digestsOf(store, text), ...salvageConfigFile(text) };
 }
 
 /** Reads the config of a local guest, or returns undefined if the guest is not on this node. */
@@ -296,10 +306,10 @@ export async function writeGuest(
   options: Pick<CommitOptions, 'recordsFact'> = {},
 ): Promise<StoredGuest> {
   const text = serializeConfigFile(file, parseGuestPath(guest.path)?.type);
-  const digest = configDigest(text);
-  if (digest === guest.digest) return { ...guest, file };
+  const digests = digestsOf(store, text);
+  if (digests.textHash === guest.textHash) return { ...guest, file };
   const revision = await commitGuests(store, [{ guest, text }], { ...options, author });
-  return { ...guest, file, revision, digest };
+  return { ...guest, file, revision, ...digests };
 }
 
 /** Throws 'unavailable' without a quorum, and 'conflict' if the config has changed since it was read. */

@@ -67,7 +67,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   const origin = await lockForMigration(services, 'lxc', vmid, task.user);
   const offer: ContainerOffer = {
     source: services.settings.node,
-    digest: origin.digest,
+    digest: origin.textHash,
     volumes,
     restart: running,
     awaitsRestart: awaitsRestart(services, vmid),

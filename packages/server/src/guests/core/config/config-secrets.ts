@@ -20,3 +20,8 @@ export function maskConfigLine(line: string, isShown: (key: string) => boolean =
   if (!isDeclaredSecret(schema) || isShown(key)) return line;
   return key === 'lxc' ? maskSecret(schema, line) : start + maskSecret(schema, value);
 }
+
+const secretLine = new RegExp(`^\\s*(?:${Object.keys(secretGuestFields).join('|')})`, 'im');
+
+/** Returns false only if `maskConfigLine` hides nothing in the text. */
+export const mayHaveSecrets = (text: string): boolean => secretLine.test(text);

@@ -143,5 +143,6 @@ export function dumpCloudInit(settings: CloudInitSettings, type: DumpType, secre
   if (settings.type === 'opennebula') return contextScript(shown);
   if (type === 'user') return userData(shown);
   if (type === 'network') return networkConfig(settings);
-  return metaData(shown, instanceId(settings, {}));
+  // The instance ID is a hash of the user data, against which a reader could test guesses of the password.
+  return metaData(shown, instanceId(shown, {}));
 }

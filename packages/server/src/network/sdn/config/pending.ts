@@ -1,7 +1,7 @@
 /** Compares the pending configuration with the running one, and formats objects as the API returns them. */
 import { isDeepStrictEqual } from 'node:util';
 import { dhcpRangeFields } from '@ryokan/api/schema/sdn/networks.ts';
-import { configDigest } from '../../../config-store/digest.ts';
+import { keyedDigest } from '../../../config-store/digest.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import { findById, parseEach, type SdnObject } from '../model.ts';
 import {
@@ -56,7 +56,7 @@ export function pendingChanges(
 }
 
 export const digestOf = (store: StoreView, kind: KindName): string =>
-  configDigest(store.get(kinds[kind].path)?.text ?? '');
+  keyedDigest(store, store.get(kinds[kind].path)?.text ?? '');
 
 function shownOptions(kind: KindName, object: SdnObject | undefined): Options {
   return Object.fromEntries(
