@@ -6,6 +6,7 @@
 import { type TOTP, URI } from 'otpauth';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { ticketOfOldLogin } from '../support/access/old-login.ts';
 import { openBrowser, openPage, screenshot, type TestPage } from '../support/browser/browser.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
@@ -203,4 +204,36 @@ test('redirects to the login page when the session is revoked and allows a new l
   await sessionPage.reload();
   await sessionPage.getByRole('button', { name: /^Account/ }).waitFor();
   await context.close();
+});
+
+test('asks for the password before it creates a token after an old login, and offers to end it with the session', async () => {
+  const { page: tab, context } = await openPage(browser);
+  await logInByForm(tab, node);
+  const [cookie] = await context.cookies();
+  if (!cookie) throw new Error('the login has set no cookie');
+  await context.addCookies([{ ...cookie, value: ticketOfOldLogin(node.dataDir, 'admin@pve').ticket }]);
+  await tab.goto(new URL('/datacenter/users?part=tokens', tab.url()).href);
+  await tab.getByRole('button', { name: 'Add API token' }).first().click();
+  await tab.locator('#token-id').fill('late');
+  await tab.getByRole('dialog').getByRole('button', { name: 'Add', exact: true }).click();
+  await tab.locator('#login-again-password').fill(await node.adminPassword());
+  await tab.locator('#login-again-password').press('Enter');
+  await tab.getByText('admin@pve!late').first().waitFor({ state: 'attached' });
+  await context.close();
+
+  const { page: other, context: otherContext } = await openPage(browser);
+  await logInByForm(other, node);
+  await other.goto(new URL('/account/sessions', other.url()).href);
+  await other
+    .getByRole('row')
+    .filter({ hasText: 'admin@pve' })
+    .filter({ hasNotText: 'Current session' })
+    .first()
+    .getByRole('button')
+    .click();
+  await other.getByRole('menuitem', { name: 'End session' }).click();
+  await other.getByRole('dialog').getByRole('button', { name: 'End session' }).click();
+  await other.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await (await node.admin()).get('/access/users/admin@pve/token')).toEqual([]);
+  await otherContext.close();
 });

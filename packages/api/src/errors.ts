@@ -135,3 +135,7 @@ export function forbidden(path: string, privileges: readonly string[]): RyokanEr
     msg`[access.missingPrivilege] Permission check failed (${path}, ${privileges.join('|')})`,
   );
 }
+
+/** Returns true if the call would succeed after a new login. Nothing was changed. */
+export const needsNewLogin = (error: unknown): boolean =>
+  error instanceof RyokanError && error.text?.id === 'access.loginNotRecent';

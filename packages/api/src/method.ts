@@ -130,6 +130,11 @@ export interface Method<P extends TObject = TObject, R extends TSchema = TSchema
   /** Set to false if API tokens may not call the method. */
   readonly allowToken?: false;
   /**
+   * The method creates or reveals a credential that outlasts a session, so a ticket must come from a recent login.
+   * With a list, this applies only if one of these parameters is given.
+   */
+  readonly needsRecentLogin?: true | readonly string[];
+  /**
    * The method starts or ends a session. The `sessionHeader` header selects whether the ticket is sent in the
    * body or in a cookie.
    */

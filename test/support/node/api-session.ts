@@ -42,9 +42,16 @@ export interface TaskEnd {
 
 export class ApiSession {
   readonly client: HttpClient;
-  readonly #headers: Readonly<Record<string, string>>;
+  #headers: Readonly<Record<string, string>>;
+  readonly #logInAgain: (() => Promise<ApiSession>) | undefined;
 
-  constructor(url: string, headers: Readonly<Record<string, string>>) {
+  /** `logInAgain` is used if a call needs a recent login, so that long tests behave like short ones. */
+  constructor(
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    logInAgain?: () => Promise<ApiSession>,
+  ) {
+    this.#logInAgain = logInAgain;
     this.client = new HttpClient(url);
     this.#headers = headers;
   }
@@ -55,7 +62,16 @@ export class ApiSession {
   }
 
   /** Sends a request to `path` below /api2/json. Returns the response regardless of its status. */
-  request(verb: Verb, path: string, parameters: Parameters = {}): Promise<TestResponse> {
+  async request(verb: Verb, path: string, parameters: Parameters = {}): Promise<TestResponse> {
+    const response = await this.#send(verb, path, parameters);
+    if (!this.#logInAgain || !response.reason.includes('needs a login within')) return response;
+    const fresh = await this.#logInAgain();
+    fresh.close();
+    this.#headers = fresh.headers;
+    return this.#send(verb, path, parameters);
+  }
+
+  #send(verb: Verb, path: string, parameters: Parameters): Promise<TestResponse> {
     const form = formOf(parameters);
     const inBody = verb === 'POST' || verb === 'PUT';
     return this.client.send(`/api2/json${path}${!inBody && form !== '' ? `?${form}` : ''}`, {
@@ -170,10 +186,14 @@ export async function logIn(url: string, username: string, password: string): Pr
         password,
       },
     );
-    return new ApiSession(url, {
-      Cookie: `PVEAuthCookie=${ticket.ticket}`,
-      CSRFPreventionToken: ticket.CSRFPreventionToken,
-    });
+    return new ApiSession(
+      url,
+      {
+        Cookie: `PVEAuthCookie=${ticket.ticket}`,
+        CSRFPreventionToken: ticket.CSRFPreventionToken,
+      },
+      () => logIn(url, username, password),
+    );
   } finally {
     anonymous.close();
   }

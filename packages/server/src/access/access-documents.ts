@@ -6,6 +6,7 @@
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
 import { type ConfigStore, ConflictError, queueUpdate } from '../config-store/store.ts';
+import { formatTokenOrigins, parseTokenOrigins, type TokenOrigins } from './auth/token-origins.ts';
 import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
 import { formatTfaConfig, parseTfaConfig, type TfaConfig } from './second-factor/tfa-config.ts';
 import {
@@ -116,6 +117,9 @@ export const readEndedSessions: (store: ConfigStore) => EndedSessions = cachedRe
   parseEndedSessions,
 );
 
+export const readTokenOrigins = (store: ConfigStore): TokenOrigins =>
+  parseTokenOrigins(store.get(catalog.tokenOrigins.path())?.text, readTokenSecrets(store));
+
 /** The mutable state that an edit operates on. */
 export interface AccessState {
   readonly config: UserConfig;
@@ -127,10 +131,19 @@ export interface AccessState {
   readonly tfa: TfaConfig;
   readonly sessions: EndedSessions;
   readonly sshKeys: SavedKeys;
+  readonly origins: TokenOrigins;
 }
 
 /** Document paths, in the order that `parseState` and `textsOf` use. */
-const documents = [userCfg, shadowCfg, tokenCfg, tfaCfg, sessionsCfg, sshKeysCfg];
+const documents = [
+  userCfg,
+  shadowCfg,
+  tokenCfg,
+  tfaCfg,
+  sessionsCfg,
+  sshKeysCfg,
+  catalog.tokenOrigins.path(),
+];
 
 /**
  * The document texts from this process's last write. They are cached because formatting thousands of users is
@@ -198,17 +211,19 @@ export function copyOfAccess(store: ConfigStore): AccessState {
 
 function parseState(
   store: ConfigStore,
-  [user = '', shadow = '', tokens = '', tfa = '', sessions = '', sshKeys = '']: readonly string[],
+  [user = '', shadow = '', tokens = '', tfa = '', sessions = '', sshKeys = '', origins]: readonly string[],
 ): AccessState {
   const before = userConfigOf(store, user);
+  const secrets = parseTokenSecrets(tokens);
   return {
     config: copyUserConfig(before),
     before,
     shadow: parseShadow(shadow),
-    secrets: parseTokenSecrets(tokens),
+    secrets,
     tfa: parseTfaConfig(tfa),
     sessions: parseEndedSessions(sessions),
     sshKeys: parseSavedKeys(sshKeys),
+    origins: parseTokenOrigins(origins, secrets),
   };
 }
 
@@ -220,6 +235,7 @@ function textsOf(state: AccessState): string[] {
     formatTfaConfig(state.tfa),
     formatEndedSessions(state.sessions),
     formatSavedKeys(state.sshKeys),
+    formatTokenOrigins(state.origins, state.secrets),
   ];
 }
 

@@ -8,6 +8,7 @@ import { allMethods, type Method } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
 import type { Identity } from '../access/access-control.ts';
+import { assertRecentLogin } from '../access/sessions/recent-login.ts';
 import { rootUser } from '../access/user-config.ts';
 import { withElectionWait } from '../ceph/change-request.ts';
 import type { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
@@ -341,6 +342,7 @@ export class Dispatcher {
     authorize(method.permission, raw, call, this.services.access);
     const params = requireValid(method.params, raw, method.openParams === true) as Record<string, unknown>;
     assertLocalNode(method, params, this.services.settings.node);
+    assertRecentLogin(method, params, call.session);
     const redirection = this.parts.redirect?.(method, params);
     if (redirection) return this.startRedirectedTask(redirection, call, { head, format, trail }, extra);
     const reply = (value: unknown) => success(this.parts.withNotes?.(method, params, value) ?? value, format);

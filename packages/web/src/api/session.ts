@@ -4,7 +4,8 @@
  * invalid cookie is detected on the first API call, where a 401 response ends the session.
  */
 
-import { createClient } from '@ryokan/api/client.ts';
+import { type Client, createClient } from '@ryokan/api/client.ts';
+import { needsNewLogin } from '@ryokan/api/errors.ts';
 import { confirmsHeader, type ResultOf, sessionHeader } from '@ryokan/api/method.ts';
 import { accessLogin } from '@ryokan/api/methods/access/access.ts';
 import { sessionEnd, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
@@ -74,11 +75,11 @@ export function onApiWarnings(listener: WarningListener): () => void {
 }
 
 /**
- * The API client used by all pages. A 401 response ends the session, and the app shell then shows the login
+ * A 401 response ends the session, and the app shell then shows the login
  * page. The server delays 401 responses, so a late 401 for a previous session can arrive. Such a response is
  * ignored.
  */
-export const api = createClient({
+const client = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [confirmsHeader]: '1' }),
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
@@ -89,6 +90,31 @@ export const api = createClient({
     for (const listener of warningListeners) listener(notes, 'notes');
   },
 });
+
+/** Resolves to false if the user cancels. */
+type LoginPrompt = () => Promise<boolean>;
+let loginPrompt: LoginPrompt | undefined;
+
+export function setLoginPrompt(prompt: LoginPrompt | undefined): void {
+  loginPrompt = prompt;
+}
+
+async function withRecentLogin<T>(send: () => Promise<T>): Promise<T> {
+  try {
+    return await send();
+  } catch (error) {
+    if (!needsNewLogin(error) || !(await loginPrompt?.())) throw error;
+    return send();
+  }
+}
+
+/** The API client used by all pages. If a call needs a recent login, it asks for one and repeats the call. */
+export const api: Client = {
+  call: (...args) => withRecentLogin(() => client.call(...args)),
+  callWithTotal: (...args) => withRecentLogin(() => client.callWithTotal(...args)),
+  request: (...args) => withRecentLogin(() => client.request(...args)),
+};
+
 /**
  * API client for login, renewal and logout, which modify the cookie. A 401 response for a wrong password does
  * not end the current session.

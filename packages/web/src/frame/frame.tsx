@@ -16,6 +16,7 @@ import {
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';
+import { LoginPrompt } from './login-prompt.tsx';
 import { AppMasthead } from './masthead.tsx';
 import { SectionLinks } from './section-links.tsx';
 import { TaskDrawer } from './task-drawer.tsx';
@@ -114,6 +115,7 @@ function Workspace() {
       <TaskDrawer />
       <PageAnnouncer />
       <Toasts />
+      <LoginPrompt />
       <Suspense fallback={null}>
         {palette ? <Palette onClose={() => setPalette(false)} onGo={(path) => navigate(path)} /> : null}
         {question ? <GuestDialogs question={question} /> : null}

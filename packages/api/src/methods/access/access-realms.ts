@@ -56,6 +56,7 @@ export const accessRealmCreate = defineMethod({
   returns: Null(),
   permission: allocatesRealms,
   cli: { command: 'pveum realm add', args: ['realm'] },
+  needsRecentLogin: true,
 });
 
 export const accessRealm = defineMethod({
@@ -97,6 +98,7 @@ export const accessRealmUpdate = defineMethod({
   returns: Null(),
   permission: allocatesRealms,
   cli: { command: 'pveum realm modify', args: ['realm'] },
+  needsRecentLogin: true,
 });
 
 export const accessRealmDelete = defineMethod({

@@ -3,7 +3,7 @@
  * the public API.
  */
 import { defineMethod } from '../../method.ts';
-import { Bit, Enum, Null, Type } from '../../schema/types.ts';
+import { Bit, Enum, Format, Null, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 
@@ -28,6 +28,9 @@ export const sessionList = defineMethod({
       seen: Type.Integer({ description: 'Time of the last call.' }),
       tfa: Optional(
         Enum(['totp', 'webauthn', 'recovery'], { description: 'The second factor that was used.' }),
+      ),
+      tokens: Optional(
+        Type.Array(Type.String(), { description: 'The API tokens that the session has created.' }),
       ),
       current: Optional(Bit('1: the session of this call.')),
     }),
@@ -64,6 +67,14 @@ export const sessionRenew = defineMethod({
   extension: true,
 });
 
+const tokens = Optional(
+  Type.Boolean({
+    default: false,
+    description:
+      'Also remove the API tokens that were created or regenerated in these sessions, or by their tokens.',
+  }),
+);
+
 export const sessionEnd = defineMethod({
   id: 'access.sessionEnd',
   verb: 'DELETE',
@@ -73,10 +84,24 @@ export const sessionEnd = defineMethod({
     "Ends a session and invalidates its tickets. 'current' is the caller's own session: this logs out.",
   params: Type.Object({
     id: Type.String({ pattern: 'current|[0-9a-f]{24}', description: "Session ID, or 'current'." }),
+    tokens,
   }),
   returns: Null(),
   permission: { user: 'all' },
   session: true,
   extension: true,
   cli: { command: 'pveum session end', args: ['id'] },
+});
+
+export const sessionEndAll = defineMethod({
+  id: 'access.sessionEndAll',
+  verb: 'DELETE',
+  dryRun: 'documents',
+  path: '/access/sessions',
+  description: 'Ends all sessions of a user on all nodes. The option `tokens` also covers earlier sessions.',
+  params: Type.Object({ userid: Format('pve-userid', { description: 'Full user ID, name@realm.' }), tokens }),
+  returns: Null(),
+  permission: { or: [{ self: 'userid' }, { userGroup: 'userid', privs: ['User.Modify'] }] },
+  extension: true,
+  cli: { command: 'pveum session end-all', args: ['userid'] },
 });

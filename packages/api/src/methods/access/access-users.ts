@@ -111,6 +111,7 @@ export const userCreate = defineMethod({
   returns: Null(),
   permission: { and: [allocates, manages('create')] },
   cli: { command: 'pveum user add', args: ['userid'], aliases: ['pveum useradd'] },
+  needsRecentLogin: ['password'],
 });
 
 export const userRead = defineMethod({
@@ -211,6 +212,7 @@ export const tokenCreate = defineMethod({
   }),
   permission: selfOrManages,
   cli: { command: 'pveum user token add', args: ['userid', 'tokenid'] },
+  needsRecentLogin: true,
 });
 
 export const tokenUpdate = defineMethod({
@@ -240,6 +242,7 @@ export const tokenUpdate = defineMethod({
   }),
   permission: selfOrManages,
   cli: { command: 'pveum user token modify', args: ['userid', 'tokenid'] },
+  needsRecentLogin: ['regenerate', 'expire', 'privsep', 'delete'],
 });
 
 export const tokenDelete = defineMethod({

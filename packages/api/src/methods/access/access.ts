@@ -144,6 +144,7 @@ export const accessPassword = defineMethod({
   },
   allowToken: false,
   cli: { command: 'pveum passwd', args: ['userid'] },
+  needsRecentLogin: true,
 });
 
 export const accessPermissions = defineMethod({

@@ -42,6 +42,7 @@ export const sshKeyAdd = defineMethod({
   dryRun: 'documents',
   extension: true,
   cli: { command: 'pveum user ssh-key add', args: ['userid'] },
+  needsRecentLogin: true,
 });
 
 export const sshKeyRemove = defineMethod({

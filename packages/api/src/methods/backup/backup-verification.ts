@@ -252,6 +252,7 @@ export const recoveryKeyCreate = defineMethod({
   dryRun: 'documents',
   extension: true,
   cli: { command: 'vzdump recovery-key' },
+  needsRecentLogin: true,
 });
 
 export const recoveryKeyInfo = defineMethod({

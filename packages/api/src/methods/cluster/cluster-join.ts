@@ -138,6 +138,7 @@ export const clusterJoinToken = defineMethod({
   permission: { user: 'root' },
   extension: true,
   cli: { command: 'pvecm token' },
+  needsRecentLogin: true,
 });
 
 const Admission = Type.Object({

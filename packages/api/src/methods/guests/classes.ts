@@ -105,6 +105,7 @@ export const classLogins = defineMethod({
   returns: Type.Object({ csv: Type.String() }),
   permission,
   extension: true,
+  needsRecentLogin: true,
 });
 
 export const classPreview = defineMethod({

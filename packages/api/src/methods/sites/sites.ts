@@ -149,6 +149,7 @@ export const siteInvite = defineMethod({
   dryRun: 'documents',
   ...grants,
   cli: { command: 'ryokan site invite', args: ['site'] },
+  needsRecentLogin: true,
 });
 
 export const sitePair = defineMethod({

@@ -7,6 +7,7 @@ import { editAccess } from '../access-documents.ts';
 import { authorizeManageSubject } from '../delegation.ts';
 import type { Token, UserConfigView, View } from '../user-config.ts';
 import { forgetToken, requireUser } from '../users.ts';
+import { recordTokenOrigin } from './token-origins.ts';
 import { assertTokenPolicy, newTokenExpiry, readTokenPolicy } from './token-policy.ts';
 import { newSecret } from './token-secrets.ts';
 
@@ -26,8 +27,9 @@ export async function createToken(
   token: string,
   fields: TokenFields,
   author: string,
+  session?: string,
 ): Promise<{ readonly secret: string; readonly token: Token }> {
-  return editAccess(store, author, ({ before, config, secrets }) => {
+  return editAccess(store, author, ({ before, config, secrets, origins }) => {
     const owner = requireUser(config, user);
     authorizeManageSubject(before, author, user);
     if (owner.tokens.has(token))
@@ -40,7 +42,9 @@ export async function createToken(
     };
     assertTokenPolicy(policy, created);
     owner.tokens.set(token, created);
-    return { secret: newSecret(secrets, `${user}!${token}`), token: created };
+    const secret = newSecret(secrets, `${user}!${token}`);
+    recordTokenOrigin({ origins, secrets }, `${user}!${token}`, author, session);
+    return { secret, token: created };
   });
 }
 
@@ -51,8 +55,9 @@ export async function changeToken(
   token: string,
   fields: TokenFields & { readonly regenerate?: boolean | undefined },
   author: string,
+  session?: string,
 ): Promise<{ readonly secret: string | undefined; readonly token: Token }> {
-  return editAccess(store, author, ({ before, config, secrets }) => {
+  return editAccess(store, author, ({ before, config, secrets, origins }) => {
     const owner = requireUser(config, user);
     authorizeManageSubject(before, author, user);
     const found = owner.tokens.get(token);
@@ -61,6 +66,7 @@ export async function changeToken(
     assertTokenPolicy(readTokenPolicy(store), { expire, privsep }, found, fields.regenerate);
     Object.assign(found, { comment, expire, privsep });
     const secret = fields.regenerate ? newSecret(secrets, `${user}!${token}`) : undefined;
+    if (secret) recordTokenOrigin({ origins, secrets }, `${user}!${token}`, author, session);
     return { secret, token: found };
   });
 }

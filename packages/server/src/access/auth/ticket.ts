@@ -25,7 +25,7 @@ const consoleLifetimeSeconds = 30;
 /** Time allowed for the second step of a login. */
 const challengeLifetimeSeconds = 300;
 /** How far another node's clock may be ahead of this node's. */
-const maxClockSkewSeconds = 300;
+export const maxClockSkewSeconds = 300;
 
 /**
  * Size of the cache of verified tickets. Verifying a signature takes 0.1 ms, while a cache lookup is nearly

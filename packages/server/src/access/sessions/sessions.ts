@@ -3,7 +3,7 @@
  * revoked. All of a user's sessions end when the password changes or the user is disabled or removed.
  * access-documents.ts does this in the same transaction as the change.
  */
-import { randomBytes } from 'node:crypto';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
@@ -11,6 +11,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { editAccess, readEndedSessions } from '../access-documents.ts';
 import { type Clock, type TicketContent, ticketLifetimeSeconds } from '../auth/ticket.ts';
 import { endUserSessions, generationOf, markSessionEnded } from './ended-sessions.ts';
+import { newSessionId } from './recent-login.ts';
 import { type Session, SessionRegistry } from './session-registry.ts';
 
 /** The client of a login, used for the session list and for rate limits. */
@@ -35,7 +36,7 @@ export class Sessions {
 
   /** Starts a session and returns the content of its first ticket. */
   begin(user: string, origin: Origin, factor: string): TicketContent {
-    const session = randomBytes(12).toString('hex');
+    const session = newSessionId(this.now());
     const generation = this.generation(user);
     this.registry?.begin({ id: session, user, generation, ...origin, factor }, this.now());
     return { user, session, generation };

@@ -10,6 +10,11 @@ export const account = {
   'account.created': '追加日時',
   'account.descriptionExample': '自分のスマートフォン',
   'account.end': 'セッションを終了',
+  'account.endTokens': 'このセッションで作成された API トークンも削除する',
+  'account.loginAgain': '再ログイン',
+  'account.loginAgainWhy':
+    'この操作には直近のログインが必要です。続けるには {{user}} としてログインしてください。',
+  'account.wrongPassword': 'ログインできませんでした。パスワードを確認してください。',
   'account.endFailed': 'セッションを終了できませんでした',
   'account.factor': '二要素認証',
   'account.factors': '二要素認証',

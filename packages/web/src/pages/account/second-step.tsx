@@ -12,7 +12,15 @@ import { type Kind, kindKeys } from './kinds.ts';
 /** Number of remaining recovery keys at which the user is reminded to generate new ones. */
 const lowRecoveryKeyCount = 3;
 
-export default function SecondStep({ challenge, onBack }: { challenge: Challenge; onBack: () => void }) {
+export default function SecondStep({
+  challenge,
+  onBack,
+  onDone,
+}: {
+  challenge: Challenge;
+  onBack?: () => void;
+  onDone?: () => void;
+}) {
   const t = useT();
   const kinds = (['webauthn', 'totp', 'recovery'] as const).filter((kind) => challenge[kind]);
   const [kind, setKind] = useState<Kind>(kinds[0] ?? 'recovery');
@@ -31,6 +39,7 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
         challenge,
         kind === 'webauthn' ? await webauthnResponse(challenge) : `${kind}:${value.trim()}`,
       );
+      onDone?.();
     } catch (failure) {
       setBusy(false);
       setValue('');
@@ -95,9 +104,11 @@ export default function SecondStep({ challenge, onBack }: { challenge: Challenge
         >
           {t(kind === 'webauthn' ? 'account.useKey' : 'login.submit')}
         </Button>
-        <Button variant="link" isBlock onClick={onBack}>
-          {t('account.otherUser')}
-        </Button>
+        {onBack ? (
+          <Button variant="link" isBlock onClick={onBack}>
+            {t('account.otherUser')}
+          </Button>
+        ) : null}
       </ActionGroup>
     </Form>
   );

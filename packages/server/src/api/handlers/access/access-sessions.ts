@@ -1,11 +1,18 @@
 /** Handlers for sessions. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { sessionEnd, sessionList, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
+import {
+  sessionEnd,
+  sessionEndAll,
+  sessionList,
+  sessionRenew,
+} from '@ryokan/api/methods/access/access-sessions.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readUserConfig } from '../../../access/access-documents.ts';
+import { readTokenOrigins, readUserConfig } from '../../../access/access-documents.ts';
 import { authorizeManageSubject } from '../../../access/delegation.ts';
 import type { Services } from '../../../node/services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
+import { offerRemoval, offerUserTokens, removeTokens, sessionTokens } from '../../policy/session-tokens.ts';
 import { visibleUsers } from '../../policy/visible-users.ts';
 import { cookieReply, logoutReply } from '../../session-cookie.ts';
 
@@ -15,6 +22,7 @@ export function sessionHandlers(table: HandlerTable, { access, store, clusterLog
 
   table.on(sessionList, (_params, call) => {
     const visible = isVisible(call);
+    const tokensOf = sessionTokens(store);
     return access.sessions
       .list()
       .filter(({ user }) => visible(user))
@@ -26,6 +34,7 @@ export function sessionHandlers(table: HandlerTable, { access, store, clusterLog
         created,
         renewed,
         seen,
+        tokens: tokensOf(({ session }) => session === id),
         ...(isFactor(factor) ? { tfa: factor } : {}),
         ...(id === call.session ? { current: 1 as const } : {}),
       }));
@@ -39,17 +48,42 @@ export function sessionHandlers(table: HandlerTable, { access, store, clusterLog
     clusterLog.add(user, `successful auth for user '${user}'`);
     return cookieReply(result);
   });
-  table.on(sessionEnd, async ({ id }, call) => {
-    if (id === 'current') {
-      await access.sessions.end(ownSession(call), call.user);
-      return logoutReply(call);
-    }
-    const { user } = access.sessions.require(id, isVisible(call));
+  const authorizeEnd = (call: Call, user: string) => {
     if (!isManaged(call)(user))
       throw new RyokanError('forbidden', msg`[access.permissionCheckFailed] Permission check failed`);
     authorizeManageSubject(readUserConfig(store), call.user, user);
+  };
+  // Sessions end first, so that they cannot create a token after the list was read.
+  table.on(sessionEnd, async ({ id, tokens }, call) => {
+    const session = id === 'current' ? ownSession(call) : id;
+    const created = () => sessionTokens(store)((origin) => origin.session === session);
+    if (id === 'current') {
+      await access.sessions.end(session, call.user);
+      if (tokens) await removeTokens(store, call, created());
+      return logoutReply(call);
+    }
+    // A session that has ended, or that runs on another node, is known only from its tokens.
+    const origin = [...readTokenOrigins(store).values()].find(
+      (candidate) => candidate.session === id && isVisible(call)(candidate.user),
+    );
+    authorizeEnd(call, (origin ?? access.sessions.require(id, isVisible(call))).user);
     await access.sessions.end(id, call.user);
-    return null;
+    return tokens
+      ? removeTokens(store, call, created())
+      : offerRemoval(created(), `pveum session end ${id} --tokens 1`);
+  });
+  table.on(sessionEndAll, async ({ userid, tokens }, call) => {
+    authorizeEnd(call, userid);
+    const hasTokens = sessionTokens(store)(({ user }) => user === userid).length > 0;
+    if (!hasTokens && !access.userExists(userid))
+      throw new RyokanError('not-found', msg`[access.noUser] no such user ('${userid}')`);
+    await access.sessions.endAll(userid, call.user);
+    if (!tokens) return offerUserTokens(store, userid);
+    return removeTokens(
+      store,
+      call,
+      sessionTokens(store)(({ user }) => user === userid),
+    );
   });
 }
 

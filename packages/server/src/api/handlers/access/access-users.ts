@@ -140,12 +140,19 @@ function tokenHandlers(table: HandlerTable, { store }: Services): void {
     tokenInfo(requireToken(readUserConfig(store), userid, tokenid)),
   );
   table.on(tokenCreate, async ({ userid, tokenid, ...fields }, call) => {
-    const { secret, token } = await createToken(store, userid, tokenid, fields, call.user);
+    const { secret, token } = await createToken(store, userid, tokenid, fields, call.user, call.session);
     return { 'full-tokenid': `${userid}!${tokenid}`, info: tokenInfo(token), value: secret };
   });
   table.on(tokenUpdate, async ({ userid, tokenid, delete: removed, ...fields }, call) => {
     const reset = resetFields(splitList(removed ?? ''));
-    const { secret, token } = await changeToken(store, userid, tokenid, { ...fields, ...reset }, call.user);
+    const { secret, token } = await changeToken(
+      store,
+      userid,
+      tokenid,
+      { ...fields, ...reset },
+      call.user,
+      call.session,
+    );
     const shown = secret === undefined ? {} : { 'full-tokenid': `${userid}!${tokenid}`, value: secret };
     return { ...tokenInfo(token), ...shown };
   });

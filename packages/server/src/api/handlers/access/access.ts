@@ -2,6 +2,7 @@
  * Handlers under /access for login, roles and ACLs. Users, groups, realms and effective permissions are in
  * the sibling modules.
  */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
   accessCheckConsoleTicket,
@@ -35,6 +36,7 @@ import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';
 import { visibleRules } from '../../policy/readable-lines.ts';
+import { offerUserTokens } from '../../policy/session-tokens.ts';
 import { loginReply } from '../../session-cookie.ts';
 
 export function accessHandlers(table: HandlerTable, services: Services): void {
@@ -105,7 +107,7 @@ function passwordHandler(table: HandlerTable, { access, store, paths }: Services
       throw new RyokanError('not-found', msg`[access.noUser] no such user ('${userid}')`);
     await setPassword(store, userid, password, call.user);
     if (userid === adminUser) await hasInitialPassword(store, paths);
-    return null;
+    return offerUserTokens(store, userid);
   });
 }
 

@@ -40,6 +40,8 @@ export const access = {
   'access.invalidPath': 'アクセス権のパス「{0}」は無効です。',
   'access.invalidRedirect': 'この Web UI の https:// の URL を、クエリなしで指定してください。',
   'access.invalidTotp': 'TOTP キーが無効です: {0}',
+  'access.loginNotRecent':
+    'この操作には {0} 分以内のログインが必要です (チケットの更新は含まれません)。もう一度ログインしてから実行してください。',
   'access.missingPrivilege': '権限がありません (パス {0}、必要な権限 {1})',
   'access.missingRealmSetting': '種類が {0} のレルムでは必須の設定です。',
   'access.noAuthorities': 'レルム「{0}」: capath「{1}」に CA 証明書が見つかりません。',
@@ -116,6 +118,10 @@ export const access = {
     'データセンターのトークンポリシーにより、有効期限は延長できません。新しいトークンを作成してください。',
   'access.tokenExists': '同じ名前の API トークンがすでに存在します。',
   'access.tokenMissing': 'API トークン「{0}」は存在しません。',
+  'access.tokensNotManaged':
+    'API トークン {0} は、所有者を管理する権限がないため削除されませんでした。管理者に削除を依頼してください。',
+  'access.tokensStay':
+    'セッションで作成された API トークン {0} は有効なままです。削除するには「{1}」を実行してください。',
   'access.tooManyFactors':
     'ユーザー「{0}」にはすでに二要素認証が {1} 件登録されています。不要なものを先に削除してください。',
   'access.tooManyLogins': '同時にログインしているユーザーが多すぎます。しばらくしてから再試行してください。',
