@@ -4,12 +4,14 @@
  *
  * @module-tag safety
  */
+import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { allMethods } from '@ryokan/api/method.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { marker, markersIn, readEverything, secretParameters } from '../../support/access/secret-markers.ts';
+import { PlantedSecrets, secretAttempts } from '../../support/access/secret-requests.ts';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
 import { busyboxApplication, serve } from '../../support/images/busybox-application.ts';
 import { type ApiSession, logIn, type Verb } from '../../support/node/api-session.ts';
@@ -90,28 +92,22 @@ const settings: readonly (readonly [Verb, string, Parameters])[] = [
   ['PUT', '/cluster/options', { http_proxy: `http://a:${marker('proxy')}@${server}:9` }],
 ];
 
-/** These requests test their server before they store anything, so they may fail. */
-const attempts: typeof settings = [
-  [
-    'POST',
-    '/storage',
-    {
-      ...{ storage: 'pbs', type: 'pbs', server, port: 9, datastore: 'store' },
-      ...{ username: 'a@pbs', password: marker('pbs') },
-    },
-  ],
-  ['POST', '/cluster/sdn/ipams', { ipam: 'netbox', type: 'netbox', url, token: marker('ipam') }],
-  ['POST', '/cluster/sdn/dns', { dns: 'powerdns', type: 'powerdns', url, key: marker('dns') }],
-  [
-    'POST',
-    '/cluster/acme/plugins',
-    { id: 'dns', type: 'dns', api: 'cf', data: base64(`A=${marker('acme')}`) },
-  ],
-  ['POST', '/access/ticket', { username: 'ann@pve', password: marker('wrong'), otp: marker('otp') }],
-  ...['smtp', 'gotify', 'webhook', 'ntfy'].map(
-    (name) => ['POST', `/cluster/notifications/targets/${name}/test`, {}] as const,
-  ),
-];
+const planted = new PlantedSecrets();
+
+/** Sends the requests that may fail as root@pam, whom no permission check stops, and waits for their tasks. */
+async function sendAttempts(): Promise<void> {
+  const link = await lab.node.cli('pvesh', 'create', '/access/login-link', '--output-format', 'json');
+  const { code } = JSON.parse(link.stdout) as { code: string };
+  const { ticket } = await lab.admin.call<{ ticket: string }>('POST', '/access/login-link/redeem', { code });
+  const root = planted.watch(await logIn(lab.node.url, 'root@pam', ticket));
+  for (const request of secretAttempts(lab.node.path, server, 9)) {
+    const upid = /^\{"data":"(UPID:[^"]+)"/.exec(String((await root.request(...request)).body))?.[1];
+    if (upid) await root.waitForTask(upid, 300);
+  }
+  for (const name of ['smtp', 'gotify', 'webhook', 'ntfy'])
+    await root.request('POST', `/cluster/notifications/targets/${name}/test`);
+  root.close();
+}
 
 async function addUser(name: string, grants: Readonly<Record<string, string>>): Promise<ApiSession> {
   const [userid, password] = [`${name}@pve`, marker(name)];
@@ -148,6 +144,7 @@ async function useGuests(): Promise<void> {
 
 beforeAll(async () => {
   lab = await openContainerLab('secrets');
+  planted.watch(lab.admin);
   await lab.admin.call('POST', '/access/roles', {
     roleid: 'Operator',
     privs: 'VM.Audit,VM.Backup,VM.PowerMgmt,VM.Config.CPU,Datastore.Audit,Datastore.AllocateSpace',
@@ -159,13 +156,18 @@ beforeAll(async () => {
     owner: await addUser('owner', { '/vms/100': 'PVEVMAdmin', '/vms/101': 'PVEVMAdmin' }),
   };
   for (const request of settings) await lab.admin.call(...request);
-  for (const request of attempts) await lab.admin.request(...request);
   await useGuests();
+  await sendAttempts();
 }, 900_000);
 
 afterAll(async () => {
   for (const session of Object.values(users ?? {})) session.close();
   await lab?.close();
+});
+
+test('has sent a marker in every declared secret', () => {
+  // These keys are hexadecimal, and pass only between the nodes of a cluster.
+  expect(planted.missing()).toEqual(['storage.fetchVolume key', 'storage.fetchBackups key']);
 });
 
 test('refuses a malformed request with every declared secret, without repeating the secret', async () => {
@@ -190,11 +192,11 @@ test.each(['auditor', 'operator', 'tenant'] as const)(
       content: 'backup',
     });
     const responses = await readEverything(users[user], {
-      ...{ node: [node.name], 'lxc/': ['100', '101', '102'], 'qemu/': ['200'], snapname: ['first'] },
+      ...{ node: [node.name], 'lxc/': ['100', '101', '102', '103'], 'qemu/': ['200'], snapname: ['first'] },
       ...{ upid: tasks.map(({ upid }) => upid), volume: backups.map(({ volid }) => volid) },
       ...{ storage: ['local', 'pbs'], userid: ['ann@pve'], realm: ['ldap', 'openid'], type: ['user'] },
       ...{
-        'smtp/': ['smtp'],
+        'smtp/': ['smtp', 'oauth'],
         'gotify/': ['gotify'],
         'webhook/': ['webhook', 'ntfy'],
         'server/': ['influx', 'otel'],
@@ -207,6 +209,17 @@ test.each(['auditor', 'operator', 'tenant'] as const)(
   },
   600_000,
 );
+
+test('shows the auditor no plain hash of a text with secrets', async () => {
+  const { text } = await lab.admin.get<{ text: string }>(lab.path(100, '/document'));
+  const { digest } = await users.auditor.get<{ digest: string }>(lab.path(100, '/config'));
+  expect(digest).not.toBe(createHash('sha1').update(text).digest('hex'));
+  await lab.admin.call('PUT', lab.path(100, '/config'), { digest, tags: 'checked' });
+  const meta = () => users.auditor.get(`${vm()}/cloudinit/dump`, { type: 'meta' });
+  const before = await meta();
+  await lab.admin.call('PUT', `${vm()}/config`, { cipassword: marker('otherCloud') });
+  expect(await meta()).toBe(before);
+});
 
 test('shows the variables and the output to the owner, and the names of the variables to the auditor', async () => {
   const config = (user: ApiSession) => user.get(lab.path(100, '/config'));
@@ -258,11 +271,11 @@ test('keeps the secrets when their masks are written back', async () => {
 test('keeps the secrets out of the process list, also while the command line client runs', async () => {
   const processList = async () => (await run('ps', ['-eww', '-o', 'args'])).stdout;
   const template = ['local:vztmpl/good.tar', '--rootfs', 'local:0.1', '--start', '1'];
-  const creation = lab.node.cli('pct', 'create', '103', ...template, '--env', `A=${marker('argument')}`);
+  const creation = lab.node.cli('pct', 'create', '110', ...template, '--env', `A=${marker('argument')}`);
   const list = await waitFor(
     async () => {
       const text = await processList();
-      return /^pct create 103\s*$/m.test(text) ? text : undefined;
+      return /^pct create 110\s*$/m.test(text) ? text : undefined;
     },
     { timeout: 60, every: 20, what: 'the client in the process list' },
   );

@@ -253,6 +253,16 @@ export function serviceBreakages(lab: ContainerLab, receiver: string): Breakage[
       repair: call(lab, 'DELETE', '/cluster/jobs/realm-sync/users'),
     },
     {
+      id: 'realm-tls-legacy',
+      // A realm without `mode` and `verify` falls back to an unprotected connection.
+      cause: append(
+        lab,
+        'domains.cfg',
+        'ldap: legacy\n\tserver1 127.0.0.1\n\tport 9\n\tbase_dn dc=test\n\tuser_attr uid',
+      ),
+      repair: call(lab, 'PUT', '/access/domains/legacy', { mode: 'ldap+starttls', verify: 1 }),
+    },
+    {
       id: 'file-jobs.cfg',
       cause: append(lab, 'jobs.cfg', 'vzdump: typo\n\tstorage local\n\tschedule sometimes\n\tvmid 120'),
       repair: replace(lab, 'jobs.cfg', 'sometimes', '2060-01-01'),
