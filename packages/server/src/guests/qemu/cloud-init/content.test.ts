@@ -285,11 +285,12 @@ NETWORK=YES
   });
 });
 
-it('masks the password in dumps without changing the instance ID', () => {
+it('masks the password in dumps, and its hash in the instance ID', () => {
   expect(dumpCloudInit(settings(web), 'user', false)).toContain('password: **********\n');
   expect(dumpCloudInit(settings(web), 'user', true)).toBe(webUser);
   expect(dumpCloudInit(settings(web), 'network', false)).toBe(webNetwork);
-  expect(dumpCloudInit(settings(web), 'meta', false)).toBe(filesOf(web)['meta-data']);
+  expect(dumpCloudInit(settings(web), 'meta', true)).toBe(filesOf(web)['meta-data']);
+  expect(dumpCloudInit(settings(web), 'meta', false)).not.toBe(filesOf(web)['meta-data']);
 });
 
 test.each([
