@@ -41,7 +41,7 @@ test('refuses lasting credentials to an old login, also after its ticket is rene
     ['POST', '/access/users/ann@pve/token/stolen', {}],
     ['PUT', '/access/users/ann@pve/token/fresh', { regenerate: 1 }],
     ['POST', '/access/users', { userid: 'new@pve', password }],
-    ['POST', '/cluster/recovery-key', {}],
+    ['PUT', '/access/password', { userid: 'ann@pve', password }],
   ] as const)
     await expect(old.call(verb, path, params)).rejects.toThrow(/403 .*Log in again/);
   await old.call('PUT', '/access/users/ann@pve/token/fresh', { comment: 'allowed' });

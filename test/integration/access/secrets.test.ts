@@ -167,7 +167,7 @@ afterAll(async () => {
 
 test('has sent a marker in every declared secret', () => {
   // These keys are hexadecimal, and pass only between the nodes of a cluster.
-  expect(planted.missing()).toEqual(['storage.fetchVolume key', 'storage.fetchBackups key']);
+  expect(planted.missing()).toEqual(['storage.volumeFetch key', 'backup.fetch key']);
 });
 
 test('refuses a malformed request with every declared secret, without repeating the secret', async () => {

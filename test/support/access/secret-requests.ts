@@ -38,7 +38,7 @@ export class PlantedSecrets {
     const send = session.request.bind(session);
     session.request = async (verb, path, params = {}) => {
       const response = await send(verb, path, params);
-      if (response.status !== 403) this.record([verb, path, params]);
+      if (!response.reason.startsWith('Permission check failed')) this.record([verb, path, params]);
       return response;
     };
     return session;
@@ -142,7 +142,7 @@ export function secretAttempts(node: string, server: string, port: number): Requ
     [
       'POST',
       `${node}/launch`,
-      { image: 'local:vztmpl/good.tar', name: 'launched', env: [`A=${marker('launchEnv')}`], start: 0 },
+      { image: 'local:vztmpl/good.tar', name: 'launched', env: [`A=${marker('launchEnv')}`] },
     ],
     ['PUT', `${vm}/config`, { cipassword: undefined }],
     ['PUT', `${vm}/sendkey`, {}],

@@ -19,6 +19,7 @@ import type { MigrationOffer } from '../../../migration/strategy.ts';
 import type { Services } from '../../../node/services.ts';
 import { streamAddressOf } from '../../../transfer/endpoint.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
+import { parseSecretJson } from '../../../util/text/secret-json.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
@@ -35,7 +36,7 @@ export function lxcMigrationHandlers(table: HandlerTable, services: Services): v
   table.onTask(lxcTargetTask, {
     check: () => {},
     run: ({ vmid, offer }, task) =>
-      receiveGuest(services, 'lxc', vmid, JSON.parse(offer) as MigrationOffer, task),
+      receiveGuest(services, 'lxc', vmid, parseSecretJson<MigrationOffer>('offer', offer), task),
   });
   table.on(lxcTargetEndpoint, async ({ vmid }) => {
     const endpoint = await pollTargetEndpoint(services.paths, vmid);

@@ -46,6 +46,7 @@ import { endReplica } from '../../../replication/target/removal.ts';
 import { replicaEndpointName } from '../../../replication/target/source-connection.ts';
 import { streamAddressOf } from '../../../transfer/endpoint.ts';
 import { readTargetEndpoint, removeTargetEndpoint } from '../../../transfer/endpoint-file.ts';
+import { parseSecretJson } from '../../../util/text/secret-json.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
@@ -67,7 +68,8 @@ export function replicationTaskHandlers(table: HandlerTable, services: Services)
   table.onTask(replicaPrepareTarget, {
     // An abandoned run may still be listening. The source must wait for the endpoint of the new run.
     check: ({ id }) => removeTargetEndpoint(services.paths, replicaEndpointName(id)),
-    run: ({ id, offer }, task) => receiveReplica(services, id, JSON.parse(offer) as ReplicaOffer, task),
+    run: ({ id, offer }, task) =>
+      receiveReplica(services, id, parseSecretJson<ReplicaOffer>('offer', offer), task),
   });
 }
 

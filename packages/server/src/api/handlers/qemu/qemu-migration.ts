@@ -23,6 +23,7 @@ import type { Services } from '../../../node/services.ts';
 import { isMissingCloudInit, localVolumes, volumeUsage } from '../../../placement/qemu/local-volumes.ts';
 import { isLiveMigratable, mappedDevices, nodeDevices } from '../../../placement/qemu/node-devices.ts';
 import { markSent, pollTargetEndpoint } from '../../../transfer/endpoint-file.ts';
+import { parseSecretJson } from '../../../util/text/secret-json.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { bandwidthLimitFor } from '../../policy/bandwidth-limit.ts';
@@ -42,7 +43,7 @@ export function qemuMigrationHandlers(table: HandlerTable, services: Services): 
   table.onTask(qemuPrepareMigrationTarget, {
     check: () => {},
     run: ({ vmid, offer }, task) =>
-      receiveGuest(services, 'qemu', vmid, JSON.parse(offer) as MigrationOffer, task),
+      receiveGuest(services, 'qemu', vmid, parseSecretJson<MigrationOffer>('offer', offer), task),
   });
   table.on(qemuTargetEndpoint, async ({ vmid }) => (await pollTargetEndpoint(services.paths, vmid)) ?? null);
   table.on(qemuImportConntrackState, async ({ connections }) => {

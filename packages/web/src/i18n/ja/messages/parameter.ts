@@ -18,6 +18,7 @@ export const parameter = {
   'parameter.exclusiveMember': '{0} はほかのオプションと同時に指定できません。',
   'parameter.propertyFormat': '{0}',
   'parameter.requiredBy': '「{0}」を指定するときは必須です。',
+  'parameter.secretNotJson': '値が有効な JSON ではありません。',
   'parameter.tooLong': '{0} 文字以内で入力してください。',
   'parameter.tooShort': '{0} 文字以上で入力してください。',
   'parameter.unknown': '不明なパラメータです。',
