@@ -119,7 +119,7 @@ async function addUser(name: string, grants: Readonly<Record<string, string>>): 
 
 async function useGuests(): Promise<void> {
   const { admin, node } = lab;
-  const ostemplate = await busyboxApplication(lab, 'good', serve);
+  const ostemplate = await busyboxApplication(lab, 'good', `: ${marker('image')}; ${serve}`);
   await lab.create(100, { ostemplate, env, start: 1 });
   // The programs of these images print their password and exit, at once and after the start.
   const failing = (name: string, delay: string) =>

@@ -210,11 +210,8 @@ async function unpackImage(name: string, options: UnpackOptions): Promise<Unpack
   });
   if (!image) return undefined;
   const program = containerProgram(image.config);
-  log(
-    program.entrypoint
-      ? msg`[lxc.unpackedProgram] extracted the OCI image '${name}', which runs: ${program.entrypoint}`
-      : msg`[lxc.unpackedImage] extracted the OCI image '${name}'`,
-  );
+  // The command of the image may contain a secret, so it is not logged.
+  log(msg`[lxc.unpackedImage] extracted the OCI image '${name}'`);
   return { program, image };
 }
 

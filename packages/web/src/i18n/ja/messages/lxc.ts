@@ -199,7 +199,6 @@ export const lxc = {
   'lxc.extracting': '展開中',
   'lxc.loginNotSet':
     'root のパスワードと SSH 鍵は設定されませんでした: オペレーティングシステムを認識できません (ostype「unmanaged」)。pct enter でコンテナの中から設定するか、似たディストリビューションの ostype を指定して作成し直してください。',
-  'lxc.unpackedProgram': 'OCI イメージ「{0}」を展開しました。実行するプログラム: {1}',
   'lxc.unpackedImage': 'OCI イメージ「{0}」を展開しました',
   'lxc.stoppingAfterTimeout': 'コンテナが {0} 秒以内にシャットダウンしなかったため、強制停止します',
   'lxc.sizeNotLimited':
