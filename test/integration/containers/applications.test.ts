@@ -246,7 +246,7 @@ test('counts a decompressed image for the quota of the user who unpacks it', asy
       unprivileged: 1,
     });
   };
-  await expect(create(120, 0)).rejects.toThrow('extra-storage');
+  await expect(create(120, 0)).rejects.toThrow("the quota of pool 'student' limits");
   await create(120, 1);
 });
 

@@ -67,7 +67,11 @@ describe('user edits', () => {
     for (const path of ignoredPaths)
       await writeFile(join(root, path.replace(/([^/]+)$/, '.pve-ignore.$1')), '');
     const before = await readTree(root, base);
-    await expect(setUp({}, { password: 'secret' })).rejects.toThrow('the password of root was not replaced');
+    await setUp({}, { password: 'secret' });
+    const config = { hostname: 'web', nets: [] };
+    await expect(setUpContainer({ root, ids, config, password: 'other', log() {} })).rejects.toThrow(
+      'the password of root was not replaced',
+    );
     const after = await readTree(root, base);
     for (const path of ignoredPaths) expect(after.get(path)).toBe(before.get(path));
   });
