@@ -119,7 +119,7 @@ async function addUser(name: string, grants: Readonly<Record<string, string>>): 
 
 async function useGuests(): Promise<void> {
   const { admin, node } = lab;
-  const ostemplate = await busyboxApplication(lab, 'good', `: ${marker('image')}; ${serve}`);
+  const ostemplate = await busyboxApplication(lab, 'good', serve);
   await lab.create(100, { ostemplate, env, start: 1 });
   // The programs of these images print their password and exit, at once and after the start.
   const failing = (name: string, delay: string) =>
@@ -130,6 +130,8 @@ async function useGuests(): Promise<void> {
   await expect(admin.run('POST', lab.path(100, '/image'), update, 300)).rejects.toThrow('ryokan logs 100');
   await lab.set(100, { cmd: marker('cmd'), entrypoint: marker('entrypoint') });
 
+  // This one stays stopped, because a running program has its own arguments in the process list.
+  await lab.create(105, { ostemplate: await busyboxApplication(lab, 'command', marker('image')) });
   await lab.create(102, { password: marker('root') });
   const { text } = await admin.get<{ text: string }>(lab.path(102, '/document'));
   const raw = `${text}lxc.environment: A=${marker('raw')}\n`;
