@@ -79,6 +79,8 @@ export const references: Readonly<Record<string, Reference>> = {
   ...Object.fromEntries(
     ['bridge', 'guests', 'points', 'storage', 'vmid'].map((option) => [`standby:${option}`, notOwned]),
   ),
+  // Tested with a limited user in test/integration/storage/trash.test.ts.
+  'trash:vmid': notOwned,
   // This method needs privileges on the whole datacenter.
   'classes.delegate:poolid': notOwned,
   poolid: { own: 'mine', foreign: ['theirs'] },

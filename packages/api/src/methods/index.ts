@@ -90,6 +90,7 @@ export * from './migration/import-assistant.ts';
 export * from './migration/replication.ts';
 export * from './qemu/spice.ts';
 export * from './storage/set-aside.ts';
+export * from './storage/trash.ts';
 export * from './storage/storage.ts';
 export * from './storage/storage-import.ts';
 export * from './storage/storage-plugins.ts';

@@ -26,6 +26,7 @@ export async function withUndo(
   const log = (line: AnyText) => services.log.info({ user: call.user }, String(line));
   // The signal is never aborted, so that a change runs to completion even if the client disconnects.
   const context: ChangeContext = {
+    user: call.user,
     log,
     warn(line) {
       log(line);

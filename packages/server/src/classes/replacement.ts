@@ -1,4 +1,5 @@
 /** Predicts whether the guests that a reset deletes can be created again. It reserves nothing. */
+
 import { RyokanError, reasonOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -14,6 +15,7 @@ import { type Guest, loadGuest } from '../guests/guest.ts';
 import { bootDiskOf, changesStorage } from '../launch/create.ts';
 import type { LaunchPlan } from '../launch/plan.ts';
 import { noSpace } from '../storage/images/image-names.ts';
+import { evictableBytes } from '../storage/trash/trash.ts';
 import type { Member, StoredClass } from './documents.ts';
 import type { Holding } from './holdings.ts';
 import type { ClassImages } from './images.ts';
@@ -139,8 +141,8 @@ async function assertSpaceAfterDeletion(
       const { size = 0, used = 0 } = (await services.storage.info(volid).catch(() => undefined)) ?? {};
       freed += driver.capabilities.thin ? used : Math.max(size, used);
     }
-    await driver.assertAcceptsVolumes?.(freed);
-    const available = (await driver.status()).available + freed;
+    await driver.assertAcceptsVolumes?.(freed + evictableBytes(services, storage));
+    const available = (await services.storage.availableBytes(storage)) + freed;
     if (bytes > available) throw noSpace('the disk', storage, bytes, available);
   }
 }

@@ -13,6 +13,8 @@ import type { Member, Members } from './members-document.ts';
 export const activeFlags = {
   /** The node loads the encrypted saved state of a VM. */
   'encrypted-state': '0.5.0',
+  /** The node accepts the option `permanent` in removals. */
+  trash: '0.5.0',
 } as const satisfies Record<string, string>;
 
 /** Every supported node has these flags. They are published only because the previous release checks them. */

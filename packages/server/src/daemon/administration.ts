@@ -37,6 +37,7 @@ import { sdnTaskHandlers } from '../api/handlers/sdn/apply-task.ts';
 import { siteReleaseHandler } from '../api/handlers/sites/release.ts';
 import { diskHandlers } from '../api/handlers/storage/disks.ts';
 import { sanHandlers } from '../api/handlers/storage/san.ts';
+import { trashHandlers } from '../api/handlers/storage/trash.ts';
 import { osdUndos } from '../ceph/osd/create.ts';
 import { acmeUndos } from '../certificates/acme/dns-challenge.ts';
 import type { Services } from '../node/services.ts';
@@ -84,6 +85,7 @@ export function administrationHandlers(table: HandlerTable, services: Services):
   importAssistantHandlers(table, services);
   adoptionHandlers(table, services);
   rescanHandlers(table, services);
+  trashHandlers(table, services);
   missingDisksHandlers(table, services);
   standbyHandlers(table, services);
   rehearsalHandlers(table, services);

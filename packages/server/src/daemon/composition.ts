@@ -148,6 +148,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     node: settings.node,
     log,
     logToTask: options.logToTask,
+    logEviction: (line) => clusterLog.add('root@pam', String(line), 'warning'),
     admitFile: (file, adopt) => admitFile(services, file, adopt),
     reservations: new SpaceReservations(locks, () => temporaryCharge(services, currentTask()?.user)),
     fenceGate: (volid, use) => fenceBeforeUse(services, volid, use),

@@ -58,6 +58,7 @@ import { correctRestoredOwners } from '../procedures/restore/owners.ts';
 import { watchAddresses } from '../procedures/sdn/address-service.ts';
 import { watchSdn } from '../procedures/sdn/service.ts';
 import { superviseSelftests } from '../procedures/selftest/supervisor.ts';
+import { startTrashCleanup } from '../procedures/trash/cleanup.ts';
 import { startDailyRefresh } from '../procedures/updates/refresh.ts';
 import { superviseClusterUpdate } from '../procedures/updates/rolling/supervisor.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
@@ -207,6 +208,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     fromStarter('CephFS mounts', () => unmountUnusedCephFs({ store, paths, log, node: settings.node })),
     fromStarter('index cache cleanup', () => removeUnusedIndexCaches({ store, paths })),
     fromStarter('device access', () => watchDeviceAccess(services)),
+    fromStarter('trash cleanup', () => startTrashCleanup(services)),
     fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
     fromComponent('notifications', new Outbox(store, paths.root, log)),

@@ -24,6 +24,7 @@ import { settleRemoval, settleRemovalUndo } from './core/removal.ts';
 import { recoverSnapshotRemoval } from './core/snapshots/removal.ts';
 import { finishRollback } from './core/snapshots/rollback.ts';
 import { abandonSnapshot } from './core/snapshots/snapshot.ts';
+import { settleEntry, settleEntryUndo } from './core/trash/rename.ts';
 import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { guestDriver, guestDrivers } from './drivers.ts';
 
@@ -68,6 +69,7 @@ function isBeingCreated(services: GuestServices, vmid: number): boolean {
 /** Registers the undos of copies, template conversions and removals. */
 function volumeUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(awaitQuorumUndo, async () => {});
+  undos.on(settleEntryUndo, (args) => settleEntry(services, textArg(args, 'id')));
   undos.on(settleCopyUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);
@@ -123,5 +125,7 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
       isReserved: reserved === 1,
     }),
   );
-  on('snapshot.finish-rollback', (driver, vmid, name) => finishRollback(services, driver, vmid, name));
+  on('snapshot.finish-rollback', (driver, vmid, name, args) =>
+    finishRollback(services, driver, vmid, name, textArg(args, 'entry')),
+  );
 }

@@ -27,8 +27,8 @@ export async function listKeptVolumes(
   storage: string,
 ): Promise<KeptVolume[]> {
   const volumes = [
-    ...(await services.storage.list(storage, { content: 'images' })),
-    ...(await services.storage.list(storage, { content: 'rootdir' })),
+    ...(await services.storage.list(storage, { content: 'images', withTrash: true })),
+    ...(await services.storage.list(storage, { content: 'rootdir', withTrash: true })),
   ];
   const isOrphan = createOrphanFilter(services, storage);
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;

@@ -1,4 +1,5 @@
 /** Creates one guest of a launch or a class. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImageSettings } from '@ryokan/api/methods/guests/launch.ts';
 import { lxcConfigSet, lxcCreate, lxcDestroy, lxcResize } from '@ryokan/api/methods/lxc/lxc.ts';
@@ -14,6 +15,7 @@ import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { lockOf } from '../guests/core/guest-store.ts';
 import { statedSizes } from '../guests/core/quota/footprint.ts';
+import { withoutTrash } from '../guests/core/trash/guest.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import { cloudVmConfig } from './images/cache.ts';
@@ -134,7 +136,7 @@ export async function configureClone(
     await task.rollBack();
     // This task has just created the clone and has not started it.
     await task
-      .step(destroy, { vmid }, { signal: new AbortController().signal })
+      .step(destroy, { vmid, ...withoutTrash(services.store) }, { signal: new AbortController().signal })
       .catch((cause: unknown) =>
         task.warn(
           msg`[launch.cloneKept] The incomplete guest ${vmid} could not be removed: ${textOf(cause)}`,

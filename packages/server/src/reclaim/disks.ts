@@ -143,6 +143,8 @@ async function setAsideDisks(
   const volumes = (await listKeptVolumes(services, storage))
     // A guest on a node that has left the cluster may still be running on such a disk.
     .filter(({ setAside }) => !setAside.isSeparated)
+    // The space of the trash already counts as free.
+    .filter(({ setAside }) => setAside.trash?.expires === undefined)
     .map((volume) => ({ ...volume, ...volume.setAside }));
   const leftovers = (await listKeptLeftovers(services, storage)).filter(
     (leftover) => !isRecentOnShared(services, storage, leftover),

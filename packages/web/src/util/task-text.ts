@@ -107,6 +107,8 @@ const texts: Readonly<Record<string, Key>> = {
   imgreclaim: 'task.imgreclaim',
   guestadopt: 'task.guestadopt',
   imgrecover: 'task.imgrecover',
+  trashrestore: 'task.trashrestore',
+  trashdelete: 'task.trashdelete',
   imgexport: 'task.imgexport',
   guestimport: 'task.guestimport',
   imgimport: 'task.imgimport',

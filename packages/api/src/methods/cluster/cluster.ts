@@ -182,6 +182,15 @@ const optionFields = {
     }),
   ),
   mac_prefix: Optional(Type.String({ pattern: '[0-9A-Fa-f][02468aceACE](:[0-9A-Fa-f]{2}){0,2}:?' })),
+  'trash-days': Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: 365,
+      default: 3,
+      description:
+        'Days for which the trash keeps removed guests and disks, and what a restore or rollback replaces. 0 turns it off (extension).',
+    }),
+  ),
   'next-id': Optional(
     Type.String({
       description:

@@ -1,7 +1,9 @@
 /** API methods for container snapshots. */
+
 import { defineMethod } from '../../method.ts';
 import { Type } from '../../schema/types.ts';
 import { description, expire, row, snapshotMethodParts, snapshotParams } from '../guests/guest-snapshots.ts';
+import { permanent } from '../storage/trash.ts';
 
 const shared = snapshotMethodParts('lxc');
 
@@ -36,6 +38,7 @@ export const lxcSnapshotRollback = defineMethod({
     'Stops the container and rolls back its volumes and configuration to a snapshot. Later changes are lost.',
   params: Type.Object({
     ...snapshotParams,
+    permanent,
     start: Type.Optional(Type.Boolean({ default: false, description: 'Start the container afterwards.' })),
   }),
 });

@@ -6,6 +6,7 @@ import { haFreezeFields } from '../../schema/resource.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Texts, Type } from '../../schema/types.ts';
 import { audit, guest, guestMethodParts, guestOnly } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
+import { permanent } from '../storage/trash.ts';
 
 const Optional = Type.Optional;
 const shared = guestMethodParts('lxc');
@@ -83,6 +84,7 @@ export const lxcDestroy = defineMethod({
         description: 'Also remove it from backup jobs, replication, HA and permissions.',
       }),
     ),
+    permanent,
     'destroy-unreferenced-disks': Optional(
       Type.Boolean({
         description: 'Also remove volumes of the container that its configuration does not refer to.',

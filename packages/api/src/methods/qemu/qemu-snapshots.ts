@@ -4,6 +4,7 @@ import { defineMethod } from '../../method.ts';
 import { syncTimeOnResume } from '../../schema/qemu-options.ts';
 import { Bit, Type } from '../../schema/types.ts';
 import { description, expire, row, snapshotMethodParts, snapshotParams } from '../guests/guest-snapshots.ts';
+import { permanent } from '../storage/trash.ts';
 
 const Optional = Type.Optional;
 const shared = snapshotMethodParts('qemu');
@@ -43,6 +44,7 @@ export const qemuSnapshotRollback = defineMethod({
   params: Type.Object({
     ...snapshotParams,
     'sync-time-on-resume': syncTimeOnResume,
+    permanent,
     start: Optional(
       Type.Boolean({
         default: false,

@@ -7,6 +7,7 @@ import { ConsoleAccess, haFreezeFields } from '../../schema/resource.ts';
 import { Bit, Bytes, Digest, Enum, Format, Node, Null, StorageId, Texts, Type } from '../../schema/types.ts';
 import { guest, guestMethodParts } from '../guests/guest-methods.ts';
 import { pressureFields } from '../guests/pressure.ts';
+import { permanent } from '../storage/trash.ts';
 
 const Optional = Type.Optional;
 const shared = guestMethodParts('qemu');
@@ -98,6 +99,7 @@ export const qemuDestroy = defineMethod({
     purge: Optional(
       Type.Boolean({ description: 'Also remove it from backup jobs, replication, HA and permissions.' }),
     ),
+    permanent,
     'destroy-unreferenced-disks': Optional(
       Type.Boolean({
         default: false,
@@ -179,6 +181,7 @@ export const qemuUnlink = defineMethod({
     ...guest,
     idlist: Format('pve-configid-list', { description: 'Disks to detach, such as scsi1,unused0.' }),
     force: Optional(Type.Boolean()),
+    permanent,
   }),
   returns: Null(),
   permission: { perm: '/vms/{vmid}', privs: ['VM.Config.Disk'] },

@@ -20,6 +20,8 @@ export const setAsideList = defineMethod({
       used: Bytes('Used space.'),
       reason: Type.String({ description: 'Why the volume was kept.' }),
       time: Optional(Type.Integer({ renderer: 'timestamp', description: 'When it was set aside.' })),
+      trash: Optional(Type.String({ description: 'ID of its entry, if the volume is in the trash.' })),
+      expires: Optional(Type.Integer({ renderer: 'timestamp', description: 'When the trash deletes it.' })),
       vmid: Optional(Type.Integer({ description: 'VMID that its guest had.' })),
       'guest-type': Optional(Type.String({ description: 'qemu or lxc.' })),
       'guest-name': Optional(Type.String()),

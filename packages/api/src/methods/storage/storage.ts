@@ -1,4 +1,5 @@
 /** API methods for storage definitions, status, content, uploads and downloads. */
+
 import { defineMethod } from '../../method.ts';
 import { storageFixedOptions, storageOptions, storageServerOptions } from '../../schema/storage-options.ts';
 import {
@@ -15,6 +16,7 @@ import {
   Type,
   Vmid,
 } from '../../schema/types.ts';
+import { permanent } from './trash.ts';
 
 const Optional = Type.Optional;
 const storageParams = { node: Node(), storage: StorageId() };
@@ -369,6 +371,7 @@ export const volumeDelete = defineMethod({
   params: Type.Object({
     ...volume,
     delay: Optional(Type.Integer({ minimum: 1, maximum: 30, description: 'Seconds to wait for the task.' })),
+    permanent,
   }),
   returns: Type.Union([Type.String(), Type.Null()]),
   permission: { user: 'all' },

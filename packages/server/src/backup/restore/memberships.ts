@@ -85,7 +85,12 @@ export function prepareMemberships(store: ConfigStore, vmid: number, isPurged: b
 /** Does nothing for a copy beside its original, which has another uid. A membership that cannot be restored causes a warning. */
 export async function restoreMemberships(
   services: Services,
-  request: { readonly vmid: number; readonly pool?: string | undefined },
+  request: {
+    readonly vmid: number;
+    readonly pool?: string | undefined;
+    /** The guest is the removed one itself, not a backup of it, so its forwards need no new permission. */
+    readonly isFromTrash?: boolean;
+  },
   task: Task,
 ): Promise<void> {
   const { vmid } = request;
@@ -101,6 +106,7 @@ export async function restoreMemberships(
     );
   const canAny = (path: string, privileges: readonly Privilege[]) =>
     task.user === rootUser ||
+    request.isFromTrash === true ||
     privileges.some((name) => services.access.privileges(task.user, path).has(name));
 
   const pool = request.pool === undefined ? record.pool : undefined;

@@ -10,6 +10,13 @@ import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { withoutForeignReferences } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import {
+  discardVolumes,
+  type EntryContent,
+  entryGuest,
+  planDisposal,
+  type TrashContext,
+} from '../../guests/core/trash/move-in.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
@@ -140,11 +147,15 @@ async function isLiveRestoreAbandoned(services: GuestServices, vmid: number): Pr
   return true;
 }
 
-/** Removes the replaced disks whose retention period has expired. */
+/**
+ * Removes the replaced disks whose retention period has expired. With `usesTrash`, they go to the trash, for a live
+ * restore that has kept them only until it was complete.
+ */
 export async function removeExpired(
   services: GuestServices,
-  log: Pick<TaskContext, 'log' | 'warn'>,
+  log: TrashContext,
   vmids: Iterable<number> = usedVmids(services.store),
+  { usesTrash = false } = {},
 ): Promise<void> {
   const { store, settings } = services;
   for (const vmid of vmids) {
@@ -178,7 +189,10 @@ export async function removeExpired(
           dropVolume(driver.config, file, volume),
         );
         if (withoutForeignReferences(services, vmid, [volume], log).length === 0) continue;
-        if (await removal?.remove())
+        if (removal && usesTrash) {
+          const content = { kind: 'disk', guest: entryGuest(services, vmid) } as const;
+          await discardVolumes(services, await planDisposal(services, [volume]), content, log);
+        } else if (await removal?.remove())
           log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
       }
       await updateBackupState(store, vmid, { replaced: waiting });
@@ -192,6 +206,36 @@ export async function removeExpired(
   }
 }
 
+/** Moves the replaced volumes to the trash, together with the config that they belong to. Never rejects. */
+export async function trashOldVolumes(
+  services: GuestServices,
+  vmid: number,
+  volids: readonly string[],
+  before: Pick<EntryContent, 'config' | 'firewall'>,
+  task: TaskContext,
+): Promise<void> {
+  const notRemoved = (volid: string, error: unknown) =>
+    task.warn(
+      msg`[backup.replacedNotRemoved] the replaced volume '${volid}' could not be removed: ${textOf(error)}`,
+    );
+  const removable: string[] = [];
+  for (const volid of withoutForeignReferences(services, vmid, volids, task)) {
+    try {
+      if (!(await isLost(services, volid)) && (await checkRemovals(services, [volid], task)).length > 0)
+        removable.push(volid);
+    } catch (error) {
+      notRemoved(volid, error);
+    }
+  }
+  try {
+    const content = { kind: 'restore', ...before, guest: entryGuest(services, vmid) } as const;
+    await discardVolumes(services, await planDisposal(services, removable), content, task);
+  } catch (error) {
+    notRemoved(removable.join(', '), error);
+  }
+}
+
+/** Deletes volumes without the trash. */
 export async function removeOldVolumes(
   services: GuestServices,
   vmid: number,

@@ -12,6 +12,7 @@ import { approveScript, scriptDigest } from '../../guests/core/hookscript.ts';
 import { identityOf, isSameGuest, withRestoredIdentity } from '../../guests/core/identity.ts';
 import { reserveConfig } from '../../guests/core/quota/reserve.ts';
 import { describeGuest } from '../../guests/core/set-aside.ts';
+import { guestContent } from '../../guests/core/trash/guest.ts';
 import { reuseFreedMemory } from '../../host/native/allocator.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -26,7 +27,13 @@ import { planCopyIdentity, withDisconnected } from './copy-identity.ts';
 import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { removeReplacedFirst } from './remove-first.ts';
-import { keepOldVolumes, planReplacement, removeOldSnapshots, removeOldVolumes } from './replaced-guest.ts';
+import {
+  keepOldVolumes,
+  planReplacement,
+  removeOldSnapshots,
+  removeOldVolumes,
+  trashOldVolumes,
+} from './replaced-guest.ts';
 import type { RestoreRequest } from './restore-request.ts';
 
 /** Restores into a VMID that is either reserved or belongs to a stopped guest, which is replaced. */
@@ -118,8 +125,8 @@ function suggestRemoveFirst(cause: unknown): never {
 }
 
 /**
- * Stores the config and the firewall rules of a restored guest. The replaced volumes are removed only after
- * the config is stored, or after `keepReplaced` days. Those of a different guest are kept. With `isLive`, they are
+ * Stores the config and the firewall rules of a restored guest. The replaced volumes go to the trash after
+ * the config is stored, or are deleted after `keepReplaced` days. Those of a different guest are kept. With `isLive`, they are
  * kept at least until the live restore is complete. The caller must hold the guest lock.
  */
 export async function commitRestore(
@@ -142,6 +149,7 @@ export async function commitRestore(
   // Reading can fail, so it must happen before the present guest is replaced.
   const firewall = await readFirewall();
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
+  const before = guestContent(services, strategy.driver.type, vmid);
   const replacement = planReplacement(
     services,
     strategy,
@@ -202,6 +210,7 @@ export async function commitRestore(
         liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
       });
   }
-  await removeOldVolumes(services, vmid, old, task);
+  if (keepReplaced === undefined && !isLive) await trashOldVolumes(services, vmid, old, before, task);
+  else await removeOldVolumes(services, vmid, old, task);
   if (!replacement.isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }

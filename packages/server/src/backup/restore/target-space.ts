@@ -19,7 +19,7 @@ export async function findShortage(
 ): Promise<RyokanError | undefined> {
   for (const id of new Set(planned.map(({ storage }) => storage))) {
     const driver = await storages.driver(id);
-    const status = await driver.status();
+    const status = await storages.usage(id);
     const { thin } = driver.capabilities;
     const isSparse = await staysSparse(driver, storages.config(id));
     const needed = sum(
@@ -40,6 +40,7 @@ export async function findShortage(
         'no-space',
         msg`[backup.restoreNoSpace] the restore needs ${readableSize(Math.ceil(needed))} on storage '${id}', but can use only ${readableSize(Math.floor(usable))}. The guest is unchanged. Free up space or choose another storage`,
       );
+    await storages.makeRoom(id, needed - freed);
   }
   return undefined;
 }

@@ -15,6 +15,7 @@ import { sdnDocuments } from './sdn.ts';
 import { siteDocuments } from './sites.ts';
 import { standbyDocuments } from './standby.ts';
 import { storageDocuments } from './storage.ts';
+import { trashDocuments } from './trash.ts';
 
 export const catalog = {
   ...accessDocuments,
@@ -30,6 +31,7 @@ export const catalog = {
   ...siteDocuments,
   ...standbyDocuments,
   ...storageDocuments,
+  ...trashDocuments,
 };
 
 export type DocumentName = keyof typeof catalog;

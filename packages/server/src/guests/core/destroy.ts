@@ -1,18 +1,31 @@
-/** Destroys a guest and its volumes. */
+/** Removes a guest and its volumes, by default to the trash. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { reportConsequences } from '../../config-store/dry-run.ts';
 import { assertDiskIdle, mayHaveOtherHosts } from '../../storage/deletion/disk-activity.ts';
-import { mayBelongToOriginal, mayBelongToOtherHost } from '../../storage/deletion/guest-volumes.ts';
+import {
+  checkRemovals,
+  mayBelongToOriginal,
+  mayBelongToOtherHost,
+} from '../../storage/deletion/guest-volumes.ts';
 import { originOf } from '../../storage/deletion/origin.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { DestroyOptions, GuestDriver } from './driver.ts';
 import type { GuestServices } from './guest-services.ts';
 import { claimedSince, removeGuest, type StoredGuest, salvageGuest } from './guest-store.ts';
-import { findOtherHolder, reasonToKeep, volumesOfGuest, withoutForeignReferences } from './owned-volumes.ts';
-import { removeWithVolumes } from './removal.ts';
+import { findOtherHolder, reasonToKeep, volumesOfGuest } from './owned-volumes.ts';
+import { removeWithVolumes, unsharedVolumes } from './removal.ts';
+import { trashGuest } from './trash/guest.ts';
+import {
+  announceDisposal,
+  deleteUnkept,
+  guestConsequence,
+  isRestorable,
+  planDisposal,
+  reportDisposal,
+} from './trash/move-in.ts';
 
 /** Destroys a local guest. The caller must hold the guest lock. */
 export async function destroyGuest(
@@ -34,7 +47,14 @@ export async function destroyGuest(
     assertDiskIdle(services.storage, volid, task),
   );
   task.signal.throwIfAborted();
-  await removeWithVolumes(services, driver, vmid, volumes, task);
+  const removals = await checkRemovals(services, unsharedVolumes(services, vmid, volumes, task), task);
+  const removable = removals.map(({ volid }) => volid);
+  const disposal = await planDisposal(services, removable, options.permanent);
+  announceDisposal(disposal, task);
+  if (isRestorable(disposal))
+    return trashGuest(services, { type: driver.type, vmid, links: options.links }, disposal, task);
+  await deleteUnkept(services, { ...disposal, deleted: [] }, task);
+  await removeWithVolumes(services, driver, vmid, new Set(disposal.deleted.map(({ volid }) => volid)), task);
 }
 
 /** Dry-run counterpart of `destroyGuest`. Reports what would be removed. */
@@ -49,8 +69,12 @@ export async function planDestroy(
   const guest = salvageGuest(store, driver.type, settings.node, vmid);
   const silent = { warn: () => {} };
   const volumes = await volumesToRemove(services, driver, guest, options, silent);
-  for (const volid of withoutForeignReferences(services, vmid, volumes, silent))
-    if (!(await mayBelongToOriginal(services, volid))) skipInDryRun(`removes the volume '${volid}'`);
+  const removable: string[] = [];
+  for (const volid of unsharedVolumes(services, vmid, volumes, silent))
+    if (!(await mayBelongToOriginal(services, volid))) removable.push(volid);
+  const disposal = await planDisposal(services, removable, options.permanent);
+  reportConsequences([guestConsequence(services, vmid, isRestorable(disposal) ? 'trash' : 'delete')]);
+  reportDisposal(disposal, vmid);
   await removeGuest(store, driver.type, settings.node, vmid, author);
 }
 

@@ -3,6 +3,7 @@
 import type { Caller } from '../../access/caller.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { StorageCapabilities, VolumeFormat } from '../../storage/core/driver.ts';
+import type { TrashRecord } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
 import type { ConfigChange, ConfigProperties, GuestConfigFile } from './config/config-file.ts';
@@ -345,6 +346,10 @@ export interface Lifecycle extends GuestRuntime {
 export interface DestroyOptions {
   /** Also remove volumes of the guest that its config does not reference. */
   readonly unreferenced: boolean;
+  /** Delete the guest at once, without the trash. */
+  readonly permanent?: boolean | undefined;
+  /** What the trash records for the guest's return. */
+  readonly links?: TrashRecord['links'];
   /** Ignore the config lock. VMs only. */
   readonly skiplock?: boolean | undefined;
   /** Stop the guest first if it is running. Containers only. */

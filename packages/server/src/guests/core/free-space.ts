@@ -12,6 +12,6 @@ export async function assertStorageFreeSpace(
   what: string,
   bytes: number,
 ): Promise<void> {
-  const available = await storage.availableBytes(name);
+  const available = await storage.availableBytes(name, bytes);
   if (bytes > available) throw noSpace(what, name, bytes, available);
 }

@@ -51,6 +51,11 @@ export interface GuestServices {
 
 /** Logging and undo registration for a change. `TaskContext` implements this interface. */
 export interface ChangeContext {
+  /** The user and the task, for the entries of the trash. */
+  readonly user?: string;
+  readonly upid?: string;
+  /** True if the request deletes disks at once. */
+  readonly bypassesTrash?: boolean | undefined;
   readonly log: (line: AnyText) => void;
   readonly warn: (line: AnyText) => void;
   undo(name: string, args: Readonly<Record<string, string | number>>): void;

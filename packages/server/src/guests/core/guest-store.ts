@@ -224,10 +224,13 @@ export async function registerGuest(
   author: string,
   {
     isTemporary = false,
+    isReturning = false,
     pool,
     relatedWrites = [],
   }: {
     readonly isTemporary?: boolean;
+    /** True if this guest had the VMID before, so that it is not being reused. */
+    readonly isReturning?: boolean;
     readonly pool?: string;
     readonly relatedWrites?: readonly Write[];
   } = {},
@@ -235,7 +238,7 @@ export async function registerGuest(
   const path = guestPath(type, node, vmid);
   const reason = guestOwner(store, vmid)
     ? undefined
-    : (leftoverJobReason(store, vmid) ?? usedBeforeReason(store, vmid));
+    : (leftoverJobReason(store, vmid) ?? (isReturning ? undefined : usedBeforeReason(store, vmid)));
   if (reason) throw new RyokanError('exists', reason, { context: { vmid } });
   if (!guestOwner(store, vmid)) await endGuestMutes(store, vmid, author);
   // An earlier guest leaves its backup state behind if it has left the cluster with its node.
@@ -279,7 +282,10 @@ export async function removeGuest(
   node: string,
   vmid: number,
   author: string,
-  { isTemporary = false } = {},
+  {
+    isTemporary = false,
+    relatedWrites = [],
+  }: { readonly isTemporary?: boolean; readonly relatedWrites?: readonly Write[] } = {},
 ): Promise<void> {
   // A claim has recorded its VMID already, unless it was made for a temporary guest.
   const isClaim = /^lock: create$/m.test(store.get(guestPath(type, node, vmid))?.text ?? '');
@@ -287,9 +293,12 @@ export async function removeGuest(
     store,
     vmid,
     [],
-    guestDocumentPaths(node, vmid)
-      .filter((path) => path !== catalog.dueFence.path(vmid))
-      .map((path) => ({ path, text: null })),
+    [
+      ...relatedWrites,
+      ...guestDocumentPaths(node, vmid)
+        .filter((path) => path !== catalog.dueFence.path(vmid))
+        .map((path) => ({ path, text: null })),
+    ],
     { author, isTemporary: isTemporary || isClaim },
   );
 }

@@ -3,16 +3,12 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { isInDryRun } from '../../config-store/dry-run.ts';
 import { contentOf } from '../../storage/core/config/storage-config.ts';
 import type { Volume } from '../../storage/core/manager.ts';
 import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import type { AutomaticGround } from '../../storage/deletion/grounds.ts';
-import {
-  type CheckedRemoval,
-  checkRemovals,
-  mayBelongToOriginal,
-} from '../../storage/deletion/guest-volumes.ts';
+import { checkRemovals, mayBelongToOriginal } from '../../storage/deletion/guest-volumes.ts';
 import {
   findVolumeUsers,
   isAttached,
@@ -23,6 +19,7 @@ import { type ConfigProperties, salvageConfigFile } from './config/config-file.t
 import { settleCopyUndo } from './copy/undo-names.ts';
 import type { ConfigRules, GuestDisk, GuestDriver } from './driver.ts';
 import type { ChangeContext, GuestServices } from './guest-services.ts';
+import { type Disposal, discardVolumes, entryGuest, planDisposal, reportDisposal } from './trash/move-in.ts';
 
 /**
  * Returns all volumes that a guest owns on the storages that are enabled on this node, except those that were set aside. Logs a warning for
@@ -152,17 +149,20 @@ export function reasonToKeep(volid: string, { vmid, node, path, text }: VolumeUs
 const notRemoved = (volid: string, error: unknown): Text =>
   msg`[storage.volumeNotRemoved] volume '${volid}' was not removed: ${textOf(error)}`;
 
+const isCloudInitDrive = (volid: string): boolean => /-cloudinit(?:\.\w+)?$/.test(volid);
+
 /**
  * Removes the volumes that a config change has dropped, if the guest owns them, and logs a warning for each one that
- * is kept. The new config must already be stored.
+ * is kept. Each goes to the trash as its own entry. The new config must already be stored.
  */
 export async function removeDroppedVolumes(
   services: Services & Pick<GuestServices, 'paths'>,
   vmid: number,
   volids: Iterable<string>,
-  context: Pick<ChangeContext, 'log' | 'warn' | 'undo'>,
+  context: Omit<ChangeContext, 'signal'>,
+  { bypassesTrash = context.bypassesTrash } = {},
 ): Promise<void> {
-  const own: CheckedRemoval[] = [];
+  const own: Disposal[] = [];
   const candidates = new Set([...volids].filter((volid) => !isForeignVolume(volid, vmid)));
   // The guest's own config counts too, because it may still have the volume under another name.
   for (const volid of withoutForeignReferences(services, undefined, candidates, context)) {
@@ -173,15 +173,19 @@ export async function removeDroppedVolumes(
       );
     });
     if (volume?.vmid !== vmid) continue;
-    if (!(await mayBelongToOriginal(services, volid)) && skipInDryRun(`removes the volume '${volid}'`))
+    // A cloud-init drive is generated from the config.
+    const plan = () => planDisposal(services, [volid], bypassesTrash || isCloudInitDrive(volid));
+    if (isInDryRun() && !(await mayBelongToOriginal(services, volid))) {
+      reportDisposal(await plan(), vmid);
       continue;
-    await checkRemovals(services, [volid], context).then(
-      (removals) => own.push(...removals),
-      (error: unknown) => context.warn(textOf(error)),
-    );
+    }
+    const removals = await checkRemovals(services, [volid], context).catch((error: unknown) => {
+      context.warn(textOf(error));
+    });
+    if (removals?.length) own.push(await plan());
   }
-  for (const { volid } of own) context.undo(settleCopyUndo, { vmid, volid });
-  for (const { volid, remove } of own) {
-    if (await remove()) context.log(msg`[storage.volumeRemoved] removed volume '${volid}'`);
-  }
+  for (const { volid } of own.flatMap(({ deleted }) => deleted))
+    context.undo(settleCopyUndo, { vmid, volid });
+  for (const disposal of own)
+    await discardVolumes(services, disposal, { kind: 'disk', guest: entryGuest(services, vmid) }, context);
 }

@@ -26,8 +26,22 @@ import { assertNotMoved, removeUnusedVolume } from './undo-volume.ts';
  */
 export const settleRemovalUndo = 'guest.settle-removal';
 
+/** Leaves out the volumes that another guest owns or uses. */
+export const unsharedVolumes = (
+  services: GuestServices,
+  vmid: number,
+  volumes: Iterable<string>,
+  context: Pick<ChangeContext, 'warn'>,
+): string[] =>
+  withoutForeignReferences(
+    services,
+    vmid,
+    [...volumes].filter((volid) => !isForeignVolume(volid, vmid)),
+    context,
+  );
+
 /**
- * Removes a guest's volumes, except those that another guest owns or uses, and then the guest. The caller must hold
+ * Deletes a guest's volumes without the trash, except those that another guest owns or uses, and then the guest. The caller must hold
  * the guest lock and must have checked that the removal is allowed.
  */
 export async function removeWithVolumes(
@@ -38,8 +52,7 @@ export async function removeWithVolumes(
   context: Pick<ChangeContext, 'log' | 'warn' | 'undo'> & { readonly user: string },
   options: { readonly isTemporary?: boolean } = {},
 ): Promise<void> {
-  const own = [...volumes].filter((volid) => !isForeignVolume(volid, vmid));
-  const unshared = withoutForeignReferences(services, vmid, own, context);
+  const unshared = unsharedVolumes(services, vmid, volumes, context);
   const removals = await checkRemovals(services, unshared, context);
   const removable = removals.map(({ volid }) => volid);
   // Check all base images first, so that a refused removal leaves the template whole.

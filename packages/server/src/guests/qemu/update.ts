@@ -6,7 +6,6 @@ import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import { isForeignVolume } from '../../storage/deletion/foreign-volumes.ts';
 import { unmaskChange } from '../core/config/config-change.ts';
 import type { ConfigChange } from '../core/config/config-file.ts';
 import type { HotplugProblems } from '../core/config/hotplug-result.ts';
@@ -90,6 +89,7 @@ export async function planUpdate(
   services: GuestServices,
   vmid: number,
   options: UpdateOptions,
+  bypassesTrash = false,
 ): Promise<void> {
   const guest = requireChangeableVm(services, vmid, options);
   planVolumes(options.change.set);
@@ -97,9 +97,14 @@ export async function planUpdate(
   const change = unmaskChange(options.change, guest.file);
   const file = recordChanges(guest.file, mergeChange(guest.file, change, running, vmid));
   await writeGuest(services.store, guest, file, options.author);
-  for (const volid of droppedVolumes(guest.file.properties, file.properties))
-    if (!referencesVolume(file, volid) && !isForeignVolume(volid, vmid))
-      skipInDryRun(`removes the volume '${volid}'`);
+  const dropped = droppedVolumes(guest.file.properties, file.properties);
+  const silent = { log() {}, warn() {}, undo() {}, bypassesTrash };
+  await removeDroppedVolumes(
+    services,
+    vmid,
+    dropped.filter((volid) => !referencesVolume(file, volid)),
+    silent,
+  );
   if (running)
     skipInDryRun('changes the running guest as far as it takes it; the rest waits for its next start');
 }

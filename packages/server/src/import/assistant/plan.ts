@@ -319,7 +319,7 @@ async function checkSpace(
     }
     const total = (reserved.get(storage) ?? 0) + sum(own.map((volume) => needed.get(volume) ?? 0));
     reserved.set(storage, total);
-    const available = await usableBytes(services.storage, storage, await driver.status());
+    const available = await usableBytes(services.storage, storage, await services.storage.usage(storage));
     if (total > available)
       notes.push({
         level: certain > available || available === 0 ? 'blocker' : 'warning',

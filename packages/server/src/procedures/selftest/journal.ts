@@ -2,6 +2,7 @@
  * Records what a self-test is about to create, and removes it again. Undos cannot do this, because the removal needs
  * the API of several nodes, which is not available while a starting daemon runs them.
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -15,6 +16,7 @@ import { volumeDelete, volumeList } from '@ryokan/api/methods/storage/storage.ts
 import { type Static, Type } from '@ryokan/api/schema/types.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { withoutTrash } from '../../guests/core/trash/guest.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
@@ -110,9 +112,10 @@ export class Journal {
     if (hadTasks || !isDeepStrictEqual(await this.findGuest(vmid), guest)) return this.removeGuest(api, vmid);
     if (!guest.isOurs)
       throw new RyokanError('state', msg`[selftest.beingCreated] the guest is still being created`);
-    if (guest.type === 'lxc') return void (await api.task(lxcDestroy, { node, vmid, force: true }));
+    const removal = { node, vmid, ...withoutTrash(this.services.store) };
+    if (guest.type === 'lxc') return void (await api.task(lxcDestroy, { ...removal, force: true }));
     await api.task(qemuStop, { node, vmid, skiplock: true });
-    await api.task(qemuDestroy, { node, vmid, skiplock: true });
+    await api.task(qemuDestroy, { ...removal, skiplock: true });
   }
 
   private async findGuest(vmid: number) {

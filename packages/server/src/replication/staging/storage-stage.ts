@@ -54,7 +54,7 @@ export class StorageStage {
     const others = (await this.mergesInPlace()) ? this.otherStorages : [];
     let refusal: RyokanError | undefined;
     for (const storageId of [this.place.storageId, ...others]) {
-      const status = await (await this.services.storage.driver(storageId)).status();
+      const status = await this.services.storage.usage(storageId);
       const reserveBytes = this.reserves.get(storageId) ?? stagingReserve(status);
       this.reserves.set(storageId, reserveBytes);
       const { size, neededBytes } = planSegment(this.stagedBytes, reserveBytes);
@@ -62,6 +62,7 @@ export class StorageStage {
         refusal ??= this.noSpace(neededBytes);
         continue;
       }
+      await this.services.storage.makeRoom(storageId, neededBytes);
       const writer = await SegmentWriter.create(this.services, { ...this.place, storageId, size }, this.task);
       this.writers.push(writer);
       return writer;
@@ -72,6 +73,7 @@ export class StorageStage {
   /** Checks the space again, because others write to the storage too. `extraBytes` is what the merge allocates. */
   async assertMergeFits(extraBytes: number): Promise<void> {
     if (this.writers.length === 0) return;
+    await this.services.storage.makeRoom(this.place.storageId, extraBytes);
     const status = await (await this.driver()).status();
     // A merge that paused on a nearly full pool would block a failover.
     const usable = await usableBytes(this.services.storage, this.place.storageId, status);

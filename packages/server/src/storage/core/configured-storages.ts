@@ -28,7 +28,7 @@ import { assertDeletable } from '../deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from '../deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from '../deletion/staged-volumes.ts';
 import { createdVolumes } from '../deletion/volume-marks.ts';
-import { diskKey, keyFile } from '../images/disk-keys.ts';
+import { diskKey, haveSameKey, keyFile } from '../images/disk-keys.ts';
 import { addOwner, dropOwner } from '../images/disk-owners.ts';
 import { noSpace } from '../images/image-names.ts';
 import { formatLuks } from '../images/luks.ts';
@@ -36,6 +36,8 @@ import { PendingRenames } from '../images/pending-renames.ts';
 import { referencedNames } from '../images/referenced-names.ts';
 import type { VolumeClaims } from '../images/volume-claims.ts';
 import { createAndReportOnce, isEncrypted, ownerOf, withVolumeIdInErrors } from '../images/volume-ids.ts';
+import { withFreed } from '../trash/space.ts';
+import { evictableBytes, makeRoom, type TrashServices } from '../trash/trash.ts';
 import { DriverCache } from './activation/driver-cache.ts';
 import type { FenceGate } from './activation/fence-gate.ts';
 import { StatusQueries } from './activation/status-queries.ts';
@@ -50,10 +52,11 @@ import type {
   RenameOptions,
   StorageConfig,
   StorageDriver,
+  StorageStatus,
   VolumeAttributes,
   VolumeInfo,
 } from './driver.ts';
-import type { IncomingFile, StorageManager, StorageSummary, Volume } from './manager.ts';
+import type { IncomingFile, StorageManager, StorageSummary, Volume, VolumeFilter } from './manager.ts';
 import { findStorageType, type StorageTypes, storageTypes } from './registry.ts';
 import type { SpaceReservations } from './space-reservations.ts';
 
@@ -74,6 +77,8 @@ export interface StorageManagerOptions {
   /** Runs around each `adopt` of a task, and rejects to keep the file out. Quotas use this hook. */
   readonly admitFile?: (file: IncomingFile, adopt: () => Promise<string>) => Promise<string>;
   readonly reservations?: SpaceReservations;
+  /** Reports that the trash has lost an entry early, in addition to the log of the running task. */
+  readonly logEviction?: (line: AnyText) => void;
   readonly fenceGate?: FenceGate;
   /** Without claims, volumes are never released. */
   readonly claims?: VolumeClaims;
@@ -98,6 +103,8 @@ class Manager implements StorageManager {
   private readonly waiting: SpaceWaitReporter;
   private readonly drivers: DriverCache;
   private readonly statuses: StatusQueries;
+  private readonly trash: TrashServices;
+  private readonly logEviction: (line: AnyText) => void;
   private readonly listings = new Coalescer<VolumeInfo[]>();
 
   constructor(options: StorageManagerOptions) {
@@ -114,6 +121,11 @@ class Manager implements StorageManager {
     this.drivers = new DriverCache(options, types);
     this.statuses = new StatusQueries(this.drivers);
     this.waiting = new SpaceWaitReporter(logToTask);
+    this.trash = { store, settings: { node }, storage: this };
+    this.logEviction = (line) => {
+      logToTask(line);
+      options.logEviction?.(line);
+    };
   }
 
   configs(): StorageConfig[] {
@@ -136,16 +148,11 @@ class Manager implements StorageManager {
     const offline = { ...common, total: 0, used: 0, available: 0, active: false };
     if (!enabled || !isForNode(config, this.node)) return offline;
     try {
-      return { ...common, ...(await this.statuses.query(storage)) };
+      return { ...common, ...(await this.usage(storage)) };
     } catch (error) {
       this.log.warn({ storage, problem: messageOf(error) }, 'storage is not available');
       return offline;
     }
-  }
-
-  async availableBytes(storage: string): Promise<number> {
-    const { available } = await this.statuses.query(storage);
-    return Math.max(0, available - (this.reservations?.reserved(storage).others ?? 0));
   }
 
   /** A task with its own reservation is never held back, because two such tasks would wait for each other. */
@@ -154,9 +161,39 @@ class Manager implements StorageManager {
     return others > 0 && own === 0 && (await this.availableBytes(storage)) < Math.max(bytes, 1);
   }
 
+  async availableBytes(storage: string, toWrite?: number): Promise<number> {
+    const reserved = this.reservations?.reserved(storage).others ?? 0;
+    if (toWrite !== undefined) await this.makeRoom(storage, toWrite + reserved);
+    return Math.max(0, (await this.usage(storage)).available - reserved);
+  }
+
+  async usage(storage: string): Promise<StorageStatus> {
+    return withFreed(await this.statuses.query(storage), evictableBytes(this.trash, storage));
+  }
+
+  makeRoom(storage: string, bytes = 0): Promise<boolean> {
+    const queryStatus = () => this.statuses.query(storage);
+    return makeRoom(this.trash, storage, bytes, { queryStatus, log: this.logEviction });
+  }
+
+  /** Repeats `work` if it fails for lack of space and the trash can free some. `bytes` is what thick storage needs. */
+  private async withRoom<T>(storage: string, bytes: number, work: () => Promise<T>): Promise<T> {
+    for (;;) {
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof RyokanError) || error.code !== 'no-space') throw error;
+        const { thin } = (await this.driver(storage)).capabilities;
+        if (!(await this.makeRoom(storage, thin ? 0 : bytes))) throw error;
+      }
+    }
+  }
+
   async mustWait(storage: string): Promise<boolean> {
     const driver = await this.driver(storage);
-    const isFull = (await driver.isNearlyFull?.()) || (await this.needsReservedSpace(storage, 0));
+    let isNearlyFull = await driver.isNearlyFull?.();
+    if (isNearlyFull && (await this.makeRoom(storage))) isNearlyFull = await driver.isNearlyFull?.();
+    const isFull = isNearlyFull || (await this.needsReservedSpace(storage, 0));
     return this.waiting.update(storage, isFull);
   }
 
@@ -172,7 +209,7 @@ class Manager implements StorageManager {
     );
   }
 
-  async list(storage: string, filter: { content?: ContentType; vmid?: number } = {}): Promise<Volume[]> {
+  async list(storage: string, filter: VolumeFilter = {}): Promise<Volume[]> {
     const driver = await this.driver(storage);
     const { content, vmid } = filter;
     // Drivers list VM and container disks together. Only the type of the owning guest distinguishes them.
@@ -193,7 +230,9 @@ class Manager implements StorageManager {
     const isContainer = (vmid: number) => owners.get(vmid) === true;
     const records = this.setAsideRecords(storage);
     const failed = this.failedVerifications(storage).names();
-    const volumes = infos.map((info) => volumeOf(storage, info, isContainer, records, failed));
+    const volumes = infos
+      .map((info) => volumeOf(storage, info, isContainer, records, failed))
+      .filter(({ setAside }) => filter.withTrash || !setAside?.trash);
     return content === undefined ? volumes : volumes.filter((volume) => volume.content === content);
   }
 
@@ -224,7 +263,9 @@ class Manager implements StorageManager {
       throw noSpace('the disk', storage, request.size, await this.availableBytes(storage));
     await this.beforeCreate(storage, request.vmid);
     const volid = await createAndReportOnce(storage, request.onPlaced, (onPlaced) =>
-      driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
+      this.withRoom(storage, request.size, () =>
+        driver.allocate({ ...request, onPlaced, reserved: referencedNames(this, storage, request.vmid) }),
+      ),
     );
     await forgetOrigin(this, volid);
     await this.markCreated(storage, volid);
@@ -329,6 +370,7 @@ class Manager implements StorageManager {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
     await this.beforeCreate(storage, vmid);
+    await this.makeRoom(storage);
     const clone = await createAndReportOnce(storage, options.onPlaced, (onPlaced) =>
       this.withBaseLock(name, () =>
         withVolumeIdInErrors(volid, driver.linkedClone(name, vmid, { ...options, onPlaced })),
@@ -357,7 +399,7 @@ class Manager implements StorageManager {
     const renames = await this.renames(storage);
     await renames.finishVolume(name);
     await this.beforeCreate(storage, vmid);
-    const changes = isEncrypted(volid) && ownerOf(volid) !== vmid;
+    const changes = isEncrypted(volid) && !(await haveSameKey(this, ownerOf(volid), vmid));
     // Add the new owner's key before the rename, so that the disk can still be opened if the operation is
     // interrupted at any point.
     if (changes) await addOwner(this, volid, ownerOf(volid), vmid);
@@ -373,8 +415,11 @@ class Manager implements StorageManager {
 
   async resize(volid: string, size: number, isOpen?: boolean): Promise<void> {
     assertNotDryRun(`a change of '${volid}'`);
-    const { driver, name } = await this.resolve(volid);
-    await withVolumeIdInErrors(volid, driver.resize(name, size, isOpen));
+    const { storage, driver, name } = await this.resolve(volid);
+    const growth = size - (await withVolumeIdInErrors(volid, driver.info(name))).size;
+    await this.withRoom(storage, growth, () =>
+      withVolumeIdInErrors(volid, driver.resize(name, size, isOpen)),
+    );
   }
 
   diskKey(vmid: number): Promise<string> {

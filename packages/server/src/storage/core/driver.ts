@@ -434,6 +434,11 @@ export interface StorageDriver {
    */
   rename(name: string, vmid: number, options?: RenameOptions): Promise<string>;
   /**
+   * Creates `file`, an independent copy of an idle image that shares its blocks and has no snapshots. Returns false
+   * if the backend cannot do that for this image.
+   */
+  copyInstantly?(name: string, file: string): Promise<boolean>;
+  /**
    * Moves the snapshots that an interrupted `rename` has left under `name` to the image `to`, which already has its
    * new name. Idempotent. Absent if the backend renames an image and its snapshots atomically.
    */

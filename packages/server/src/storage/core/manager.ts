@@ -42,6 +42,12 @@ export interface Volume extends VolumeInfo {
   readonly spreadsDamage?: boolean;
 }
 
+export interface VolumeFilter {
+  readonly content?: ContentType;
+  readonly vmid?: number;
+  readonly withTrash?: boolean;
+}
+
 /** A finished file that a task is about to add to a storage. */
 export interface IncomingFile {
   readonly user: string;
@@ -61,12 +67,20 @@ export interface StorageManager {
    */
   driver(storage: string): Promise<StorageDriver>;
   config(storage: string): StorageConfig;
+  /** The space of the trash counts as free. */
   summary(storage: string): Promise<StorageSummary>;
   /**
-   * Returns the free space in bytes, without what other tasks have reserved. Rejects with the cause if the storage is
-   * offline, where `summary` reports 0.
+   * Returns the free space in bytes, including that of the trash, without what other tasks have reserved. Rejects with
+   * the cause if the storage is offline, where `summary` reports 0. With `toWrite`, it first makes room for so many bytes.
    */
-  availableBytes(storage: string): Promise<number>;
+  availableBytes(storage: string, toWrite?: number): Promise<number>;
+  /** Like `summary`, but rejects with the cause if the storage is offline. */
+  usage(storage: string): Promise<StorageStatus>;
+  /**
+   * Deletes the oldest entries of the trash until `bytes` can be written with space to spare. Returns true if it has
+   * deleted any. Does nothing in a dry run, or if the bytes would not fit anyway.
+   */
+  makeRoom(storage: string, bytes?: number): Promise<boolean>;
   /**
    * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if
    * it filled up. The running task is notified when the pause begins and ends.
@@ -77,8 +91,8 @@ export interface StorageManager {
    * type.
    */
   assertContentAllowed(storage: string, content: ContentType): void;
-  /** Omits the volumes in which this node stages changes to replicas. */
-  list(storage: string, filter?: { content?: ContentType; vmid?: number }): Promise<Volume[]>;
+  /** Omits the volumes in which this node stages changes to replicas, and by default those in the trash. */
+  list(storage: string, filter?: VolumeFilter): Promise<Volume[]>;
   info(volid: string): Promise<Volume>;
   /**
    * Must be awaited before a driver is asked directly to create a volume for `vmid`, because the new volume may reuse

@@ -3,6 +3,7 @@
  * names, sizes, free space, formats, base images and snapshot names. A driver wrapped by `withVolumeRules`
  * receives only requests that its capabilities allow.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type FileContent,
@@ -16,6 +17,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import type { Datastore } from '../datastore/datastore.ts';
+import { hasSetAsideName } from '../deletion/set-aside-records.ts';
 import {
   assertImageName,
   assertSnapshotName,
@@ -183,6 +185,10 @@ class CheckedDriver implements StorageDriver {
     await this.driver.remove(name);
   }
 
+  async copyInstantly(name: string, file: string): Promise<boolean> {
+    return (await this.driver.copyInstantly?.(name, file)) ?? false;
+  }
+
   path(name: string): string {
     return this.driver.path(name);
   }
@@ -269,8 +275,11 @@ class CheckedDriver implements StorageDriver {
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
     const { image, info } = await this.image(name);
-    assertNotBaseImage(image);
-    if (options.name !== undefined) this.assertValidName(options.name, vmid, info.format);
+    // Any image can be set aside and get its name back, even a base image or one that another program has named.
+    if (options.name === undefined || !(hasSetAsideName(name) || hasSetAsideName(options.name))) {
+      assertNotBaseImage(image);
+      if (options.name !== undefined) this.assertValidName(options.name, vmid, info.format);
+    } else parseVolumeName(formatImageName({ ...image, vmid, file: options.name }));
     return this.driver.rename(name, vmid, options);
   }
 
@@ -377,11 +386,17 @@ export const keepsSnapshots = (capabilities: StorageCapabilities, format: Volume
   snapshotFormats(capabilities).includes(format);
 
 /** Throws 'state' if the volume is a base image that a linked clone depends on. */
-export async function assertNoLinkedClones(driver: StorageDriver, name: string): Promise<void> {
+export async function assertNoLinkedClones(
+  driver: StorageDriver,
+  name: string,
+  isIgnored: (clone: string) => boolean = () => false,
+): Promise<void> {
   const base = parseVolumeName(name);
   if (base.kind !== 'image' || !base.isBase) return;
   const parent = formatImageName(base);
-  const clone = (await driver.list({ content: 'images' })).find((info) => info.parent === parent);
+  const clone = (await driver.list({ content: 'images' })).find(
+    (info) => info.parent === parent && !isIgnored(info.name),
+  );
   if (!clone) return;
   throw new RyokanError(
     'state',

@@ -2,6 +2,7 @@
  * Records which volumes were set aside, and why. The records of a local storage belong to the node's documents, so
  * they move with the node when it joins a cluster.
  */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text, textFromWire } from '@ryokan/api/text.ts';
@@ -16,6 +17,7 @@ import {
   storageConfigPath,
 } from '../core/config/storage-config.ts';
 import type { StorageConfig } from '../core/driver.ts';
+import { describeEntry, type TrashEntry, trashEntries } from '../trash/entries.ts';
 
 export interface SetAsideRecord {
   readonly reason: Text;
@@ -23,6 +25,8 @@ export interface SetAsideRecord {
   readonly time?: number;
   /** True if the guest is in another cluster, after a node has left or before an adoption. Its arrival ends the record. */
   readonly isSeparated?: true;
+  /** Present if the volume is in the trash. `expires` is in seconds since the epoch. */
+  readonly trash?: { readonly id: string; readonly expires: number | undefined };
   /** The guest that the volume belonged to. */
   readonly guest?: {
     readonly type: 'qemu' | 'lxc';
@@ -60,6 +64,9 @@ export class SetAsideRecords {
   private readonly records: StoredRecord[];
   private readonly backend: string;
   private readonly damagedPaths: string[];
+  /** Read on first use, because most listings have no such volume. The keys are set-aside names. */
+  private attached: ReadonlySet<string> | undefined;
+  private trashed: ReadonlyMap<string, TrashEntry> | undefined;
 
   constructor(
     private readonly store: ConfigStore,
@@ -89,9 +96,11 @@ export class SetAsideRecords {
 
   find(name: string): SetAsideRecord | undefined {
     const own = this.records.length > 0 ? ownName(name) : name;
+    const [unique] = hasSetAsideName(name) ? (name.match(uniquePart)?.slice(-1) ?? []) : [];
     // Such a name is unique, so a config can only refer to it if the user has attached the volume.
-    if (hasSetAsideName(name) && this.store.list('nodes/').some((doc) => isConfigWith(doc, ownName(name))))
-      return undefined;
+    if (unique !== undefined && this.attachedNames().has(unique)) return undefined;
+    const entry = unique === undefined ? undefined : this.trashedNames().get(unique);
+    if (entry) return recordOf(entry);
     const record = this.records.find((candidate) => candidate.name === own);
     return (
       record ??
@@ -120,6 +129,24 @@ export class SetAsideRecords {
     );
     writes.push(...this.damagedRecordsOf(name).map((path) => ({ path, text: null })));
     if (writes.length > 0) await this.store.commit([], writes, { author: this.node });
+  }
+
+  private attachedNames(): ReadonlySet<string> {
+    this.attached ??= new Set(
+      this.store
+        .list('nodes/')
+        .flatMap(({ path, text }) => (path.endsWith('.conf') && text.match(uniquePart)) || []),
+    );
+    return this.attached;
+  }
+
+  private trashedNames(): ReadonlyMap<string, TrashEntry> {
+    this.trashed ??= new Map(
+      trashEntries(this.store, this.node).flatMap((entry) =>
+        entry.volumes.map(({ volid }) => [volid.match(uniquePart)?.at(-1) ?? volid, entry] as const),
+      ),
+    );
+    return this.trashed;
   }
 
   /** A record without a location is matched through the storage that wrote it. */
@@ -164,5 +191,11 @@ function parseRecord({ path, text }: { path: string; text: string }): StoredReco
 export const setAsideRecordId = (storage: string, name: string): string =>
   createHash('sha256').update(`${storage}:${name}`).digest('hex').slice(0, 32);
 
-const isConfigWith = ({ path, text }: { path: string; text: string }, name: string): boolean =>
-  path.endsWith('.conf') && text.includes(name);
+const uniquePart = /-\d+-aside-[0-9a-f]{8}/g;
+
+const recordOf = (entry: TrashEntry): SetAsideRecord => ({
+  reason: msg`[trash.reason] it is in the trash: ${describeEntry(entry)}`,
+  time: Math.floor(entry.timeMs / 1000),
+  trash: { id: entry.id, expires: entry.expires },
+  ...(entry.guest && { guest: entry.guest }),
+});

@@ -341,6 +341,11 @@ class FlatDriver implements StorageDriver {
     return named(ownName);
   }
 
+  async copyInstantly(name: string, to: string): Promise<boolean> {
+    const { file, format } = this.parse(name);
+    return this.capabilities.independentClones.includes(format) && this.snapshots.clone(file, undefined, to);
+  }
+
   async adopt(content: ContentType): Promise<never> {
     throw filesUnsupportedError(content);
   }

@@ -31,6 +31,19 @@ export async function diskKey(context: DiskKeyContext, vmid: number): Promise<st
   return unseal(clusterKey, sealed, vmid).toString('base64');
 }
 
+export const haveSameKey = async (context: DiskKeyContext, a: number, b: number): Promise<boolean> =>
+  a === b || (await diskKey(context, a)) === (await diskKey(context, b));
+
+export const hasDiskKey = (store: Pick<ConfigStore, 'get'>, vmid: number): boolean =>
+  store.get(pathOf(vmid)) !== undefined;
+
+/** Gives `to` the key of `from`, unless it has one. The snapshots of a disk open only with the key of their time. */
+export async function shareDiskKey(context: DiskKeyContext, from: number, to: number): Promise<void> {
+  const key = Buffer.from(await diskKey(context, from), 'base64');
+  const clusterKey = await readOrCreate(context, clusterKeyPath, () => randomBytes(32));
+  await readOrCreate(context, pathOf(to), () => seal(clusterKey, key, to));
+}
+
 /**
  * Returns the key for the backups of encrypted disks on a storage without a key, or undefined if no disk was ever
  * encrypted. Each storage has its own, because a second site gets the keys of the storages that are shared with it.

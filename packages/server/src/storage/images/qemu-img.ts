@@ -196,9 +196,13 @@ export async function rebaseImage(path: string, backing: CreateImage['backing'])
   ]);
 }
 
-/** Changes only the name of an image's qcow2 backing file, after that file has been renamed. */
-export async function relinkImage(path: string, backingFile: string): Promise<void> {
-  await qemuImg(['rebase', '-q', '-u', '-f', 'qcow2', '-b', backingFile, '-F', 'qcow2', path]);
+/** Changes only the name of an image's backing file, after that file has been renamed. */
+export async function relinkImage(
+  path: string,
+  backingFile: string,
+  format: ImageFormat = 'qcow2',
+): Promise<void> {
+  await qemuImg(['rebase', '-q', '-u', '-f', 'qcow2', '-b', backingFile, '-F', format, path]);
 }
 
 export interface FillImage {

@@ -59,6 +59,20 @@ export async function setSubvolumeReadOnly(path: string): Promise<void> {
   await btrfs(['property', 'set', '-ts', path, 'ro', 'true']);
 }
 
+/** Like `renameNoReplace`. A read-only subvolume cannot change its directory, so it is writable meanwhile. */
+export async function moveSubvolume(from: string, to: string): Promise<boolean> {
+  const isReadOnly = async () => (await btrfs(['property', 'get', '-ts', from, 'ro'])).stdout.includes('ro=true');
+  if (dirname(from) === dirname(to) || !(await isReadOnly())) return renameNoReplace(from, to);
+  await btrfs(['property', 'set', '-f', '-ts', from, 'ro', 'false']);
+  let isMoved = false;
+  try {
+    isMoved = await renameNoReplace(from, to);
+  } finally {
+    await setSubvolumeReadOnly(isMoved ? to : from);
+  }
+  return isMoved;
+}
+
 /**
  * Deletes a subvolume and its nested subvolumes. Also destroys their quota groups, which kernels before 6.11
  * leave behind.

@@ -33,6 +33,9 @@ export const datacenterOptions = {
   'dc.nextIdEnforce': 'Refuse VMIDs that were used before',
   'dc.nextIdEnforceHelp': 'A removed guest can then be restored only under a new VMID.',
   'dc.nextIdEmpty': 'The upper limit must be greater than the lower limit.',
+  'dc.trashDays': 'Days in the trash',
+  'dc.trashDaysHelp': 'How long removed guests and disks can be restored. 0 turns the trash off.',
+  'dc.trashDaysUnset': '3 days',
   'dc.macPrefix': 'MAC address prefix',
   'dc.macPrefixHelp':
     'One to three bytes for new network devices, such as 02:00:5E. The first byte must be even.',

@@ -139,6 +139,8 @@ export const frame = {
   'task.imgreclaim': '{{id}} – Reclaim space',
   'task.guestadopt': 'Adopt guests',
   'task.imgrecover': '{{id}} – Add set-aside volume',
+  'task.trashrestore': 'Restore from the trash',
+  'task.trashdelete': 'Delete from the trash',
   'task.lvmcreate': '{{id}} – Create volume group',
   'task.lvmremove': '{{id}} – Remove volume group',
   'task.nvmedisconnect': '{{id}} – Disconnect NVMe controller',

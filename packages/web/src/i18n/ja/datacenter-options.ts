@@ -35,6 +35,9 @@ export const datacenterOptions = {
   'dc.nextIdEnforce': '以前に使われた VMID を拒否する',
   'dc.nextIdEnforceHelp': '削除したゲストは、新しい VMID でのみリストアできるようになります。',
   'dc.nextIdEmpty': '上限は下限より大きい値にしてください。',
+  'dc.trashDays': 'ごみ箱の保持日数',
+  'dc.trashDaysHelp': '削除したゲストとディスクを復元できる期間です。0 にするとごみ箱を使用しません。',
+  'dc.trashDaysUnset': '3 日',
   'dc.macPrefix': 'MAC アドレスのプレフィックス',
   'dc.macPrefixHelp':
     '新しいネットワークデバイスに使用する 1〜3 バイトです (例: 02:00:5E)。先頭のバイトは偶数にしてください。',

@@ -139,6 +139,8 @@ export const frame = {
   'task.imgreclaim': '{{id}} – 容量の解放',
   'task.guestadopt': 'ゲストの引き継ぎ',
   'task.imgrecover': '{{id}} – 退避済みボリュームの追加',
+  'task.trashrestore': 'ごみ箱から復元',
+  'task.trashdelete': 'ごみ箱から削除',
   'task.lvmcreate': '{{id}} – ボリュームグループの作成',
   'task.lvmremove': '{{id}} – ボリュームグループの削除',
   'task.nvmedisconnect': '{{id}} – NVMe コントローラの切断',

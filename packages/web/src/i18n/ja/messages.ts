@@ -70,6 +70,7 @@ import { storage } from './messages/storage.ts';
 import { system } from './messages/system.ts';
 import { task } from './messages/task.ts';
 import { templates } from './messages/templates.ts';
+import { trash } from './messages/trash.ts';
 import { updates } from './messages/updates.ts';
 import { upload } from './messages/upload.ts';
 import { ups } from './messages/ups.ts';
@@ -125,6 +126,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...system,
   ...task,
   ...templates,
+  ...trash,
   ...guest,
   ...ha,
   ...health,

@@ -24,7 +24,7 @@ import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store
 import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
 import { expiryMark } from '../../../guests/core/snapshots/marks.ts';
 import { removeSnapshot } from '../../../guests/core/snapshots/removal.ts';
-import { assertCanRollBack, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
+import { assertCanRollBack, planRollback, rollbackGuest } from '../../../guests/core/snapshots/rollback.ts';
 import { sectionOf, snapshotRows } from '../../../guests/core/snapshots/section.ts';
 import {
   assertCanSnapshot,
@@ -103,15 +103,16 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       await assertCanRollBack(services, driver, vmid, snapname);
       authorizeRestoredMounts(call.user, driver, read(vmid).file, snapname);
     },
+    plan: (params) => planRollback(services, driver, params.vmid, params.snapname, params),
     async run(params, task) {
       const { vmid, snapname, start } = params;
       const syncTime = 'sync-time-on-resume' in params ? params['sync-time-on-resume'] === true : undefined;
       const section = () => sectionOf(read(vmid).file, snapname);
       // If the snapshot includes memory, always resume the guest from it. A start by HA would boot it instead.
       const hasMemory = snapshots.supportsMemory && section().vmstate !== undefined;
-      if (!hasMemory && !start) return rollbackGuest(services, driver, vmid, snapname, task);
+      if (!hasMemory && !start) return rollbackGuest(services, driver, vmid, snapname, task, params);
       holdRunningShare(services, vmid, { wasRunning: driver.lifecycle.isRunning(services.paths, vmid) });
-      await rollbackGuest(services, driver, vmid, snapname, task);
+      await rollbackGuest(services, driver, vmid, snapname, task, params);
       if (!hasMemory && (await startThroughHa(services.store, vmid, task))) return;
       await withLockedGuest(services, { type, vmid }, task, async (guest) => {
         await requestHaStart(services.store, vmid, task);

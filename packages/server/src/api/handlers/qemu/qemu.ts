@@ -98,7 +98,10 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
     let problems: HotplugProblems = {};
     const reply = await withUndo(services, call, async (context) => {
       const options = { change: wanted, digest, skiplock, author: call.user };
-      problems = await updateVm(services, params.vmid, options, context);
+      problems = await updateVm(services, params.vmid, options, {
+        ...context,
+        bypassesTrash: params.permanent,
+      });
     });
     assertHotplugged(problems);
     return reply;
@@ -106,7 +109,12 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
   const plan = async (params: ParamsOfSet, wanted: ConfigChange, call: Call) => {
     await check(params, wanted, call);
     const { vmid, digest, skiplock } = params;
-    await planUpdate(services, vmid, { change: wanted, digest, skiplock, author: call.user });
+    await planUpdate(
+      services,
+      vmid,
+      { change: wanted, digest, skiplock, author: call.user },
+      params.permanent,
+    );
   };
   table.on(qemuConfigSet, (params, call) => change(params, parseVmConfigChange(params), call), {
     plan: (params, call) => plan(params, parseVmConfigChange(params), call),
@@ -123,6 +131,7 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
 }
 
 interface ParamsOfSet {
+  readonly permanent?: boolean | undefined;
   readonly vmid: number;
   readonly digest?: string | undefined;
   readonly skiplock?: boolean | undefined;

@@ -13,11 +13,11 @@ export function setAsideHandlers(table: HandlerTable, services: Services): void 
     const leftovers = (await listKeptLeftovers(services, storage)).map((leftover) => ({
       ...leftover,
       format: 'leftover',
-      setAside: { reason: leftover.reason, time: leftover.time, guest: undefined },
+      setAside: { reason: leftover.reason, time: leftover.time, guest: undefined, trash: undefined },
     }));
     const kept = [...(await listKeptVolumes(services, storage)), ...leftovers];
     return kept.map(({ volid, format, size, used, vmid, setAside }) => {
-      const { reason, time, guest } = setAside;
+      const { reason, time, guest, trash } = setAside;
       return {
         volid,
         format,
@@ -25,6 +25,7 @@ export function setAsideHandlers(table: HandlerTable, services: Services): void 
         used,
         ...withTexts({ reason }),
         ...(time === undefined ? {} : { time }),
+        ...(trash && { trash: trash.id, expires: trash.expires }),
         ...(vmid === undefined ? {} : { vmid }),
         ...(guest ? { 'guest-type': guest.type } : {}),
         ...(guest?.name === undefined ? {} : { 'guest-name': guest.name }),

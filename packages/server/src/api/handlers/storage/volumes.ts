@@ -29,6 +29,12 @@ import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
 import { assertMayStore, storableBytes, withCharge } from '../../../guests/core/quota/charge.ts';
 import { releaseRemovedVolumes } from '../../../guests/core/quota/release.ts';
+import {
+  discardVolumes,
+  entryGuest,
+  planDisposal,
+  reportDisposal,
+} from '../../../guests/core/trash/move-in.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import type { Services } from '../../../node/services.ts';
 import { assertNoSnapshotsLost, checkCopy } from '../../../storage/copy/local-copy.ts';
@@ -56,6 +62,7 @@ import {
   isLeftoverId,
   removeKeptLeftover,
 } from '../../../storage/deletion/kept-leftovers.ts';
+import { assertNotStaged } from '../../../storage/deletion/origin.ts';
 import { createOrphanFilter } from '../../../storage/deletion/orphans.ts';
 import { queryUrl } from '../../../storage/sources/uploads/download.ts';
 import {
@@ -206,6 +213,9 @@ function showVolume(volume: Volume): ResultOf<typeof volumeList>[number] {
   return shown;
 }
 
+const isDisk = (volid: string): boolean =>
+  !isLeftoverId(volid) && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image';
+
 function removalHandlers(table: HandlerTable, services: Services): void {
   const { storage: manager, tasks } = services;
 
@@ -237,14 +247,23 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       );
     assertVolumeUnused(services, volume);
   };
-  const remove = async (volid: string, task: TaskContext) => {
-    if (!isLeftoverId(volid) && tryParseVolumeName(parseVolumeId(volid).name)?.kind === 'image') {
+  /** A volume that is set aside has been spared once already. */
+  const planDiskRemoval = async (volid: string, isPermanent = false) => {
+    const { setAside, vmid } = await manager.info(volid);
+    return { vmid, disposal: await planDisposal(services, [volid], isPermanent || setAside !== undefined) };
+  };
+  const remove = async (volid: string, task: TaskContext, isPermanent?: boolean) => {
+    if (isDisk(volid)) {
       await assertDiskIdle(manager, volid, task);
       // A guest may have attached the disk while it was being watched.
       assertVolumeUnused(services, await manager.info(volid));
+      assertNotStaged(services, volid);
+      const { vmid = 0, disposal } = await planDiskRemoval(volid, isPermanent);
+      await discardVolumes(services, disposal, { kind: 'disk', guest: entryGuest(services, vmid) }, task);
+    } else {
+      await (isLeftoverId(volid) ? removeKeptLeftover(manager, volid) : manager.remove(volid, 'requested'));
+      task.log(msg`[storage.volumeRemoved] removed volume '${volid}'`);
     }
-    await (isLeftoverId(volid) ? removeKeptLeftover(manager, volid) : manager.remove(volid, 'requested'));
-    task.log(msg`[storage.volumeRemoved] removed volume '${volid}'`);
     await releaseRemovedVolumes(services, (charge) => charge.volid === volid);
     if (isDeduplicated(volid))
       await collectStorageGarbage(manager, parseVolumeId(volid).storage, task, { isForced: true });
@@ -257,7 +276,13 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       call.authorize(`/storage/${storage}`, ['Datastore.Allocate']);
       await assertLeftoverRemovable(services, volid);
     },
-    run: (params, task) => remove(volumeIdOf(params).volid, task),
+    async plan(params) {
+      const { volid } = volumeIdOf(params);
+      if (!isDisk(volid)) return;
+      const { vmid, disposal } = await planDiskRemoval(volid, params.permanent);
+      reportDisposal(disposal, vmid);
+    },
+    run: (params, task) => remove(volumeIdOf(params).volid, task, params.permanent),
     async buildResponse(upid, { delay }, call) {
       if (delay === undefined) return upid;
       const signal = withTimeLimit(call.signal, delay * 1000);
@@ -287,7 +312,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       task.keep();
       // A guest may have attached the source during the copy.
       assertVolumeUnused(services, await manager.info(copy.source));
-      await remove(copy.source, task);
+      await remove(copy.source, task, true);
     },
   });
   const isLocalCopy = ({ target_node: node }: ParamsOf<typeof volumeCopy>) =>

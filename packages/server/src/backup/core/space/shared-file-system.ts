@@ -34,6 +34,22 @@ export async function guestGrowthBytes(services: SpaceServices, folder: string):
   return [...growth.values()].reduce((sum, bytes) => sum + bytes, 0);
 }
 
+/** Lets the trash of the storages in the file system of `folder` make room for `bytes`. */
+export async function makeRoomIn(
+  { storage, settings }: SpaceServices,
+  folder: string,
+  bytes: number,
+): Promise<void> {
+  const mounts = await readMounts();
+  const pool = poolOf(mounts, await realPathOf(folder));
+  for (const config of storage.configs()) {
+    if (isOn(config.properties.disable) || !isForNode(config, settings.node)) continue;
+    // A storage that is offline has no room to give.
+    if ((await poolOfStorage(mounts, config)) === pool)
+      await storage.makeRoom(config.storage, bytes).catch(() => {});
+  }
+}
+
 /** Yields the guest disks of the storages in `pool`, or undefined for a storage that cannot be listed. */
 async function* diskListsIn({ storage, settings }: SpaceServices, mounts: readonly Mount[], pool: string) {
   for (const config of storage.configs()) {

@@ -13,7 +13,12 @@ import { ignoreMissing } from '../../../storage/datastore/damage.ts';
 import type { WriteGuard } from '../../../storage/datastore/datastore.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { isDefaultJob } from '../default-job.ts';
-import { guestGrowthBytes, isSharedFileSystem, type SpaceServices } from './shared-file-system.ts';
+import {
+  guestGrowthBytes,
+  isSharedFileSystem,
+  makeRoomIn,
+  type SpaceServices,
+} from './shared-file-system.ts';
 
 /** The fraction of an overcommitted file system that the default job leaves to the guests. */
 const overcommittedReserve = 0.25;
@@ -61,10 +66,12 @@ export class TargetSpace {
 
   async assertFits(bytes: number): Promise<void> {
     if (await this.fits(bytes)) return;
+    const reserveBytes = await this.reserveBytes(await statfs(this.folder));
+    await makeRoomIn(this.services, this.folder, bytes + reserveBytes);
     // btrfs and XFS report the space of deleted files with a delay.
     await run('sync', ['--file-system', this.folder]).catch(() => {});
     if (await this.fits(Math.min(bytes, this.pendingBytes))) return;
-    const reserve = readableSize(await this.reserveBytes(await statfs(this.folder)));
+    const reserve = readableSize(reserveBytes);
     throw new RyokanError(
       'no-space',
       msg`[backup.storageReserve] the backup storage '${this.name}' is almost full. The backup was stopped to leave ${reserve} of space and some inodes to the guests or the node on the same file system. Remove old backups or choose another storage`,

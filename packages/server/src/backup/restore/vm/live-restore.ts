@@ -80,7 +80,7 @@ export async function restoreLive(
   const streamed = canResumeLiveRestore(services, vmid, archive)
     ? await resumeLiveRestore(services, request, task)
     : await beginLiveRestore(services, request, pool, task);
-  await removeExpired(services, task, [vmid]);
+  await removeExpired(services, task, [vmid], { usesTrash: true });
   await convertOverlays(services, vmid, streamed, limitFor, task);
 }
 

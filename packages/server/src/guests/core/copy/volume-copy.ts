@@ -56,7 +56,7 @@ export async function assertSpaceForCopies(
   for (const plan of plans)
     needed.set(plan.storage, (needed.get(plan.storage) ?? 0) + (await spaceForCopy(services, plan)));
   for (const [storage, bytes] of needed) {
-    const available = await services.storage.availableBytes(storage);
+    const available = await services.storage.availableBytes(storage, bytes);
     if (bytes > available) throw noSpace('the copy', storage, bytes, available);
   }
 }

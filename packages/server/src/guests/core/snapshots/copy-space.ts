@@ -77,6 +77,6 @@ async function assertAvailable(
   storage: string,
   bytes: number,
 ): Promise<void> {
-  const available = await storages.availableBytes(storage);
+  const available = await storages.availableBytes(storage, bytes);
   if (bytes > available) throw noSpace('the copy', storage, bytes, available);
 }

@@ -2,10 +2,12 @@
 
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeName, withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { reportConsequences } from '../../../config-store/dry-run.ts';
 import { assertNewestSnapshot } from '../../../storage/core/volumes.ts';
 import { assertNoNestedFiles } from '../../../storage/tools/btrfs.ts';
+import { entryWrite, findEntry } from '../../../storage/trash/entries.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { clearStandbyPoint } from '../config/standby-mark.ts';
 import { unfinishedRestoreOf, withoutUnfinishedRestore } from '../config/unfinished-restore.ts';
@@ -23,6 +25,10 @@ import {
 import { volumeExists, volumesIn } from '../owned-volumes.ts';
 import { reserveConfig } from '../quota/reserve.ts';
 import { isRestarting } from '../quota/restart.ts';
+import { guestContent } from '../trash/guest.ts';
+import { guestConsequence, inTrashUntil } from '../trash/move-in.ts';
+import { copyPresentState, planPresentState, type StateDisposal } from '../trash/present-state.ts';
+import { imageOf } from '../trash/rename.ts';
 import { assertSpaceForRollback } from './copy-space.ts';
 import { keepUnreferencedAsUnused } from './kept-volumes.ts';
 import { driverOf, hasSnapshot, snapshotDisks } from './operations.ts';
@@ -69,13 +75,61 @@ export async function assertCanRollBack(
   await assertSpaceForRollback(services, snapshotDisks(driver, section), name);
 }
 
-/** Stops the guest and restores its disks and config from the snapshot. */
+export interface RollbackRequest {
+  /** Discard the present state without the trash. */
+  readonly permanent?: boolean | undefined;
+}
+
+/** Decides what happens to the present data of the disks that the rollback overwrites. */
+function planDiscardedState(
+  services: GuestServices,
+  driver: GuestDriver,
+  vmid: number,
+  name: string,
+  { permanent }: RollbackRequest,
+): Promise<StateDisposal> {
+  const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
+  const present = [file.properties, file.pending.properties].flatMap((section) =>
+    volumesIn(section, driver.config),
+  );
+  // A disk that only snapshots use has no present data.
+  const disks = snapshotDisks(driver, sectionOf(file, name)).filter((disk) =>
+    present.some(({ volid }) => withoutBase(volid) === withoutBase(disk.volid)),
+  );
+  return planPresentState(services, disks, { isPermanent: permanent });
+}
+
+const isKept = ({ usesTrash, deleted }: StateDisposal): boolean => usesTrash && deleted.length === 0;
+
+/** Dry-run counterpart of `rollbackGuest`. */
+export async function planRollback(
+  services: GuestServices,
+  driver: GuestDriver,
+  vmid: number,
+  name: string,
+  request: RollbackRequest,
+): Promise<void> {
+  const disposal = await planDiscardedState(services, driver, vmid, name, request);
+  const guest = guestConsequence(services, vmid, isKept(disposal) ? 'trash' : 'overwrite');
+  const bytes = disposal.kept.reduce((sum, volume) => sum + volume.bytes, 0);
+  reportConsequences([
+    {
+      ...guest,
+      name: msg`[trash.presentState] the present state of ${guest.name}`,
+      detail: disposal.deleted[0]?.reason,
+      size: bytes || undefined,
+    },
+  ]);
+}
+
+/** Stops the guest, moves its present state to the trash, and restores its disks and config from the snapshot. */
 export async function rollbackGuest(
   services: GuestServices,
   driver: GuestDriver,
   vmid: number,
   name: string,
   task: TaskContext,
+  request: RollbackRequest = {},
 ): Promise<void> {
   await assertCanRollBack(services, driver, vmid, name);
   const reserve = () => {
@@ -100,17 +154,32 @@ export async function rollbackGuest(
     );
     await reserve();
     await services.beforeRollback?.(vmid);
+    const disposal = await planDiscardedState(services, driver, vmid, name, request);
+    const reason = disposal.deleted[0]?.reason;
+    if (reason)
+      task.log(msg`[trash.stateNotKept] the present state will be discarded permanently, because ${reason}`);
+    const content = {
+      kind: 'rollback',
+      snapshot: name,
+      ...guestContent(services, driver.type, vmid),
+    } as const;
+    const entry = isKept(disposal)
+      ? await copyPresentState(services, driver, disposal, content, task)
+      : undefined;
+    task.signal.throwIfAborted();
     await clearStandbyPoint(services.store, vmid, task.user);
+    if (entry) await services.store.commit([], [entryWrite(entry)], { author: task.user });
     task.undo(awaitQuorumUndo, { vmid });
     // Rolling back a disk discards its current state, so from here on the undo step can only finish the
     // rollback.
-    task.undo('snapshot.finish-rollback', { vmid, name });
+    task.undo('snapshot.finish-rollback', { vmid, name, ...(entry && { entry: entry.id }) });
     await updateGuestConfigFile(services, vmid, task.user, (file) => ({
       ...file,
       properties: { ...file.properties, lock: 'rollback' },
     }));
-    await applyRollback(services, driver, vmid, name, task.user);
+    await applyRollback(services, driver, vmid, name, task.user, entry?.id);
     task.keep();
+    if (entry) task.log(inTrashUntil(entry));
     task.log(
       msg`[snapshot.rolledBack] ${driver.label} ${vmid} has been rolled back to the snapshot '${name}'`,
     );
@@ -123,6 +192,7 @@ export async function finishRollback(
   driver: GuestDriver,
   vmid: number,
   name: string,
+  entryId?: string,
 ): Promise<void> {
   await guestLock(services, driver.type, vmid, {}, async () => {
     const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
@@ -132,7 +202,7 @@ export async function finishRollback(
         'state',
         msg`[snapshot.startedDuringRollback] ${driver.label} ${vmid} was started before its rollback to '${name}' was complete. Unlock it and roll back again`,
       );
-    await applyRollback(services, driver, vmid, name, 'undo');
+    await applyRollback(services, driver, vmid, name, 'undo', entryId);
   });
 }
 
@@ -142,11 +212,15 @@ async function applyRollback(
   vmid: number,
   name: string,
   author: string,
+  entryId: string | undefined,
 ): Promise<void> {
+  const entry =
+    entryId === undefined ? undefined : findEntry(services.store, services.settings.node, entryId);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
   for (const { volid } of snapshotDisks(driver, sectionOf(file, name))) {
     const { driver: storageDriver, name: volume } = await driverOf(services, volid);
-    await storageDriver.snapshotRollback(volume, name);
+    const kept = entry?.volumes.find(({ from }) => from === withoutBase(volid));
+    await storageDriver.snapshotRollback(volume, name, kept && { keepAs: imageOf(kept.volid).file });
     await driver.snapshots.afterRollback?.(services, volid);
   }
   const before = [file.properties, file.pending.properties].flatMap((section) =>

@@ -122,7 +122,7 @@ export async function goBack(
   if (snapshot === undefined)
     return guestLock(services, 'lxc', vmid, task, () => restoreBackup(services, record, task));
   if (record.keepsData) await guestLock(services, 'lxc', vmid, task, () => keepCopies(services, vmid, task));
-  await rollbackGuest(services, lxcDriver, vmid, snapshot, task);
+  await rollbackGuest(services, lxcDriver, vmid, snapshot, task, { permanent: true });
 }
 
 const keptData = (key: string, volid: string) =>
@@ -191,6 +191,7 @@ async function restoreBackup(
     vmid,
     spare.filter((volid) => !rules.referencesVolume(config, volid)),
     task,
+    { bypassesTrash: true },
   );
 }
 

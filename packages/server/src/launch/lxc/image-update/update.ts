@@ -344,7 +344,7 @@ async function finish(services: GuestServices, record: UpdateRecord, task: TaskC
     if (spare !== undefined) {
       task.undo(settleCopyUndo, { vmid, volid: spare });
       await updateGuestConfigFile(services, vmid, task.user, (file) => dropVolume(rules, file, spare));
-      await removeDroppedVolumes(services, vmid, [spare], task);
+      await removeDroppedVolumes(services, vmid, [spare], task, { bypassesTrash: true });
       task.keep();
     }
     try {

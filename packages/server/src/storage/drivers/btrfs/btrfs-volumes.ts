@@ -19,6 +19,7 @@ import {
   deleteSubvolume,
   isSubvolume,
   limitSubvolume,
+  moveSubvolume,
   renameNoReplace,
   replaceSubvolume,
   setSubvolumeReadOnly,
@@ -163,7 +164,7 @@ export class BtrfsVolumes {
     const { vmid, format } = request;
     await this.makeImageFolder(vmid, format);
     await this.dropSyncPoints(image);
-    const file = await this.claim(image.subvolume, request, request.onPlaced);
+    const file = await this.claim(image.subvolume, request, request.onPlaced, moveSubvolume);
     await this.followRename(image, { vmid, file });
     return `${vmid}/${file}`;
   }
@@ -177,7 +178,7 @@ export class BtrfsVolumes {
       throw error;
     });
     for (const name of snapshots)
-      if (!(await renameNoReplace(snapshotPath(image, name), snapshotPath({ subvolume }, name))))
+      if (!(await moveSubvolume(snapshotPath(image, name), snapshotPath({ subvolume }, name))))
         throw exists(`${to.vmid}/${to.file}@${name}`);
     if (snapshots.length > 0) await syncFolder(dirname(subvolume));
     await rmdir(dirname(image.subvolume)).catch(() => {});
@@ -199,10 +200,11 @@ export class BtrfsVolumes {
     from: string,
     nameRequest: NewSubvolume,
     onPlaced?: (name: string) => void,
+    move = renameNoReplace,
   ): Promise<string> {
     return takeImageName(this.layout, nameRequest, async (file) => {
       const path = subvolumePath(this.layout, { vmid: nameRequest.vmid, file });
-      if (!(await renameNoReplace(from, path))) return false;
+      if (!(await move(from, path))) return false;
       onPlaced?.(`${nameRequest.vmid}/${file}`);
       await syncFolder(dirname(path));
       return true;

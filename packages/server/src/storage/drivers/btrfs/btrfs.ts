@@ -218,6 +218,13 @@ class BtrfsDriver implements StorageDriver {
     return this.volumes.rename(image, { ...options, vmid, format });
   }
 
+  async copyInstantly(name: string, file: string): Promise<boolean> {
+    const image = this.locate(name);
+    if (image)
+      await this.volumes.copy(image, undefined, { vmid: image.vmid, format: image.format, name: file });
+    return image !== undefined;
+  }
+
   async finishRename(name: string, to: string): Promise<void> {
     const image = this.locate(name);
     if (image) await this.volumes.followRename(image, this.requireSubvolume(to));

@@ -114,7 +114,11 @@ async function claimWithoutLinks(staged: string, path: string, onPlaced?: () => 
     throw error;
   }
   onPlaced?.();
-  await rename(staged, path);
+  await rename(staged, path).catch(async (error: unknown) => {
+    // A network file system can report a failure although the rename has happened.
+    if (await lstat(staged).catch(() => undefined)) await unlink(path).catch(() => {});
+    throw error;
+  });
   await syncFolder(dirname(path));
   return true;
 }

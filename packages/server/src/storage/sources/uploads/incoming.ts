@@ -65,7 +65,7 @@ export async function checkUpload(
     );
   if (params.tmpfilename !== undefined) await spooledFile(paths, params.tmpfilename);
   if (length === undefined || params.tmpfilename !== undefined) return;
-  const { available } = await (await storage.driver(params.storage)).status();
+  const available = await storage.availableBytes(params.storage, length);
   if (length > available) throw noSpace('the file', params.storage, length, available);
   const { bavail, bsize } = await statfs(paths.spool);
   if (length > bavail * bsize) {

@@ -68,6 +68,7 @@ const guests = {
       enforce: { label: 'dc.nextIdEnforce', help: 'dc.nextIdEnforceHelp' },
     },
   },
+  'trash-days': { label: 'dc.trashDays', help: 'dc.trashDaysHelp', unset: 'dc.trashDaysUnset' },
   mac_prefix: { label: 'dc.macPrefix', help: 'dc.macPrefixHelp', unset: 'dc.macPrefixUnset' },
   max_workers: { label: 'dc.workers', help: 'dc.workersHelp', unset: 'dc.unlimited' },
   bwlimit: {

@@ -1,0 +1,67 @@
+/** Deletes the entries of the trash that have expired, and the oldest ones while a storage is short of space. */
+import { messageOf } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { settleEntry } from '../../guests/core/trash/rename.ts';
+import { every } from '../../host/every.ts';
+import type { Services } from '../../node/services.ts';
+import { describeEntry, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
+import { deleteEntry, storageOf } from '../../storage/trash/trash.ts';
+
+const expiryIntervalMs = 60_000;
+const spaceIntervalMs = 1000;
+/** The status of a storage without a path comes from a program, which costs more. */
+const slowRounds = 5;
+
+/** Returns a function that stops the timers. */
+export function startTrashCleanup(services: Services): () => Promise<void> {
+  const { log, storage, store, settings } = services;
+  const busy = new Set<string>();
+  let round = 0;
+  const checkSpace = () => {
+    const isSlowRound = round++ % slowRounds === 0;
+    const ids = new Set(trashEntries(store, settings.node).flatMap(({ volumes }) => volumes.map(storageOf)));
+    for (const { storage: id, properties } of ids.size === 0 ? [] : storage.configs()) {
+      if (!ids.has(id) || busy.has(id) || (properties.path === undefined && !isSlowRound)) continue;
+      // A storage that hangs must not delay the others. The health checks report one that is unavailable.
+      busy.add(id);
+      void storage
+        .makeRoom(id)
+        .catch(() => {})
+        .finally(() => busy.delete(id));
+    }
+  };
+  const timers = [
+    every('the space check of the trash', spaceIntervalMs, checkSpace, { log }),
+    every('the expiry of the trash', expiryIntervalMs, () => expireEntries(services), {
+      log,
+      immediately: true,
+    }),
+  ];
+  return async () => void (await Promise.all(timers.map(({ stop }) => stop())));
+}
+
+async function expireEntries(services: Services): Promise<void> {
+  const { store, settings, tasks, log } = services;
+  const entries = trashEntries(store, settings.node);
+  const isAbandoned = ({ unfinished }: TrashEntry) =>
+    unfinished?.node === settings.node &&
+    !tasks.list({ source: 'active', limit: 10_000 }).rows.some(({ upid }) => upid === unfinished.upid);
+  for (const entry of entries) {
+    try {
+      // The undo of its task has failed, for example because the storage was offline.
+      if (isAbandoned(entry)) await settleEntry(services, entry.id);
+      const hasExpired = entry.node === settings.node && (entry.expires ?? Infinity) * 1000 <= Date.now();
+      if (hasExpired && (await deleteEntry(services, entry.id, 'trash')))
+        services.clusterLog.add(
+          'root@pam',
+          String(msg`[trash.expired] expired in the trash: ${describeEntry(entry)}`),
+          'info',
+        );
+    } catch (error) {
+      log.warn(
+        { entry: entry.id, problem: messageOf(error) },
+        'an entry of the trash could not be cleaned up',
+      );
+    }
+  }
+}

@@ -1,0 +1,198 @@
+/** Gives an existing guest back a disk, or its state from before a restore or rollback. */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import {
+  type GuestConfigFile,
+  salvageConfigFile,
+  serializeConfigFile,
+} from '../../guests/core/config/config-file.ts';
+import { clearStandbyPoint } from '../../guests/core/config/standby-mark.ts';
+import { withoutUnfinishedRestore } from '../../guests/core/config/unfinished-restore.ts';
+import { addUnused } from '../../guests/core/copy/volume-switch.ts';
+import type { GuestDriver } from '../../guests/core/driver.ts';
+import {
+  assertGuestUnlocked,
+  guestOwner,
+  readGuest,
+  updateGuestConfigFile,
+} from '../../guests/core/guest-store.ts';
+import { withUidOf } from '../../guests/core/identity.ts';
+import { attachedVolumesIn, volumesIn } from '../../guests/core/owned-volumes.ts';
+import { recordVolumeSize, reserveConfig, reserveDiskSpace } from '../../guests/core/quota/reserve.ts';
+import { unsharedVolumes } from '../../guests/core/removal.ts';
+import { keepUnreferencedAsUnused } from '../../guests/core/snapshots/kept-volumes.ts';
+import { guestContent } from '../../guests/core/trash/guest.ts';
+import { inTrashUntil, planDisposal } from '../../guests/core/trash/move-in.ts';
+import { copyPresentState, planPresentState } from '../../guests/core/trash/present-state.ts';
+import { renameTrashed } from '../../guests/core/trash/rename.ts';
+import { guestDriver } from '../../guests/drivers.ts';
+import { type LockedGuest, withLockedGuest } from '../../guests/guest.ts';
+import type { Services } from '../../node/services.ts';
+import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
+import { ownerOf } from '../../storage/images/volume-ids.ts';
+import { describeEntry, entryRemoval, entryWrite, type TrashEntry } from '../../storage/trash/entries.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { presentVmid } from './access.ts';
+import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
+
+/** Returns the local guest that gets the entry, or undefined for a disk that returns without a guest. Throws if it cannot. */
+export function requireRecipient(services: Services, entry: TrashEntry): number | undefined {
+  const { store, settings } = services;
+  const vmid = presentVmid(store, entry);
+  if (vmid === undefined) {
+    const [volume] = entry.volumes;
+    if (entry.kind === 'disk' && volume && !guestOwner(store, ownerOf(volume.from))) return undefined;
+    throw new RyokanError(
+      'state',
+      msg`[trash.guestGone] the guest of entry ${entry.id} no longer exists. Restore that guest first, or add the disks to another one with: pvesm recover`,
+    );
+  }
+  const node = guestOwner(store, vmid)?.node ?? '';
+  if (node !== settings.node)
+    throw new RyokanError(
+      'state',
+      msg`[trash.guestElsewhere] guest ${vmid} is on node '${node}' now. Migrate it to node '${settings.node}' first`,
+    );
+  const { type } = guestDriver(services, vmid);
+  const { properties } = readGuest(store, type, node, vmid).file;
+  assertGuestUnlocked(withoutUnfinishedRestore(properties), type);
+  if (entry.kind === 'restore' && properties.protection === '1')
+    throw new RyokanError(
+      'state',
+      msg`[trash.protected] guest ${vmid} is protected. Turn off the option 'protection' first`,
+    );
+  return vmid;
+}
+
+export async function restoreDisk(services: Services, entry: TrashEntry, task: TaskContext): Promise<void> {
+  const { store } = services;
+  const vmid = requireRecipient(services, entry);
+  const restore = async (attach?: (volid: string) => Promise<void>) => {
+    const moved = await beginRestore(services, entry.id, vmid, task);
+    if (vmid !== undefined) for (const { size } of moved) await reserveDiskSpace(store, vmid, size);
+    const names = await moveOut(services, moved);
+    for (const volid of names.values()) await attach?.(volid);
+    await store.commit([], [entryRemoval(entry)], { author: task.user });
+    for (const volid of names.values())
+      task.log(
+        vmid === undefined
+          ? msg`[trash.diskRestored] restored '${volid}' from the trash`
+          : msg`[storage.recovered] added '${volid}' to ${guestDriver(services, vmid).label} ${vmid} as an unused disk`,
+      );
+  };
+  if (vmid === undefined) return restore();
+  await withLockedGuest(services, vmid, task, async ({ driver }) => {
+    requireRecipient(services, entry);
+    await restore(async (volid) => {
+      await recordVolumeSize(services, vmid, volid);
+      await updateGuestConfigFile(services, vmid, task.user, (file) => addUnused(driver.config, file, volid));
+    });
+  });
+}
+
+export async function restoreState(services: Services, entry: TrashEntry, task: TaskContext): Promise<void> {
+  await withLockedGuest(services, requireRecipient(services, entry) ?? 0, task, async (guest) => {
+    requireRecipient(services, entry);
+    const wasRunning = guest.isRunning();
+    await replaceState(services, entry, guest, task);
+    task.log(msg`[trash.stateRestored] restored from the trash: ${describeEntry(entry)}`);
+    if (wasRunning) await guest.start();
+  });
+}
+
+/** The disks of the entry take the place of the present ones, so the switch is one change of the config. */
+async function replaceState(
+  services: Services,
+  entry: TrashEntry,
+  guest: LockedGuest,
+  task: TaskContext,
+): Promise<void> {
+  const { store } = services;
+  const { vmid, driver } = guest;
+  const { kind, config = '' } = entry;
+  await reserveConfig(store, vmid, salvageConfigFile(config).file.properties, {
+    restarts: guest.isRunning(),
+  });
+  const moved = await beginRestore(services, entry.id, vmid, task);
+  await guest.shutdown({ forceStop: true });
+  await services.beforeRollback?.(vmid);
+  await clearStandbyPoint(store, vmid, task.user);
+  const present = guest.config;
+  const presentImages = imagesIn(serializeConfigFile(present, driver.type));
+  // A rollback leaves the snapshots alone, and so does its undo.
+  const saved = salvageConfigFile(config).file;
+  const savedText = serializeConfigFile(
+    kind === 'rollback' ? { ...saved, snapshots: {} } : saved,
+    driver.type,
+  );
+  const lost = await lostImages(services, savedText, moved, (volid) => presentImages.has(volid), task);
+  const restored = salvageConfigFile(withImages(savedText, await moveOut(services, moved), lost)).file;
+  const next = nextConfig(present, restored, kind === 'rollback');
+
+  const stillAttached = new Set(
+    attachedVolumesIn(next.properties, driver.config).map(({ volid }) => withoutBase(volid)),
+  );
+  const detached = attachedVolumesIn(present.properties, driver.config).filter(
+    ({ volid }) => !stillAttached.has(withoutBase(volid)),
+  );
+  const isNeeded = ({ volid }: { readonly volid: string }) => driver.config.referencesVolume(next, volid);
+  // A later rollback would overwrite a disk that only the snapshots still use.
+  const overwritable = detached.filter(({ volid }) => driver.config.inSnapshot(next, volid));
+  const copies = await planPresentState(services, overwritable, { isRollback: false });
+  const spare = unsharedVolumes(
+    services,
+    vmid,
+    detached.filter((disk) => !isNeeded(disk)).map(({ volid }) => volid),
+    task,
+  );
+  const removals = await checkRemovals(services, spare, task);
+  // What the trash cannot keep becomes an unused disk.
+  const { kept } = await planDisposal(
+    services,
+    removals.map(({ volid }) => volid),
+  );
+  const content = { kind, ...guestContent(services, driver.type, vmid) };
+  const isKept =
+    copies.usesTrash && copies.deleted.length === 0 && (kept.length > 0 || removals.length === 0);
+  const copied = isKept ? await copyPresentState(services, driver, copies, content, task) : undefined;
+  const replaced = copied && { ...copied, volumes: [...copied.volumes, ...kept] };
+  const trashed = new Set(replaced ? kept.map(({ from }) => from) : []);
+
+  const others = allVolumes(driver, present).filter(({ volid }) => !trashed.has(withoutBase(volid)));
+  for (const { volid } of others.filter((disk) => !isNeeded(disk)))
+    await recordVolumeSize(services, vmid, volid);
+  await updateGuestConfigFile(services, vmid, task.user, () =>
+    keepUnreferencedAsUnused(driver, vmid, others, next),
+  );
+  const firewall =
+    kind === 'restore' ? [{ path: catalog.guestFirewall.path(vmid), text: entry.firewall ?? null }] : [];
+  await store.commit([], [entryRemoval(entry), ...firewall, ...(replaced ? [entryWrite(replaced)] : [])], {
+    author: task.user,
+  });
+  task.keep();
+  if (!replaced) return;
+  for (const volume of kept) await renameTrashed(services, volume, volume.from, volume.volid);
+  task.log(inTrashUntil(replaced));
+}
+
+const allVolumes = ({ config }: GuestDriver, { properties, pending, snapshots }: GuestConfigFile) =>
+  [properties, pending.properties, ...Object.values(snapshots)].flatMap((section) =>
+    volumesIn(section, config),
+  );
+
+function nextConfig(
+  present: GuestConfigFile,
+  restored: GuestConfigFile,
+  keepsSnapshots: boolean,
+): GuestConfigFile {
+  const base = keepsSnapshots ? present : restored;
+  const { parent, ...properties } = withUidOf(present.properties, restored.properties);
+  const hasParent = parent !== undefined && parent in base.snapshots;
+  return {
+    ...base,
+    pending: restored.pending,
+    properties: hasParent ? { ...properties, parent } : properties,
+  };
+}
