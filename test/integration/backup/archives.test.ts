@@ -16,7 +16,7 @@ import { qmp } from '../../support/vm/qmp.ts';
 let node: TestNode;
 let admin: ApiSession;
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   await admin.run('POST', `${node.path}/qemu`, {
     vmid: 400,

@@ -18,7 +18,7 @@ let lab: ContainerLab;
 let pool: Awaited<ReturnType<typeof mountBtrfs>>;
 beforeAll(async () => {
   pool = await mountBtrfs();
-  lab = await openContainerLab('bkc', { natBridge: true, controlGroups: true });
+  lab = await openContainerLab('bkc', { withoutTrash: true, natBridge: true, controlGroups: true });
   await lab.node.addStorage({ storage: 'pool', type: 'btrfs', path: pool.path, content: 'rootdir' });
 });
 afterAll(async () => {

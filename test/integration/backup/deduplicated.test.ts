@@ -30,7 +30,7 @@ let node: TestNode;
 let admin: ApiSession;
 let folder: string;
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   folder = await mkdtemp('/tmp/ryokan-datastore-');
   // A later test creates a node's data directory inside this directory, so other users must be able to

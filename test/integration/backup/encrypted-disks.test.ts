@@ -29,7 +29,7 @@ const vzdump = (options: object) => admin.run('POST', `${node.path}/vzdump`, { v
 
 beforeAll(async () => {
   folder = await mkdtemp('/tmp/ryokan-encrypted-');
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   for (const [storage, deduplicate] of [
     ['nas', 0],

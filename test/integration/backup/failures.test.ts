@@ -26,7 +26,7 @@ let admin: ApiSession;
 let small: string;
 beforeAll(async () => {
   const tiny = await buildTinyGuest(testCacheDir());
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   small = await mkdtemp('/tmp/ryokan-small-');
   await run('mount', ['-t', 'tmpfs', '-o', 'size=4M', 'tmpfs', small]);

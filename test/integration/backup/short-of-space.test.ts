@@ -17,7 +17,7 @@ let pool: Awaited<ReturnType<typeof mountBtrfs>>;
 const small = () => join(lab.folder, 'small');
 beforeAll(async () => {
   pool = await mountBtrfs();
-  lab = await openContainerLab('bks', {});
+  lab = await openContainerLab('bks', { withoutTrash: true });
   await chmod(lab.folder, 0o711);
   await mkdir(small());
   await run('mount', ['-t', 'tmpfs', '-o', 'size=48M,mode=755', 'small', small()]);

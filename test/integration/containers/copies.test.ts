@@ -21,7 +21,7 @@ let folder: string;
 
 beforeAll(async () => {
   faults = await prepareFaults();
-  lab = await openContainerLab('ctc', { env: faults.env });
+  lab = await openContainerLab('ctc', { withoutTrash: true, env: faults.env });
   folder = await mkdtemp('/tmp/ryokan-copies-');
   const [pool, image] = [join(folder, 'pool'), join(folder, 'pool.img')];
   await mkdir(pool);

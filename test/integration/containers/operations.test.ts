@@ -25,7 +25,7 @@ const pending = async () =>
     .map(({ key }) => key);
 
 beforeAll(async () => {
-  lab = await openContainerLab('ct4', { natBridge: false });
+  lab = await openContainerLab('ct4', { withoutTrash: true, natBridge: false });
   const snippets = join(lab.node.dataDir, 'storage/snippets');
   await mkdir(snippets, { recursive: true });
   await writeFile(join(snippets, 'hook.sh'), `#!/bin/sh\necho "$1 $2" >> ${lab.node.dataDir}/hooks\n`);

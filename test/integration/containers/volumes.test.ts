@@ -27,7 +27,7 @@ beforeAll(async () => {
   pool = join(folder, 'pool');
   await mkdir(pool);
   await run('mount', ['-o', 'loop', image, pool]);
-  lab = await openContainerLab('ct-btrfs', { natBridge: false });
+  lab = await openContainerLab('ct-btrfs', { withoutTrash: true, natBridge: false });
   const definition = { type: 'btrfs', storage: 'pool', path: pool, content: 'images,rootdir' };
   await lab.node.addStorage({ ...definition, is_mountpoint: 'yes' });
 });

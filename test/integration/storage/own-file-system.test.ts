@@ -7,7 +7,7 @@ import { startNode, type TestNode } from '../../support/node/node.ts';
 
 let node: TestNode;
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   await node.cli('qm', 'create', '100', '--memory', '32', '--scsi0', 'local:0.001');
 });
 afterAll(() => node?.stop());

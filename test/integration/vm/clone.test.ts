@@ -16,7 +16,7 @@ beforeAll(async () => {
   second = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
   // The user that runs guests must be able to traverse the directory.
   await chmod(second, 0o755);
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
 });
 afterAll(async () => {

@@ -29,7 +29,7 @@ const slowBwlimit = 8 * 1024;
 
 beforeAll(async () => {
   const tiny = await buildTinyGuest(testCacheDir());
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   const folder = join(node.dataDir, 'storage/template/iso');
   await mkdir(folder, { recursive: true });

@@ -18,7 +18,7 @@ const shells = new Map<number, GuestShell>();
 
 beforeAll(async () => {
   ({ iso } = await buildTinyGuest(testCacheDir()));
-  node = await startNode({ natBridge: true });
+  node = await startNode({ withoutTrash: true, natBridge: true });
   admin = await node.admin();
   await node.namespace.run('ip', 'link', 'add', 'vmbr1', 'type', 'bridge');
   await node.namespace.run('ip', 'link', 'set', 'vmbr1', 'up');

@@ -17,7 +17,7 @@ let node: TestNode;
 let admin: ApiSession;
 
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
 });
 afterAll(() => node?.stop());

@@ -20,7 +20,7 @@ const vmid = 320;
 
 beforeAll(async () => {
   const tiny = await buildTinyGuest(testCacheDir());
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   const folder = join(node.dataDir, 'storage/template/iso');
   await mkdir(folder, { recursive: true });

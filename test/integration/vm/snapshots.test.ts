@@ -18,7 +18,7 @@ let admin: ApiSession;
 let chainDir: string;
 
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   chainDir = await mkdtemp('/tmp/ryokan-chain-');
   await chmod(chainDir, 0o755);

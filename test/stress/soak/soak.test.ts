@@ -37,7 +37,7 @@ const activities: readonly Activity[] = [
 let place: SoakContext;
 
 beforeAll(async () => {
-  const node = await startNode({ name: 'soak1' });
+  const node = await startNode({ withoutTrash: true, name: 'soak1' });
   place = { node, admin: await node.admin(), facts: new Facts() };
   const folder = join(node.dataDir, 'storage/template/cache');
   await mkdir(folder, { recursive: true });

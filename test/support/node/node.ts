@@ -42,6 +42,11 @@ export interface NodeOptions {
   readonly controlGroups?: boolean;
   /** The node sees only cgroup v2. Its containers have no limits if this machine mounts cgroup v1. */
   readonly onlyCgroup2?: boolean;
+  /**
+   * Turns the trash off, for tests that take every file on a storage for a volume in use or a leak. Other tests can
+   * call `emptyTrash` (storage/trash.ts) before they look.
+   */
+  readonly withoutTrash?: boolean;
   /** Additional environment variables for the node's processes. */
   readonly env?: Readonly<Record<string, string>>;
   /** Additional arguments for `./ryokan up`. */
@@ -280,6 +285,7 @@ export async function startNode(options: NodeOptions = {}): Promise<TestNode> {
   try {
     await seedAcceleratorCache(node.dataDir);
     await node.up();
+    if (options.withoutTrash) await node.cli('pvesh', 'set', '/cluster/options', '--trash-days', '0');
   } catch (error) {
     const output = error instanceof ExecError ? error.stderr : '';
     await node.stop();

@@ -16,7 +16,7 @@ let work: string;
 /** Registers hooks that start one node for the calling file and create the small test disk. */
 export function useImportNode(): void {
   beforeAll(async () => {
-    node = await startNode();
+    node = await startNode({ withoutTrash: true });
     admin = await node.admin();
     work = await mkdtemp(join(tmpdir(), 'ryokan-import-'));
     await run('qemu-img', ['create', '-q', '-f', 'raw', workPath('small.raw'), '8M']);

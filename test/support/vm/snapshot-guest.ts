@@ -57,7 +57,7 @@ export class SnapshotGuest {
 
   static async start(env: Readonly<Record<string, string>>): Promise<SnapshotGuest> {
     const tiny = await buildTinyGuest(testCacheDir());
-    const node = await startNode({ env });
+    const node = await startNode({ withoutTrash: true, env });
     const admin = await node.admin();
     const chain = await mkdtemp('/tmp/ryokan-chain-');
     await chmod(chain, 0o755);

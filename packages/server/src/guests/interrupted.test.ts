@@ -177,7 +177,7 @@ describe('a volume that another guest has attached', { tags: ['safety'] }, () =>
   test('is kept when its owner deletes the disk', async () => {
     await attach();
     await updateGuestConfigFile(services, 100, 'test', (file) => ({ ...file, properties: {} }));
-    await removeDroppedVolumes(services, 100, volumes, task());
+    await removeDroppedVolumes(services, 100, volumes, task(), { bypassesTrash: true });
     expect(await images()).toEqual([disks.scsi0]);
   });
 

@@ -92,6 +92,7 @@ export async function classTestbed(users: readonly string[]) {
     config: () => ({}),
     info: async () => partial<Volume>({ format: 'raw', size: 0, used: 0 }),
     assertContentAllowed() {},
+    availableBytes: async () => 0,
     driver: async () =>
       partial<StorageDriver>({
         capabilities: { thin: true, linkedClone: ['raw'] },

@@ -25,11 +25,11 @@ describe('volumes', () => {
     const query = { volume: 'local:101/vm-101-disk-0.qcow2' };
     expect((await bed.call('GET', `${node}/volume-path`, query)).data).toBe(path);
 
-    const task = await bed.task('DELETE', `${content}/local:101/vm-101-disk-0.qcow2`);
+    const task = await bed.task('DELETE', `${content}/local:101/vm-101-disk-0.qcow2`, { permanent: 1 });
     expect(task.status).toBe('OK');
     expect((await bed.call('DELETE', `${content}/100/vm-100-disk-3.raw`, { delay: 5 })).data).toBeNull();
     expect(await volids()).toEqual([]);
-    expect(await readdir(join(bed.root, 'storage/images'))).toEqual([]);
+    expect(await readdir(join(bed.root, 'storage/images'), { recursive: true })).toEqual(['100', expect.stringMatching(/^100\/vm-100-aside-/)]);
     expect((await bed.call('DELETE', `${content}/100/vm-100-disk-3.raw`)).reason).toBe(
       "volume 'local:100/vm-100-disk-3.raw' does not exist",
     );
