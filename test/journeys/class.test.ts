@@ -1,4 +1,5 @@
 /** A teacher who is not an administrator runs a class of 30, from the roster file to its removal. */
+
 import { copyFile, mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
@@ -7,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { debianSshTemplate } from '../support/images/debian-ssh-template.ts';
 import { type Endpoint, SdnLab } from '../support/network/sdn-lab.ts';
 import { projectRoot, ryokanProgram } from '../support/node/node.ts';
+import type { TrashRow } from '../support/storage/trash.ts';
 
 let lab: SdnLab;
 let desk: Endpoint;
@@ -108,5 +110,7 @@ test('the teacher ends the class, and nothing is left', { timeout }, async () =>
   });
   await teacher('remove', '--yes');
   expect(await inventory()).toEqual(before);
+  const trash = JSON.parse(await ryokan('pvesh get /cluster/trash -o json')) as TrashRow[];
+  for (const { node, id } of trash.reverse()) await ryokan(`pvesh delete /nodes/${node}/trash/${id}`);
   expect(await readdir(inLab('pve1/storage/images'), { recursive: true })).toEqual([]);
 });

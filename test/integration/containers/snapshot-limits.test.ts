@@ -26,7 +26,11 @@ beforeAll(async () => {
   await chmod(programs, 0o755);
   const script = '#!/bin/sh\ncase "$*" in *tracefs*) exit 32;; esac\nexec /bin/mount "$@"\n';
   await writeFile(join(programs, 'mount'), script, { mode: 0o755 });
-  lab = await openContainerLab('csl', { withoutTrash: true, natBridge: true, env: { PATH: `${programs}:${process.env.PATH}` } });
+  lab = await openContainerLab('csl', {
+    withoutTrash: true,
+    natBridge: true,
+    env: { PATH: `${programs}:${process.env.PATH}` },
+  });
   for (const [storage, { path }] of Object.entries({ small, reflinks }))
     await lab.node.addStorage({ storage, type: 'dir', path, content: 'rootdir' });
 });

@@ -134,7 +134,10 @@ export class ContainerLab {
  */
 export async function openContainerLab(
   name: string,
-  options: Pick<NodeOptions, 'natBridge' | 'controlGroups' | 'onlyCgroup2' | 'env' | 'dataDir' | 'args' | 'withoutTrash'> = {
+  options: Pick<
+    NodeOptions,
+    'natBridge' | 'controlGroups' | 'onlyCgroup2' | 'env' | 'dataDir' | 'args' | 'withoutTrash'
+  > = {
     natBridge: true,
   },
 ): Promise<ContainerLab> {

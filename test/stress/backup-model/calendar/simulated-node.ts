@@ -40,7 +40,8 @@ export async function startSimulatedNode(firstDay: number, cleanups: (() => unkn
     renameSync(`${clock}.new`, clock);
   };
   setNoon(firstDay);
-  const node = await startNode({ withoutTrash: true,
+  const node = await startNode({
+    withoutTrash: true,
     env: {
       TZ: 'UTC',
       LD_PRELOAD: '/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1',

@@ -20,6 +20,8 @@ import { documentProblems, parseDocument } from '../../network/firewall/document
 import { clusterFirewall } from '../../network/firewall/documents.ts';
 import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
 import { staysSparse } from '../../storage/core/volumes.ts';
+import { withFreed } from '../../storage/trash/space.ts';
+import { evictableBytes } from '../../storage/trash/trash.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { blocker, describeNote, noteText } from '../conversion/notes.ts';
 import { assertOverridesMatch, overridesOf } from '../conversion/overrides.ts';
@@ -319,7 +321,8 @@ async function checkSpace(
     }
     const total = (reserved.get(storage) ?? 0) + sum(own.map((volume) => needed.get(volume) ?? 0));
     reserved.set(storage, total);
-    const available = await usableBytes(services.storage, storage, await services.storage.usage(storage));
+    const status = withFreed(await driver.status(), evictableBytes(services, storage));
+    const available = await usableBytes(services.storage, storage, status);
     if (total > available)
       notes.push({
         level: certain > available || available === 0 ? 'blocker' : 'warning',

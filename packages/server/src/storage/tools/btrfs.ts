@@ -61,7 +61,8 @@ export async function setSubvolumeReadOnly(path: string): Promise<void> {
 
 /** Like `renameNoReplace`. A read-only subvolume cannot change its directory, so it is writable meanwhile. */
 export async function moveSubvolume(from: string, to: string): Promise<boolean> {
-  const isReadOnly = async () => (await btrfs(['property', 'get', '-ts', from, 'ro'])).stdout.includes('ro=true');
+  const isReadOnly = async () =>
+    (await btrfs(['property', 'get', '-ts', from, 'ro'])).stdout.includes('ro=true');
   if (dirname(from) === dirname(to) || !(await isReadOnly())) return renameNoReplace(from, to);
   await btrfs(['property', 'set', '-f', '-ts', from, 'ro', 'false']);
   let isMoved = false;

@@ -29,7 +29,10 @@ describe('volumes', () => {
     expect(task.status).toBe('OK');
     expect((await bed.call('DELETE', `${content}/100/vm-100-disk-3.raw`, { delay: 5 })).data).toBeNull();
     expect(await volids()).toEqual([]);
-    expect(await readdir(join(bed.root, 'storage/images'), { recursive: true })).toEqual(['100', expect.stringMatching(/^100\/vm-100-aside-/)]);
+    expect(await readdir(join(bed.root, 'storage/images'), { recursive: true })).toEqual([
+      '100',
+      expect.stringMatching(/^100\/vm-100-aside-/),
+    ]);
     expect((await bed.call('DELETE', `${content}/100/vm-100-disk-3.raw`)).reason).toBe(
       "volume 'local:100/vm-100-disk-3.raw' does not exist",
     );

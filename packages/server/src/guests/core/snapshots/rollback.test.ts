@@ -27,7 +27,9 @@ test('does not roll back a guest that a waiting task started after the rollback 
   const log = (line: unknown) => lines.push(String(line));
   const task = { signal: new AbortController().signal, user: 'test', undo, log, keep() {} };
   const services = { store, locks, settings: { node: 'pve1' } };
-  await rollbackGuest(testServices(services), partial(driver), 100, 'one', testTask(task), { permanent: true });
+  await rollbackGuest(testServices(services), partial(driver), 100, 'one', testTask(task), {
+    permanent: true,
+  });
   expect(runningAtRollback).toEqual([false, false]);
   expect(lines).toEqual(["VM 100 has been rolled back to the snapshot 'one'"]);
 });
