@@ -248,6 +248,17 @@ test('only those who could remove a guest see and restore it, within their quota
   for (const session of [owner, successor]) session.close();
 });
 
+test('a new pool with the name of a removed one does not get its guests', async () => {
+  const { admin } = lab;
+  await admin.call('POST', '/pools', { poolid: 'term' });
+  await create(165, undefined, { pool: 'term' });
+  await remove('qemu/165');
+  await admin.call('DELETE', '/pools/term');
+  await admin.call('POST', '/pools', { poolid: 'term' });
+  await restore();
+  expect(await admin.get('/pools/term')).toMatchObject({ members: [] });
+});
+
 test('a removal that fails halfway leaves the guest whole', async () => {
   await create(170, undefined, { scsi1: 'local:0.01,format=raw' });
   const [before, trash] = [await config(170), await entries()];

@@ -88,7 +88,7 @@ export async function restoreMemberships(
   request: {
     readonly vmid: number;
     readonly pool?: string | undefined;
-    /** The guest is the removed one itself, not a backup of it, so its forwards need no new permission. */
+    /** The guest is the removed one itself, not a backup of it, so its forwards need no new permission. The trash restores its pool. */
     readonly isFromTrash?: boolean;
   },
   task: Task,
@@ -109,7 +109,7 @@ export async function restoreMemberships(
     request.isFromTrash === true ||
     privileges.some((name) => services.access.privileges(task.user, path).has(name));
 
-  const pool = request.pool === undefined ? record.pool : undefined;
+  const pool = request.pool === undefined && !request.isFromTrash ? record.pool : undefined;
   const users = readUserConfig(store);
   if (pool !== undefined && users.pools.has(pool) && poolOf(users, vmid) === undefined)
     await attempt(msg`[guest.membershipOfPool] the membership in pool '${pool}'`, async () => {

@@ -114,7 +114,7 @@ export async function restoreRemovedGuest(
     await store.commit([], [entryRemoval(entry)], { author: task.user });
   });
 
-  await restoreMemberships(services, { vmid, pool, isFromTrash: true }, task);
+  await restoreMemberships(services, { vmid, isFromTrash: true }, task);
   if (links) await restoreLinks(store, links, { former, vmid }, task);
   if (twin !== undefined)
     task.warn(

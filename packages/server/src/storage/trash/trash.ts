@@ -1,5 +1,5 @@
 /** Deletes entries of the trash: on request, at their expiry, and when their space is needed. */
-import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
@@ -128,6 +128,9 @@ export const evictableEntries = (services: TrashServices, storage: string): Tras
 export const evictableBytes = (services: TrashServices, storage: string): number =>
   evictableEntries(services, storage).reduce((sum, entry) => sum + bytesOn(entry, storage), 0);
 
+/** The daemon tries again every second, and must not flood the log. */
+const reportedFailures = new Set<string>();
+
 /** See `StorageManager.makeRoom`. */
 export async function makeRoom(
   services: TrashServices,
@@ -150,9 +153,11 @@ export async function makeRoom(
           msg`[trash.evicted] deleted from the trash early, because storage '${storage}' needs the space: ${describeEntry(entry)}`,
         );
     } catch (error) {
-      log(
-        msg`[trash.notDeleted] could not delete from the trash: ${describeEntry(entry)}: ${messageOf(error)}`,
-      );
+      if (!reportedFailures.has(entry.id))
+        log(
+          msg`[trash.notDeleted] could not delete from the trash: ${describeEntry(entry)}: ${textOf(error)}`,
+        );
+      reportedFailures.add(entry.id);
       continue;
     }
     hasFreed = true;

@@ -80,3 +80,18 @@ async function assertAvailable(
   const available = await storages.availableBytes(storage, bytes);
   if (bytes > available) throw noSpace('the copy', storage, bytes, available);
 }
+
+/** On thick storage, a snapshot allocates a new layer of the disk's size, for which the trash must give way. */
+export async function makeRoomForLayers(
+  { storage }: Pick<GuestServices, 'storage'>,
+  disks: readonly GuestDisk[],
+): Promise<void> {
+  const needed = new Map<string, number>();
+  for (const { volid } of disks) {
+    const id = parseVolumeId(volid).storage;
+    if ((await storage.driver(id)).capabilities.thin) continue;
+    // The metadata of qcow2 and the rounding to extents take less than the addition.
+    needed.set(id, (needed.get(id) ?? 0) + (await storage.info(volid)).size * 1.01 + 8 * 1024 ** 2);
+  }
+  for (const [id, bytes] of needed) await storage.makeRoom(id, bytes);
+}

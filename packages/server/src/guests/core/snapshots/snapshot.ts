@@ -10,7 +10,7 @@ import { type GuestLock, guestLock } from '../guest-lock.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { assertGuestUnlocked, readGuest, updateGuestConfigFile, withoutConfigLock } from '../guest-store.ts';
 import { measureSnapshotData } from '../quota/release.ts';
-import { assertSpaceForSnapshot, bytesToCopy, copiedDisks } from './copy-space.ts';
+import { assertSpaceForSnapshot, bytesToCopy, copiedDisks, makeRoomForLayers } from './copy-space.ts';
 import { reportLongPause } from './long-pause.ts';
 import { type SnapshotMark, withMark } from './marks.ts';
 import { hasSnapshot, snapshotDisks } from './operations.ts';
@@ -84,6 +84,7 @@ export async function takeSnapshotWithLock(
   await assertCanSnapshot(services, driver, vmid, name);
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
   const disks = snapshotDisks(driver, file.properties);
+  await makeRoomForLayers(services, disks);
   // The undo step removes every snapshot of this name, so none may exist before the task creates it.
   for (const { volid } of disks) {
     if (!(await hasSnapshot(services, volid, name))) continue;
