@@ -35,7 +35,7 @@ export const lxcSnapshotDescribe = defineMethod(shared.configSet);
 export const lxcSnapshotRollback = defineMethod({
   ...shared.rollback,
   description:
-    'Stops the container and rolls back its volumes and configuration to a snapshot. Later changes are lost.',
+    'Stops the container and rolls back its volumes and configuration to a snapshot. The present state goes to the trash.',
   params: Type.Object({
     ...snapshotParams,
     permanent,

@@ -72,7 +72,7 @@ export const lxcIndex = defineMethod(shared.index);
 
 export const lxcDestroy = defineMethod({
   ...shared.destroy,
-  description: 'Destroys a container and all its volumes.',
+  description: 'Moves a container and all its volumes to the trash.',
   params: Type.Object({
     ...guest,
     force: Optional(

@@ -40,7 +40,7 @@ export const qemuSnapshotUpdateConfig = defineMethod(shared.configSet);
 
 export const qemuSnapshotRollback = defineMethod({
   ...shared.rollback,
-  description: 'Rolls back disks and configuration to a snapshot. Later changes are lost.',
+  description: 'Rolls back disks and configuration to a snapshot. The present state goes to the trash.',
   params: Type.Object({
     ...snapshotParams,
     'sync-time-on-resume': syncTimeOnResume,

@@ -93,7 +93,7 @@ export const qemuIndex = defineMethod(shared.index);
 
 export const qemuDestroy = defineMethod({
   ...shared.destroy,
-  description: 'Destroys a stopped virtual machine and all its disks.',
+  description: 'Moves a stopped virtual machine and all its disks to the trash.',
   params: Type.Object({
     ...guest,
     purge: Optional(

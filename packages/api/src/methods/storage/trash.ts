@@ -5,7 +5,7 @@ import { Bytes, Enum, Node, Texts, Type, Vmid } from '../../schema/types.ts';
 const Optional = Type.Optional;
 const entry = {
   node: Node(),
-  id: Type.String({ pattern: '[0-9a-f]{8}', description: 'ID of the entry in the trash.' }),
+  id: Type.String({ pattern: '[0-9a-z]{1,32}', description: 'ID of the entry in the trash.' }),
 };
 
 /** Option of the requests that otherwise use the trash. */

@@ -30,11 +30,17 @@ const sizeOf = ({ volumes }: TrashEntry): number => volumes.reduce((sum, { bytes
 export function trashHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
 
-  /** An entry that the caller may not use is reported like a missing one. */
+  /** A limited user cannot tell the entry of another user from a missing one. */
   const requireEntry = (id: string, call?: Call): TrashEntry => {
     const entry = findEntry(store, settings.node, id);
-    if (!entry || entry.unfinished || (call && entriesFor(store, call, [entry]).length === 0))
-      throw noEntry(id);
+    const isHidden = (caller: Call) =>
+      entry ? entriesFor(store, caller, [entry]).length === 0 : !caller.canEverywhere(['VM.Allocate']);
+    if (call && isHidden(call))
+      throw new RyokanError(
+        'forbidden',
+        msg`[trash.forbidden] the trash has no entry '${id}' that you may use`,
+      );
+    if (!entry || entry.unfinished) throw noEntry(id);
     if (isReachable(services, entry)) return entry;
     throw new RyokanError(
       'state',

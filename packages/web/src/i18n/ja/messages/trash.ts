@@ -7,6 +7,7 @@ export const trash = {
   'trash.evicted': 'ストレージ「{0}」の空き容量が必要なため、期限前にごみ箱から削除しました: {1}',
   'trash.exclusion': 'ジョブ「{0}」からの除外',
   'trash.expired': 'ごみ箱の保持期限が切れました: {0}',
+  'trash.forbidden': '操作できる項目「{0}」はごみ箱にありません。',
   'trash.guestElsewhere':
     'ゲスト {0} は現在ノード「{1}」にあります。先にノード「{2}」へマイグレーションしてください。',
   'trash.guestGone':
