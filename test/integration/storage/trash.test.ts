@@ -180,7 +180,15 @@ test('undoing a forced restore returns the disks, the snapshots and the config',
     vmid: 130,
     content: 'backup',
   });
-  await post('qemu', { vmid: 130, archive: backup?.volid ?? '', force: 1 });
+  const request = { vmid: 130, archive: backup?.volid ?? '', force: 1 };
+  const dryRun = await lab.admin.call<{ consequences: Params[] }>('POST', at('qemu'), {
+    ...request,
+    'dry-run': 1,
+  });
+  expect(dryRun.consequences).toContainEqual(
+    expect.objectContaining({ action: 'trash', id: 'local:130/vm-130-disk-0.qcow2' }),
+  );
+  await post('qemu', request);
   await expectData(130, 0);
   await restore();
   expect(await config(130)).toEqual(before);

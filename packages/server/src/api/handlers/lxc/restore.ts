@@ -6,6 +6,7 @@ import type { lxcCreate } from '@ryokan/api/methods/lxc/lxc.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { restoreMemberships } from '../../../backup/restore/memberships.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
+import { reportReplacedDisks } from '../../../backup/restore/replacement-plan.ts';
 import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
 import type { ConfigChange } from '../../../guests/core/config/config-file.ts';
@@ -27,7 +28,7 @@ import { checkRestore } from '../../policy/restore-access.ts';
 
 type RestoreParams = ParamsOf<typeof lxcCreate>;
 
-export function checkContainerRestore(
+export async function checkContainerRestore(
   services: Services,
   params: RestoreParams,
   call: Call,
@@ -37,7 +38,14 @@ export function checkContainerRestore(
   if (Object.keys(change.set).length > 0) authorizeLxcCreate(services, call, params, change);
   authorizeTagChange(services, call, undefined, change.set.tags);
   const { vmid, ostemplate: archive, storage, pool, force } = params;
-  return checkRestore(services, 'lxc', { vmid, archive, storage, pool, force, changes: change.set }, call);
+  const undos = await checkRestore(
+    services,
+    'lxc',
+    { vmid, archive, storage, pool, force, changes: change.set },
+    call,
+  );
+  await reportReplacedDisks(services, { type: 'lxc', archive }, params, call.signal);
+  return undos;
 }
 
 /** Returns the options that override the backup's config. */

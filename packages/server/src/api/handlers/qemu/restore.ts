@@ -6,6 +6,7 @@ import type { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { restoreMemberships } from '../../../backup/restore/memberships.ts';
 import { assertValidRemoveFirst } from '../../../backup/restore/remove-first.ts';
+import { reportReplacedDisks } from '../../../backup/restore/replacement-plan.ts';
 import { restoreGuest } from '../../../backup/restore/restore-guest.ts';
 import type { RestoreRequest } from '../../../backup/restore/restore-request.ts';
 import {
@@ -46,7 +47,9 @@ export async function checkVmRestore(
     return [];
   }
   if (params['live-restore']) assertLiveRestorable(params.archive);
-  return checkRestore(services, 'qemu', params, call);
+  const undos = await checkRestore(services, 'qemu', params, call);
+  await reportReplacedDisks(services, { type: 'qemu', archive: params.archive }, params, call.signal);
+  return undos;
 }
 
 export async function runVmRestore(
