@@ -36,17 +36,22 @@ export interface EditForm<M extends Method> {
 
 /**
  * `method` updates the object, and `saved` is the object as the API returns it, or undefined for a new one.
- * `defaults` are shown for the parameters that `saved` lacks, and an update does not store them.
+ * `defaults` are shown for the parameters that `saved` lacks, and an update does not store them. `serverDefaults`
+ * are shown with the default of their schema, and are sent only if the user changes them.
  */
 export function useEditForm<M extends Method>(
   method: M,
   saved: object | undefined,
   defaults?: NoInfer<Input<M>>,
+  serverDefaults: readonly Name<M>[] = [],
 ): EditForm<M> {
   // The digest must belong to the values that the user has seen, even if `saved` is refetched.
   const [opened] = useState<Inputs>(() => ({ ...saved }));
   const [edits, setEdits] = useState<Inputs>({});
-  const fallback: Inputs = { ...defaults };
+  const fallback: Inputs = {
+    ...Object.fromEntries(serverDefaults.map((name) => [name, method.params.properties[name]?.default])),
+    ...defaults,
+  };
   const set = (input: object) => setEdits((before) => ({ ...before, ...input }));
   const shown = (name: string) => edits[name] ?? opened[name] ?? fallback[name];
   const flag = (name: string, isInverted: boolean): Binding<boolean> => ({
@@ -60,8 +65,8 @@ export function useEditForm<M extends Method>(
     flag: (name) => flag(name, false),
     invertedFlag: (name) => flag(name, true),
     set,
-    values: parametersOf(method, { ...fallback, ...edits }) as Partial<ParamsOf<M>>,
-    valuesWith: (input) => parametersOf(method, { ...fallback, ...edits, ...input }) as Partial<ParamsOf<M>>,
+    values: parametersOf(method, { ...defaults, ...edits }) as Partial<ParamsOf<M>>,
+    valuesWith: (input) => parametersOf(method, { ...defaults, ...edits, ...input }) as Partial<ParamsOf<M>>,
     changes: changes as Partial<ParamsOf<M>>,
     changesWith: (input) =>
       updateOf(method, opened, fallback, { ...edits, ...input }) as Partial<ParamsOf<M>>,

@@ -66,13 +66,17 @@ export function BackupJobDialog(props: {
   const nodeNames = useNodeNames();
   const { rows } = useResources();
   const storages = backupStoragesIn(rows);
-  const form = useEditForm(backupJobUpdate, job, {
-    schedule: '22:00',
-    enabled: true,
-    'boot-test': 'off',
-    'repeat-missed': true,
-    ...(job ? {} : { storage: storages[0]?.storage, mode: 'snapshot' }),
-  });
+  const form = useEditForm(
+    backupJobUpdate,
+    job,
+    {
+      schedule: '22:00',
+      enabled: true,
+      'boot-test': 'off',
+      ...(job ? {} : { storage: storages[0]?.storage, mode: 'snapshot' }),
+    },
+    ['repeat-missed'],
+  );
   const storage = form.text('storage').value;
   const node = form.text('node').value;
   const schedule = form.text('schedule').value.trim();

@@ -46,11 +46,15 @@ export function SnapshotJobDialog(props: {
     guests: selectionOf(job),
     keep: countsIn(job?.retention ?? 'keep-last=4,keep-daily=3'),
   });
-  const form = useEditForm(snapshotJobUpdate, job, {
-    schedule: '*/6:00',
-    enabled: true,
-    'repeat-missed': true,
-  });
+  const form = useEditForm(
+    snapshotJobUpdate,
+    job,
+    {
+      schedule: '*/6:00',
+      enabled: true,
+    },
+    ['repeat-missed'],
+  );
   const schedule = form.text('schedule').value.trim();
   const retention = retentionOf(keep);
   const params = selectionParams(guests);
