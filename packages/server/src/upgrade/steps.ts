@@ -9,6 +9,7 @@ import { digestKey } from './steps/digest-key.ts';
 import { guestUids } from './steps/guest-uids.ts';
 import { mountParentMode } from './steps/mount-parent.ts';
 import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
+import { firstRecoveryKey } from './steps/recovery-key.ts';
 import { relativeStoragePaths } from './steps/storage-paths.ts';
 import { outputInTasks } from './steps/task-output.ts';
 import { vmLogOwner } from './steps/vm-logs.ts';
@@ -30,4 +31,5 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   addedBackupVolumes,
   digestKey,
   outputInTasks,
+  firstRecoveryKey,
 ];

@@ -93,7 +93,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
     ...realmNotes(parts),
     ...defaultJobNotes(parts),
     ...networks.notes,
-    ...datacenterNotes(parts),
+    ...datacenterNotes(parts, conflicts),
     ...widenedAccessNotes(parts, renames),
   );
   if (own.get(catalog.clusterFirewall.path()))
@@ -119,7 +119,7 @@ export function planJoin(parts: PlanParts): JoinPlan {
   return { renames, blockers, conflicts, notes };
 }
 
-function datacenterNotes({ own, cluster }: PlanParts): Text[] {
+function datacenterNotes({ own, cluster }: PlanParts, conflicts: Text[]): Text[] {
   const notes: Text[] = [];
   const options = Object.keys(readOptions(own, catalog.datacenterOptions.path()).options);
   if (options.length > 0)
@@ -127,8 +127,9 @@ function datacenterNotes({ own, cluster }: PlanParts): Text[] {
       msg`[join.options] The datacenter options of the cluster replace those of this node: ${options.join(', ')}`,
     );
   const [key, clusterKey] = [own, cluster].map((store) => store.get(catalog.recoveryKey.path())?.text);
+  // A key that the user has stored is replaced only with the user's consent.
   if (key !== undefined && key !== clusterKey)
-    notes.push(
+    (clusterKey === undefined ? notes : conflicts).push(
       clusterKey === undefined
         ? msg`[join.recoveryKeyAdopted] Unless the cluster has a node recovery key, it adopts that of this node, which then decrypts the configuration of all nodes`
         : msg`[join.recoveryKeyReplaced] The node recovery key of the cluster replaces that of this node. Keep the old key for the copies that were made before the join`,

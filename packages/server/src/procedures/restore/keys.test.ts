@@ -3,6 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { claimRecoveryKey, sealingKey } from '../../backup/keep/node-config/recovery-key.ts';
+import { publicKeyOf } from '../../backup/keep/node-config/sealed-file.ts';
 import { restoreConfig } from '../../config-store/backup-files.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -39,6 +41,14 @@ test('keeps the disk keys and backup keys that are newer than the restored confi
   await keepReplacedKeys(paths, { warn() {} });
   expect([await keyIn(paths.configDb, 100), await keyIn(paths.configDb, 101)]).toEqual([older, newer]);
   expect(await withStore(paths.configDb, (store) => store.get(backupKey.path)?.text)).toBe('secret');
+});
+
+test('keeps the node recovery key that has replaced the one in the restored config', async () => {
+  await withStore(backup, (store) => claimRecoveryKey(store, 'test'));
+  const held = await withStore(paths.configDb, (store) => claimRecoveryKey(store, 'test'));
+  await restoreConfig(paths, backup);
+  await keepReplacedKeys(paths, { warn() {} });
+  expect(await withStore(paths.configDb, sealingKey)).toBe(publicKeyOf(held));
 });
 
 test('starts with the restored keys if the replaced config is damaged', async () => {

@@ -2,8 +2,10 @@
  * Keeps the encryption keys that were created after a config backup. The disks and backups that they protect outlive
  * the restore, and would be unreadable without them.
  */
+
 import { existsSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
+import { keepRecoveryKey } from '../../backup/keep/node-config/recovery-key.ts';
 import { replacedSinceStart } from '../../config-store/backup-files.ts';
 import { documentsWhere } from '../../config-store/catalog/catalog.ts';
 import { openSqliteStore } from '../../config-store/sqlite/store.ts';
@@ -38,6 +40,7 @@ async function copyKeys(file: string, store: ConfigStore): Promise<void> {
     ];
     for (const { path, text } of keys)
       if (!store.get(path)) await store.commit([], [{ path, text }], { author: 'restore-config' });
+    await keepRecoveryKey(replaced, store);
   } finally {
     await replaced.close();
   }

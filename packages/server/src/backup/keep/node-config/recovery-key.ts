@@ -1,5 +1,5 @@
 /**
- * The node recovery key opens the copies of the node configurations. The cluster issues it without being asked, so
+ * The node recovery key opens the copies of the node configurations. A new node issues it at its first start, so
  * that the first backup run already saves a copy, and holds it until the user claims it. From then on, only its public
  * part is stored.
  */
@@ -57,4 +57,20 @@ export async function claimRecoveryKey(store: ConfigStore, author: string, repla
     { author },
   );
   return key;
+}
+
+/** After `restore-config`, keeps the key that the user holds. The backup may have none, or one that was replaced. */
+export async function keepRecoveryKey(replaced: ConfigStore, store: ConfigStore): Promise<void> {
+  const present = claimedKey(replaced);
+  const path = catalog.recoveryKey.path();
+  if (!present) return;
+  const unclaimed = catalog.unclaimedRecoveryKey.path();
+  await store.commit(
+    [],
+    [
+      { path, text: catalog.recoveryKey.format(present) },
+      ...(store.get(unclaimed) ? [{ path: unclaimed, text: null }] : []),
+    ],
+    { author: 'restore-config' },
+  );
 }

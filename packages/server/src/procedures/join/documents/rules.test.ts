@@ -12,7 +12,7 @@ async function joined(own: Record<string, string>, cluster: Record<string, strin
     cluster: await storeWith(cluster),
     isRunning: () => false,
   };
-  const { renames, notes } = planJoin(parts);
+  const { renames, notes, conflicts } = planJoin(parts);
   const writes = [
     ...ownDocuments(parts, renames).flat(),
     ...addedDocuments(parts, renames),
@@ -21,6 +21,7 @@ async function joined(own: Record<string, string>, cluster: Record<string, strin
   return {
     ...reviewJoin(parts, renames),
     notes: notes.join('\n'),
+    conflicts: conflicts.join('\n'),
     written: Object.fromEntries(writes.map(({ path, text }) => [path, text])),
   };
 }
@@ -61,6 +62,12 @@ test('overwrites neither the recovery key nor a file or folder of the cluster', 
   const { written, replace } = await joined(own, { a: '1', 'b/c': '1', c: '1', 'recovery-key.json': '1' });
   expect(replace).toEqual(Object.keys(own));
   expect(Object.values(written)).not.toContain('2');
+});
+
+test('asks before the recovery key of the cluster replaces the one that the user has stored', async () => {
+  const own = { 'recovery-key.json': '2' };
+  expect((await joined(own, { 'recovery-key.json': '1' })).conflicts).toContain('recovery key');
+  expect((await joined(own, {})).conflicts).toBe('');
 });
 
 test('moves a damaged backup state to the new VMID of its guest', async () => {
