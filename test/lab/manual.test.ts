@@ -62,7 +62,7 @@ const skippedCommands: readonly (readonly [pattern: RegExp, reason: string])[] =
   [/^ryokan installer prepare-iso /, 'needs the ISO: test/lab/installer'],
   [/^ryokan metrics add /, 'needs a metric server: test/integration/node/metrics.test.ts'],
   [
-    /^ryokan notification (add|authorize|test|retry) /,
+    /^ryokan notification (add|authorize|confirm|test|retry|setup)( |$)/,
     'needs a server: test/integration/node/notifications.test.ts',
   ],
   [/-aside-/, 'names a volume of the reader'],

@@ -53,6 +53,7 @@ const deliveries = [
 ];
 
 export const notificationRoutes: Route[] = [
+  ['GET /cluster/notifications/alerts', () => ok({ status: 'confirmed', targets: ['office'] })],
   ['GET /cluster/notifications/templates', () => ok([])],
   ['GET /cluster/notifications/targets', () => ok([smtp, root, chat])],
   ['GET /cluster/notifications/endpoints/smtp/office', () => ok(smtp)],

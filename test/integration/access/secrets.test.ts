@@ -71,6 +71,24 @@ const settings: readonly (readonly [Verb, string, Parameters])[] = [
     '/cluster/notifications/presets',
     { preset: 'ntfy', name: 'ntfy', 'webhook-url': `${url}/${marker('topic')}`, token: marker('ntfy') },
   ],
+  [
+    'POST',
+    '/cluster/notifications/alerts',
+    { type: 'ntfy', url: `${url}/${marker('alertTopic')}`, token: marker('alertToken'), test: 0 },
+  ],
+  [
+    'POST',
+    '/cluster/notifications/alerts',
+    {
+      type: 'smtp',
+      server,
+      port: 9,
+      mailto: 'it@example.com',
+      username: 'it',
+      password: marker('alertMail'),
+      test: 0,
+    },
+  ],
   ['PUT', '/cluster/health/heartbeat', { url: `${url}/${marker('heartbeat')}` }],
   [
     'POST',

@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
-import type { Context } from '../../../packages/installer/src/first-boot/context.ts';
+import { type Context, nodeCall } from '../../../packages/installer/src/first-boot/context.ts';
 import { firstBoot } from '../../../packages/installer/src/first-boot/first-boot.ts';
 import type { FirstBootState } from '../../../packages/installer/src/first-boot/state.ts';
 import type { PlannedCluster } from '../../../packages/installer/src/plan/plan.ts';
+import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ClusterNode, clusterNodes } from '../../support/cluster/cluster.ts';
 import { projectRoot } from '../../support/node/node.ts';
@@ -37,6 +38,7 @@ async function boot(node: ClusterNode, cluster: PlannedCluster): Promise<void> {
   writeFileSync(file, JSON.stringify(state));
   const env = { ...process.env, RYOKAN_DATA: node.data };
   const context: Context = {
+    call: nodeCall(dataPaths(node.data)),
     run: (program, args, options) =>
       run(process.execPath, [join(projectRoot, 'dist/cli.cjs'), program, ...args], { ...options, env }),
     log: (line) => console.log(`${node.name}: ${line}`),

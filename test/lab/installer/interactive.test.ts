@@ -74,6 +74,9 @@ test('asks for disk, location, administrator and network', { timeout: hourMs }, 
   await machine.press('ctrl-u');
   await machine.type('10.86.0.1\t\t\t\n');
 
+  await expectScreen('alerts', /Destination/);
+  await machine.type('later\n\n');
+
   await expectScreen('summary', /Summary.*local, local-lvm/s);
   await machine.press('ret');
   await machine.type('erase');
@@ -111,8 +114,8 @@ test('prepares the login page for root, who is the only user', async () => {
   expect(realms.filter((realm) => realm.default)).toMatchObject([{ realm: 'pam' }]);
 });
 
-test('says on the console and in the health report that it sends no email yet', async () => {
-  await machine.waitForScreen(/No email is sent until/, 60);
+test('says on the console and in the health report that alerts reach no one yet', async () => {
+  await machine.waitForScreen(/Alerts reach no one/, 60);
   const { findings } = await root.call<{ findings: { id: string }[] }>('POST', '/cluster/health/refresh');
   expect(findings.map(({ id }) => id)).toContain('node1:notification-target-mail-to-root');
   expect(findings.map(({ id }) => id)).not.toContain('initial-password');

@@ -43,7 +43,8 @@ test('asks all questions in Japanese, and writes nothing before the confirmation
   await answer('\t\t\t\t\r', 'network', /ホスト名/);
   await answer(`${clear}node1.example.org\t\t\t\t5000\t\t\t\r`, 'network-error', /5000.*\n *! /);
   await answer(`${clear}20\t \t\t`, 'bond', /active-backup/);
-  await answer(' \t \t\r', 'summary', /サマリー.*VLAN 20/s);
+  await answer(' \t \t\r', 'alerts', /送信先/);
+  await answer('later\r\r', 'summary', /サマリー.*VLAN 20/s);
   await answer('\r', 'confirmation', /ディスクの消去の確認.*SYSTEM/s);
   expect((await stat(machine.diskFile('SYSTEM'))).blocks).toBe(0);
 });

@@ -19,6 +19,7 @@ import type { DataPaths } from '@ryokan/server/host/paths.ts';
 import { claimPidFile, releasePidFile, transferPidFile } from '@ryokan/server/host/process/pidfile.ts';
 import { ensureSystemUsers, gatewayUser, guestUser, requireUser } from '@ryokan/server/host/process/users.ts';
 import { createNatBridge, natBridge, removeNatBridge } from '@ryokan/server/network/nat-bridge.ts';
+import { alertsHint } from '@ryokan/server/notifications/alerts/hint.ts';
 import { linkCommands } from '../command-links.ts';
 import { startDetached } from '../detached.ts';
 import { leaveLoginSession } from '../login-session.ts';
@@ -251,5 +252,5 @@ export function printLoginHelp(paths: DataPaths, ready: Ready): void {
   printLine(
     hasInitialPassword ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set',
   );
-  if (hasInitialPassword) printLine(recoveryKeyHint);
+  if (hasInitialPassword) for (const hint of [recoveryKeyHint, alertsHint]) printLine(hint);
 }

@@ -74,6 +74,7 @@ export * from './node/system.ts';
 export * from './node/package-history.ts';
 export * from './node/packages.ts';
 export * from './node/repositories.ts';
+export * from './cluster/alerts.ts';
 export * from './cluster/notification-extensions.ts';
 export * from './cluster/notifications.ts';
 export * from './access/pools.ts';

@@ -20,6 +20,7 @@ import { importCommands } from './import-commands.ts';
 import { logCommands } from './log-commands.ts';
 import { monitorCommand } from './monitor.ts';
 import { networkCommands } from './network-commands.ts';
+import { alertSetupCommand } from './operations/alert-setup.ts';
 import { cephCommands } from './operations/ceph-commands.ts';
 import { classCommands } from './operations/class-commands.ts';
 import { cpusetsCommand } from './operations/cpusets.ts';
@@ -234,6 +235,7 @@ export const localCommands: readonly LocalCommand[] = [
   taskFollow,
   versionCommand,
   diskReplaceCommand,
+  alertSetupCommand,
   doctorCommand,
   selftestCommand,
   eventsCommand,

@@ -2,6 +2,7 @@
  * The answer to all questions of an installation. It has the keys of the answer.toml of Proxmox VE, plus those
  * that are marked as extensions. check.ts has the rules that a schema cannot express.
  */
+import { alertTypes } from '@ryokan/api/methods/cluster/alerts.ts';
 import { type Static, Type } from '@sinclair/typebox';
 import { Choice, StringMap } from '../schema.ts';
 import { keyboardNames } from './keyboards.ts';
@@ -119,6 +120,20 @@ const Cluster = Type.Object({
   nodes: Optional(Type.Integer({ minimum: 1, maximum: 64 })),
 });
 
+/** Extension: where alerts go. The keys are options of `ryokan notification setup`. */
+const Alerts = Type.Object({
+  type: Choice(alertTypes),
+  server: Optional(Type.String()),
+  port: Optional(Type.Integer({ minimum: 1, maximum: 65_535 })),
+  mode: Optional(Choice(['tls', 'starttls', 'insecure'])),
+  username: Optional(Type.String()),
+  password: Optional(Type.String()),
+  'from-address': Optional(Type.String()),
+  url: Optional(Type.String()),
+  token: Optional(Type.String()),
+  language: Optional(Choice(['en', 'ja'])),
+});
+
 export const AnswerSchema = Type.Object({
   global: Global,
   network: Network,
@@ -139,6 +154,7 @@ export const AnswerSchema = Type.Object({
     }),
   ),
   cluster: Optional(Cluster),
+  alerts: Optional(Alerts),
 });
 
 export type Answer = Static<typeof AnswerSchema>;

@@ -2,6 +2,7 @@
 import { isIp } from '@ryokan/api/ip-syntax.ts';
 import { missing, type Problem, problem, type Result, resultOf } from '../problem.ts';
 import { conform } from '../schema.ts';
+import { alertProblems } from './alerts.ts';
 import { type Answer, AnswerSchema } from './answer.ts';
 import { diskProblems } from './check-disks.ts';
 import { globalProblems, isDomainName } from './check-global.ts';
@@ -20,6 +21,7 @@ export function checkAnswer(value: unknown): Result<Answer> {
     ...networkProblems(answer.network),
     ...diskProblems(answer['disk-setup']),
     ...hookProblems(answer),
+    ...alertProblems(answer),
     ...(answer.cluster ? clusterProblems(answer.cluster) : []),
   ]);
 }

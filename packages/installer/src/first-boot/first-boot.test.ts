@@ -45,6 +45,7 @@ function fakeNode(state: FirstBootState, onChange: (command: string) => void = (
       onChange(command);
       return { code: 0, stdout: '', stderr: '' };
     },
+    call: () => Promise.reject(new Error('no node')),
     log: () => {},
     nowMs: () => nowMs,
     sleep: async (ms) => {
@@ -73,7 +74,7 @@ describe('first boot', () => {
       'pvesm set local --content iso,backup',
       'pvesm add lvmthin local-lvm --vgname pve --thinpool data',
     ]);
-    expect(notices).toEqual([expect.stringContaining('No email is sent until')]);
+    expect(notices).toEqual([expect.stringContaining('Alerts reach no one')]);
     expect(isPending()).toBe(false);
   });
 

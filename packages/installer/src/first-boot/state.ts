@@ -1,5 +1,5 @@
 /** Pending setup for the first boot. Each part is removed from the file when it is done. */
-import type { PlannedCluster, PlannedStorage } from '../plan/plan.ts';
+import type { AlertSetup, PlannedCluster, PlannedStorage } from '../plan/plan.ts';
 
 export const stateFolder = '/var/lib/ryokan-installer';
 export const stateFile = `${stateFolder}/first-boot.json`;
@@ -19,4 +19,5 @@ export type ClusterSetup = PlannedCluster & { readonly token: string; readonly l
 export interface FirstBootState {
   readonly node?: NodeSetup;
   readonly cluster?: ClusterSetup;
+  readonly alerts?: AlertSetup;
 }

@@ -120,7 +120,7 @@ WantedBy=multi-user.target
 export async function prepareFirstBoot(
   machine: Machine,
   plan: Plan,
-  { clusterToken, firstBootScript }: Secrets,
+  { alerts, clusterToken, firstBootScript }: Secrets,
   zfsPoolGuid: string | undefined,
 ): Promise<void> {
   const { system, storages, cluster, firstBoot, network } = plan;
@@ -131,6 +131,7 @@ export async function prepareFirstBoot(
       storages,
       ...(zfsPoolGuid ? { zfsPoolGuid } : {}),
     },
+    ...(alerts ? { alerts } : {}),
     ...(cluster && clusterToken
       ? { cluster: { ...cluster, token: clusterToken, link: network.address } }
       : {}),

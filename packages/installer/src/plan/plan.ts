@@ -2,6 +2,7 @@
  * Everything that an installation does, as plain JSON without secrets. The members are in the order of
  * execution. Device paths are those of the running installer, and sizes of volumes are multiples of 4 MiB.
  */
+import type { AlertAnswers } from '@ryokan/server/notifications/alerts/target-options.ts';
 import type { DiskContent } from '../inventory/inventory.ts';
 import type { Problem } from '../problem.ts';
 
@@ -33,7 +34,14 @@ export interface Plan {
   readonly warnings: readonly Problem[];
 }
 
+export interface AlertSetup {
+  readonly answers: AlertAnswers;
+  /** Set if the user has seen the installer's test message. */
+  readonly isConfirmed: boolean;
+}
+
 export interface Secrets {
+  readonly alerts?: AlertSetup;
   readonly rootPassword: { readonly plain: string } | { readonly hashed: string };
   readonly clusterToken?: string;
   /** Added by the caller of the installation, which fetches it before the first write. */

@@ -15,6 +15,7 @@ import { readUdev } from '../inventory/udev.ts';
 import { type AnswerServer, type LiveSystem, logFile } from './live-system.ts';
 import { findMedia, mountUnchanged } from './media.ts';
 import { requestLease, useAddress } from './network.ts';
+import { sendTestAlert } from './test-alert.ts';
 
 export const mediumFolder = '/run/live/medium';
 
@@ -101,6 +102,7 @@ export function bootedSystem(isVirtualConsole: boolean): LiveSystem {
       await loggedRun('loadkeys', ['--unicode', '--console', '/dev/tty0', '-'], { input: stdout });
       activeKeyboard = keyboard;
     },
+    sendTestAlert,
     install: (plan, secrets, onProgress, checkDisks) =>
       install(plan, secrets, onProgress, { log, checkDisks }),
   };

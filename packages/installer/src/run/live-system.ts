@@ -1,4 +1,5 @@
 /** What the installer needs from the system that was booted from the ISO. Tests replace it. */
+import type { AlertAnswers } from '@ryokan/server/notifications/alerts/target-options.ts';
 import type { Keyboard } from '../answer/keyboards.ts';
 import type { Identity } from '../install/configure.ts';
 import type { InstallOptions, Progress } from '../install/install.ts';
@@ -35,6 +36,7 @@ export interface LiveSystem {
   /** Mounts the file system with this label read-only and returns the folder, or undefined if there is none. */
   mountLabel(label: string): Promise<string | undefined>;
   setKeyboard(keyboard: Keyboard): Promise<void>;
+  sendTestAlert(answers: AlertAnswers, node: string): Promise<void>;
   install(
     plan: Plan,
     secrets: Secrets,

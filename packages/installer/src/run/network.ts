@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { readTextIfPresent } from '@ryokan/server/host/files.ts';
 import type { Run } from '../install/machine.ts';
+import type { Lease } from '../inventory/inventory.ts';
 import type { PlannedNetwork } from '../plan/plan.ts';
 import type { AnswerServer } from './live-system.ts';
 
@@ -131,4 +132,13 @@ export async function useAddress(run: Run, network: PlannedNetwork): Promise<voi
     '/etc/resolv.conf',
     network.dns.map((server) => `${nameserverLine(server, device)}\n`).join(''),
   );
+}
+
+/**
+ * A machine can get an address on a network without DHCP: from a router advertisement, or on the USB link to its BMC.
+ * Neither address reaches the IPv4 servers of the node's network.
+ */
+export function isUsableLease(lease: Lease | undefined, plannedAddress: string): boolean {
+  const address = lease?.cidr.split('/')[0] ?? '';
+  return scopeOf(address) === 'global' && (!address.includes(':') || plannedAddress.includes(':'));
 }

@@ -1,4 +1,5 @@
 /** The user's input, and its conversion to an answer. */
+import type { AlertType } from '@ryokan/api/methods/cluster/alerts.ts';
 import type { Answer, DiskSetup } from '../answer/answer.ts';
 import type { Keyboard } from '../answer/keyboards.ts';
 import type { Inventory } from '../inventory/inventory.ts';
@@ -39,6 +40,16 @@ export function newDraft(inventory: Inventory) {
     bondMode: 'active-backup' as Bond['mode'],
     hashPolicy: 'layer2' as NonNullable<Bond['hash-policy']>,
     bondMembers: [] as string[],
+    alertType: 'smtp' as AlertType | 'later',
+    alertServer: '',
+    alertMode: 'tls',
+    alertPort: '',
+    alertUser: '',
+    alertPassword: '',
+    alertFrom: '',
+    alertUrl: '',
+    alertToken: '',
+    alertArrived: 'later' as 'yes' | 'later',
     confirmation: '',
   };
 }
@@ -95,6 +106,22 @@ function networkOf(draft: Draft) {
   };
 }
 
+function alertsOf(draft: Draft) {
+  const { alertType: type } = draft;
+  if (type === 'later') return undefined;
+  const common = { type, language: draft.language === 'ja' ? 'ja' : undefined };
+  if (type !== 'smtp') return { ...common, url: entered(draft.alertUrl), token: entered(draft.alertToken) };
+  return {
+    ...common,
+    server: entered(draft.alertServer),
+    mode: draft.alertMode,
+    port: numberIn(draft.alertPort),
+    username: entered(draft.alertUser),
+    password: draft.alertPassword || undefined,
+    'from-address': entered(draft.alertFrom),
+  };
+}
+
 /** The result is unchecked, like the content of an answer file. */
 export function answerOf(draft: Draft): unknown {
   const { country, keyboard, timezone, password } = draft;
@@ -107,5 +134,12 @@ export function answerOf(draft: Draft): unknown {
     'root-password': password,
   };
   // The round trip drops undefined members.
-  return JSON.parse(JSON.stringify({ global, network: networkOf(draft), 'disk-setup': diskSetupOf(draft) }));
+  return JSON.parse(
+    JSON.stringify({
+      global,
+      network: networkOf(draft),
+      'disk-setup': diskSetupOf(draft),
+      alerts: alertsOf(draft),
+    }),
+  );
 }

@@ -49,6 +49,10 @@ test.each([
   await user.press(' horse');
   await user.click(t('Next', '次へ'));
   await leave();
+  await user.press(keys.tab, 'mail.lab.internal');
+  await leave();
+  await user.press();
+  await leave();
   await leave();
   await user.press('erase');
   await leave(t('Erase and install', '消去してインストール'));
@@ -64,6 +68,7 @@ test.each([
   for (let count = 0; count < 2; count++) await user.click(t('Next', '次へ'));
   for (const label of [t('Combine', '複数'), 'eno1', 'eno2']) await user.click(label);
   await leave();
+  await user.press('later', keys.enter, keys.enter);
   await user.press(keys.enter, 'erase', keys.enter, keys.enter);
   succeed();
   await user.press();

@@ -1,11 +1,14 @@
+import { httpReceiver, mailReceiver } from '@ryokan/server/notifications/testing/notification-testbed.ts';
 import { describe, expect, test } from 'vitest';
 import { InstallError } from '../install/machine.ts';
+import { sendTestAlert } from '../run/test-alert.ts';
 import { sampleDisk, sampleInventory } from '../run/testing/live-testbed.ts';
 import { keys, startScreens, type User } from './testing/screens-testbed.ts';
 
 const answers: Readonly<Record<string, (user: User) => Promise<void>>> = {
   'System disk': (user) => user.click('nvme1n1'),
   'Location and keyboard': (user) => user.choose('Country', 'jap'),
+  Alerts: (user) => user.choose('Destination', 'later'),
   async Administrator(user) {
     await user.fill('Password', 'correct horse');
     await user.fill('Confirm password', 'correct horse');
@@ -86,9 +89,9 @@ describe('an interactive installation', () => {
     const summary = user.screen();
     await next(user);
     await user.press('erase');
-    for (let count = 0; count < 7; count++) await user.click('Back');
+    for (let count = 0; count < 8; count++) await user.click('Back');
     expect(user.title()).toBe('Welcome to Ryokan');
-    for (let count = 0; count < 6; count++) await next(user);
+    for (let count = 0; count < 7; count++) await next(user);
     expect(user.screen()).toBe(summary);
     await next(user);
     expect(user.screen()).toMatch(/Type "erase" +\[ +\]/);
@@ -117,6 +120,46 @@ describe('an interactive installation', () => {
       inventory: { ...sampleInventory, cpu: { vendor: 'intel', virtualization: false } },
     });
     expect(user.screen()).toContain('Intel VT-x is not available');
+  });
+});
+
+describe('the destination of alerts', () => {
+  test('sends a test email, and passes the settings and the confirmation to the node', async () => {
+    const mail = await mailReceiver();
+    const user = await advanceTo(await startScreens({ system: { sendTestAlert } }), 'Alerts');
+    await user.click('Next');
+    expect(below(user, 'Mail server')).toContain('A value is required');
+    await user.fill('Mail server', mail.values.server);
+    await user.choose('Encryption', 'none');
+    await user.fill('Port', String(mail.values.port));
+    await user.fill('User name', 'node');
+    await user.fill('Password', 'mail secret');
+    await user.click('Next');
+    await expect.poll(user.title, { timeout: 20_000 }).toBe('Test message');
+    expect(mail.lines).toEqual(
+      expect.arrayContaining(['RCPT TO:<ops@lab.internal>', 'Subject: Test notification']),
+    );
+    await user.choose('Has it arrived', 'yes');
+    await finish(user);
+    expect(user.installed[0]?.secrets.alerts).toMatchObject({
+      answers: { password: 'mail secret' },
+      isConfirmed: true,
+    });
+    expect(JSON.stringify([user.installed[0]?.plan, user.said])).not.toContain('mail secret');
+  });
+
+  test('shows why the test message was refused, and lets the user postpone', async () => {
+    const chat = await httpReceiver();
+    chat.reply.status = 404;
+    const user = await advanceTo(await startScreens({ system: { sendTestAlert } }), 'Alerts');
+    await user.choose('Destination', 'slack');
+    await user.fill('URL', `${chat.url}/hook`);
+    await user.click('Next');
+    await expect.poll(user.screen, { timeout: 20_000 }).toMatch(/Sending failed.*404/s);
+    await user.press('later', keys.enter, keys.enter);
+    expect(user.title()).toBe('Summary');
+    await finish(user);
+    expect(user.installed[0]?.secrets.alerts).toBeUndefined();
   });
 });
 

@@ -51,7 +51,7 @@ export async function runScreens(
 }
 
 async function installWithProgress(
-  { answer, plan }: Confirmed,
+  { answer, plan, isAlertConfirmed }: Confirmed,
   system: LiveSystem,
   terminal: Terminal,
   t: Translate,
@@ -65,7 +65,7 @@ async function installWithProgress(
     terminal.update();
   }, 5000);
   try {
-    await system.install(plan, secretsOf(answer), ({ text, fraction }) => {
+    await system.install(plan, secretsOf(answer, isAlertConfirmed), ({ text, fraction }) => {
       const step = t(text.en, text.ja);
       if (state.steps.at(-1) !== step) state.steps.push(step);
       state.fraction = fraction;

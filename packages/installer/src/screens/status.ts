@@ -78,8 +78,8 @@ export const successRows = ({ network }: Plan, t: Translate): Row[] => [
   gap,
   note(
     t(
-      'The node sends no email until you add a mail server under Settings > Notifications.',
-      '「設定 → 通知」でメールサーバを追加するまで、メールは送信されません。',
+      'After the login, follow First steps to store the node recovery key. A lost node cannot be rebuilt without it.',
+      'ログイン後、「初期設定」に従ってノードのリカバリキーを保管してください。失ったノードの再構築に必要です。',
     ),
     'warning',
   ),

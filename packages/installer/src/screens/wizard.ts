@@ -1,16 +1,19 @@
 /** Leads through the screens, and ends with a plan that the user has confirmed. */
 import { messageOf } from '@ryokan/api/errors.ts';
+import { alertAnswersOf } from '../answer/alerts.ts';
 import type { Answer } from '../answer/answer.ts';
 import type { Inventory } from '../inventory/inventory.ts';
 import { makePlan } from '../plan/make-plan.ts';
 import type { Plan } from '../plan/plan.ts';
 import { type Problem, problemsOf } from '../problem.ts';
 import type { Ending, LiveSystem } from '../run/live-system.ts';
+import { isUsableLease } from '../run/network.ts';
 import { answerOf, type Draft, newDraft, proposeNetwork } from './draft.ts';
 import { type Button, type FieldError, Form, type Page } from './form/form.ts';
 import type { Translate } from './form/rows.ts';
 import { messageFrame } from './status.ts';
 import { account } from './steps/account.ts';
+import { alerts, alertTest } from './steps/alerts.ts';
 import { disks, zfsPool } from './steps/disks.ts';
 import { location } from './steps/location.ts';
 import { network } from './steps/network.ts';
@@ -19,11 +22,24 @@ import { confirmation, summary } from './steps/summary.ts';
 import { license, welcome } from './steps/welcome.ts';
 import type { Terminal } from './terminal/terminal.ts';
 
-const allSteps = [welcome, license, disks, zfsPool, location, account, network, summary, confirmation];
+const allSteps = [
+  welcome,
+  license,
+  disks,
+  zfsPool,
+  location,
+  account,
+  network,
+  alerts,
+  alertTest,
+  summary,
+  confirmation,
+];
 
 export interface Confirmed {
   readonly answer: Answer;
   readonly plan: Plan;
+  readonly isAlertConfirmed: boolean;
 }
 
 /** Finds the screen and row of a problem by the longest key that matches. */
@@ -40,6 +56,8 @@ export class Wizard {
   private plan: Plan | undefined;
   private isWaitingForDhcp = true;
   private hasKeyboardFailed = false;
+  /** The network settings that the live system has been given, as JSON. */
+  private activeNetwork = '';
   private outcome: { resolve(value: Confirmed | Ending): void; reject(error: unknown): void } | undefined;
 
   constructor(
@@ -116,9 +134,15 @@ export class Wizard {
     const [following] = later;
     if (errors.length > 0) form.showErrors(errors);
     else if (following === summary) this.openSummary();
+    else if (following === alertTest) this.sendTestAlert();
     else if (step === location) this.activateKeyboard();
     else if (following) this.open(following);
-    else if (this.plan) this.outcome?.resolve({ answer: answerOf(draft) as Answer, plan: this.plan });
+    else if (this.plan)
+      this.outcome?.resolve({
+        answer: answerOf(draft) as Answer,
+        plan: this.plan,
+        isAlertConfirmed: draft.alertArrived === 'yes',
+      });
   }
 
   private makePlan(draft: Draft) {
@@ -134,7 +158,7 @@ export class Wizard {
     return [...own, ...planned.filter(({ row }) => !own.some((error) => error.row === row))];
   }
 
-  /** A problem that belongs to no screen is shown on the last one that has questions. */
+  /** A problem that belongs to no screen is shown on the last one that affects the plan. */
   private errorsAt(step: Step, problems: readonly Problem[]): FieldError[] {
     return problems.flatMap((problem) => {
       const place = locate(problem) ?? { step: network, row: '' };
@@ -168,6 +192,37 @@ export class Wizard {
       }
       this.open(account);
     });
+  }
+
+  private sendTestAlert(): void {
+    const { draft, system, t } = this;
+    const result = this.makePlan(draft);
+    const answers = alertAnswersOf(answerOf(draft) as Answer);
+    if (!result.ok || !answers) {
+      this.openSummary();
+      return;
+    }
+    draft.alertArrived = 'later';
+    this.wait(t('Sending the test message', 'テストメッセージを送信しています'), async () => {
+      try {
+        await this.connect(result.value);
+        await system.sendTestAlert(answers, result.value.system.hostname);
+        this.open(alertTest);
+      } catch (error) {
+        const failed = t('Sending failed', '送信できませんでした');
+        this.open(alerts, [
+          { row: 'alertType', text: `${failed}: ${messageOf(error).replace(/\p{Cc}+/gu, ' ')}` },
+        ]);
+      }
+    });
+  }
+
+  /** Without a lease, the live system takes the address of the node. */
+  private async connect({ network: planned }: Plan): Promise<void> {
+    const wanted = JSON.stringify(planned);
+    if (wanted === this.activeNetwork || isUsableLease(this.inventory.dhcp, planned.address)) return;
+    await this.system.useAddress(planned);
+    this.activeNetwork = wanted;
   }
 
   /** Clears the selection, because a name can now belong to another disk. */

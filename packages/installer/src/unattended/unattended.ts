@@ -1,17 +1,17 @@
 /** An installation from an answer file. Everything is fetched and checked before the first write. */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { scopeOf } from '@ryokan/api/ip-address.ts';
 import { productVersion } from '@ryokan/api/version.ts';
 import type { Answer } from '../answer/answer.ts';
 import { parseAnswer } from '../answer/parse.ts';
 import type { Progress } from '../install/install.ts';
-import type { Disk, Lease } from '../inventory/inventory.ts';
+import type { Disk } from '../inventory/inventory.ts';
 import { makePlan } from '../plan/make-plan.ts';
 import { secretsOf } from '../plan/secrets.ts';
 import { summarize } from '../plan/summary.ts';
 import { formatProblem, type Result } from '../problem.ts';
 import type { Ending, LiveSystem } from '../run/live-system.ts';
+import { isUsableLease } from '../run/network.ts';
 import { fetchAnswer } from './fetch-answer.ts';
 import { fetchFirstBootScript } from './first-boot-script.ts';
 import { displayUrl, fetchWithRetries } from './http.ts';
@@ -74,15 +74,6 @@ async function prepare(answer: Answer, system: LiveSystem) {
       throw new Error(`${heading}. Boot the installer again`);
   };
   return { inventory, plan, checkDisks, secrets: { ...secretsOf(answer), firstBootScript } };
-}
-
-/**
- * A machine can get an address on a network without DHCP: from a router advertisement, or on the USB link to its BMC.
- * Neither address reaches the IPv4 servers of the node's network.
- */
-function isUsableLease(lease: Lease | undefined, plannedAddress: string): boolean {
-  const address = lease?.cidr.split('/')[0] ?? '';
-  return scopeOf(address) === 'global' && (!address.includes(':') || plannedAddress.includes(':'));
 }
 
 function requireValue<Value>(result: Result<Value>, heading: string): Value {

@@ -21,6 +21,8 @@ import { isRecoveryKeyClaimed, recoveryKeyHint } from '../backup/keep/node-confi
 import { cephDelegate } from '../ceph/config/delegate.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption, datacenterOptionsPath } from '../config-store/documents/datacenter-options.ts';
+import { alertsHint } from '../notifications/alerts/hint.ts';
+import { alertStatus } from '../notifications/alerts/status.ts';
 import type { Daemon } from './assemble.ts';
 import { type BackgroundService, fromStarter, type Stop } from './background-service.ts';
 import { installGatewayFiles, installGatewayProgram } from './gateway-files.ts';
@@ -142,7 +144,10 @@ export async function printLoginHelp({ paths, settings, store }: DaemonServices)
   const password = (await hasInitialPassword(store, paths))
     ? `in the file ${paths.initialPassword}`
     : 'the one you have set';
-  const hint = isRecoveryKeyClaimed(store) ? '' : `${recoveryKeyHint}\n`;
+  const hint = [
+    ...(isRecoveryKeyClaimed(store) ? [] : [`${recoveryKeyHint}\n`]),
+    ...(alertStatus(store, settings.node).status === 'confirmed' ? [] : [`${alertsHint}\n`]),
+  ].join('');
   process.stdout.write(
     `\nRyokan runs on node ${settings.node}.\nURL:      ${gatewayUrl(settings)}\nUser:     admin@pve (or root@pam with the password of root on this machine)\nPassword: ${password}\n${hint}\n`,
   );

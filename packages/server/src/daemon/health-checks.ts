@@ -21,6 +21,7 @@ import { bridgeCheck, firewallCheck } from '../network/health.ts';
 import { acceleratorCheck, type NodeAccelerator } from '../node/accelerator.ts';
 import type { Services } from '../node/services.ts';
 import { timeSyncCheck } from '../node/system/health.ts';
+import { alertsCheck } from '../notifications/alerts/status.ts';
 import {
   notificationDeliveryCheck,
   notificationLoginsCheck,
@@ -81,6 +82,7 @@ export function healthChecksOf(
     templatesCheck(store),
     systemMailCheck(store),
     notificationTargetsCheck(store),
+    alertsCheck(store, services.settings.node),
     notificationLoginsCheck(store),
     realmTlsCheck(store),
     notificationDeliveryCheck(store, paths.root),

@@ -20,12 +20,13 @@ export const notificationsCfg = catalog.notifications.path();
 export const notificationSecrets = catalog.notificationSecrets.path();
 
 export const defaultMatcher = 'default-matcher';
+export const defaultTarget = 'mail-to-root';
 
 /** Built-in target and matcher, which exist even without a config file. */
 const builtins: readonly Section[] = [
   {
     type: 'sendmail',
-    id: 'mail-to-root',
+    id: defaultTarget,
     lines: [
       ['comment', 'Email to root@pam'],
       ['mailto-user', 'root@pam'],
@@ -37,7 +38,7 @@ const builtins: readonly Section[] = [
     lines: [
       ['comment', 'Everything to mail-to-root'],
       ['mode', 'all'],
-      ['target', 'mail-to-root'],
+      ['target', defaultTarget],
     ],
   },
 ];

@@ -4,7 +4,14 @@ import { joinTexts, msg, textIn } from '@ryokan/api/text.ts';
 import { type Section, sectionValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
-import { isEnabled, notificationSecrets, notificationSections, notificationsCfg } from './config.ts';
+import { alertsRemedy } from './alerts/status.ts';
+import {
+  defaultTarget,
+  isEnabled,
+  notificationSecrets,
+  notificationSections,
+  notificationsCfg,
+} from './config.ts';
 import { DeliveryError } from './delivery-error.ts';
 import { skippedUsers } from './email.ts';
 import { type Delivery, listDeliveries } from './history.ts';
@@ -95,14 +102,14 @@ function targetFindings(store: ConfigStore): Finding[] {
     return [
       finding(`notification-target-${name}`, isCovered ? 'info' : 'warning', text, {
         evidence,
-        remedy,
+        remedy: name === defaultTarget ? alertsRemedy : remedy,
         isCommon: true,
       }),
     ];
   });
   if (findings.length > 0 || routes.flat().some(works)) return findings;
   const text = msg`[notification.noTarget] No notifications are sent, because no matcher has an enabled target.`;
-  return [finding('notification-no-target', 'info', text, { remedy, isCommon: true })];
+  return [finding('notification-no-target', 'info', text, { remedy: alertsRemedy, isCommon: true })];
 }
 
 function matcherFindings(matcher: Section): Finding[] {

@@ -16,6 +16,8 @@ export interface Preferences {
   readonly collapsed: readonly string[];
   /** Set if the user has hidden the first-run checklist. */
   readonly checklistHidden: boolean;
+  /** Until when the overview does not ask where alerts go, in ms since the epoch. */
+  readonly alertsPostponedUntilMs: number;
 }
 
 // public/theme.js reads the same key before the first paint.
@@ -33,6 +35,7 @@ const defaults = (): Preferences => ({
   drawerOpen: false,
   collapsed: [],
   checklistHidden: false,
+  alertsPostponedUntilMs: 0,
 });
 
 function load(): Preferences {

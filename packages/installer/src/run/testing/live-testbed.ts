@@ -78,6 +78,7 @@ export function fakeSystem(inventory: Inventory = sampleInventory, overrides: Pa
     findMedia: async () => ['/dev/sdb'],
     mountLabel: async () => undefined,
     setKeyboard: async (keyboard) => void calls.push(`keyboard ${keyboard}`),
+    sendTestAlert: async ({ type }) => void calls.push(`alert ${type}`),
     async install(plan, secrets, onProgress) {
       installed.push({ plan, secrets });
       onProgress({ fraction: 1, text: { en: 'Finishing', ja: '終了処理' } });

@@ -45,8 +45,8 @@ export const account: Step = {
         'mailto',
         t('Email address', 'メールアドレス'),
         t(
-          'Receives notifications once you have added a mail server in the Web UI.',
-          'Web UI でメールサーバを追加すると、このアドレスに通知が届きます。',
+          'Receives the alerts if you choose email in a later step.',
+          '後のステップでメールを選ぶと、このアドレスにアラートが届きます。',
         ),
       ),
       gap,

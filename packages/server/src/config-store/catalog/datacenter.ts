@@ -39,6 +39,18 @@ export const datacenterDocuments = {
     shown: { to: ['Mapping.Audit'], everywhere: true, namesOnly: true },
   }),
   notificationSecrets: defineDocument({ path: 'priv/notifications.cfg', ...secret, onJoin: 'replace' }),
+  /** The test messages of the alert setup. A destination is a digest that covers the secret URL of a webhook. */
+  alertTests: defineDocument({
+    path: 'priv/alert-tests.json',
+    ...secret,
+    onJoin: 'discard',
+    schema: Type.Object({
+      tests: Type.Array(
+        Type.Object({ target: Type.String(), destination: Type.String(), isConfirmed: Type.Boolean() }),
+      ),
+    }),
+    onDamage: 'reset',
+  }),
   templateConfirmation: defineDocument({
     path: 'notification-templates/default/.{id}.confirmed',
     ...setting,

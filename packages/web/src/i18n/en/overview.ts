@@ -1,5 +1,21 @@
 /** English strings for the health overview, the remedies of findings and the first-run checklist. */
 export const overview = {
+  'alerts.arrived': 'Yes, it has arrived',
+  'alerts.arrivedQuestion': 'Has the test message arrived?',
+  'alerts.check': 'Test alerts',
+  'alerts.destination': 'Destination',
+  'alerts.email': 'Email',
+  'alerts.existing': 'Existing target: {{name}}',
+  'alerts.notArrived': 'No, change the settings',
+  'alerts.notSent': 'The test message could not be sent',
+  'alerts.postpone': 'Ask again in a week',
+  'alerts.question': 'Where should alerts go?',
+  'alerts.send': 'Send test message',
+  'alerts.sent': 'A test message was sent to “{{target}}”. It may take a minute, or be in the spam folder.',
+  'alerts.setUp': 'Set up alerts',
+  'alerts.unconfirmed': 'Alerts go to {{targets}}, but no one has confirmed that they arrive.',
+  'alerts.unreachable':
+    'If a backup or a disk fails, no one is told. Choose email, a chat or a push service.',
   'checklist.backup': 'Backup job',
   'checklist.backupAbout': 'Back up all guests on a schedule.',
   'checklist.backupAction': 'Schedule backups',

@@ -1,5 +1,22 @@
 /** Japanese strings for the health overview, the remedies of findings and the first-run checklist. */
 export const overview = {
+  'alerts.arrived': 'はい、届きました',
+  'alerts.arrivedQuestion': 'テストメッセージは届きましたか?',
+  'alerts.check': 'アラートをテスト',
+  'alerts.destination': '送信先',
+  'alerts.email': 'メール',
+  'alerts.existing': '既存のターゲット: {{name}}',
+  'alerts.notArrived': 'いいえ、設定を変更します',
+  'alerts.notSent': 'テストメッセージを送信できませんでした',
+  'alerts.postpone': '1 週間後に再確認',
+  'alerts.question': 'アラートをどこに送りますか?',
+  'alerts.send': 'テストメッセージを送信',
+  'alerts.sent':
+    '「{{target}}」にテストメッセージを送信しました。届くまでに 1 分ほどかかることや、迷惑メールフォルダに入ることがあります。',
+  'alerts.setUp': 'アラートを設定',
+  'alerts.unconfirmed': 'アラートは {{targets}} に送信されますが、届くことはまだ確認されていません。',
+  'alerts.unreachable':
+    'バックアップの失敗やディスクの故障が、今は誰にも通知されません。メール、チャット、プッシュ通知から選んでください。',
   'checklist.backup': 'バックアップジョブ',
   'checklist.backupAbout': 'すべてのゲストを定期的にバックアップします。',
   'checklist.backupAction': 'バックアップを設定',

@@ -30,7 +30,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),
   standby: lazyPage(['guests', 'standby'], () => import('../standby/standby-page.tsx')),
   options: lazyPage('options', () => import('./options/options-page.tsx')),
-  notifications: lazyPage('notifications', () => import('./notifications/notifications.tsx')),
+  notifications: lazyPage(['notifications', 'health'], () => import('./notifications/notifications.tsx')),
   metrics: lazyPage('metrics', () => import('./metrics/metrics-page.tsx')),
   users: lazyPage('rights', () => import('./access/users.tsx'), 'UserTable'),
   'users?part=groups': lazyPage('rights', () => import('./access/group-table.tsx'), 'GroupTable'),

@@ -13,6 +13,7 @@ import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { Checklist, useChecklist } from './checklist/checklist.tsx';
 import { HealthOverview, useHealth } from './health/overview.tsx';
+import { AlertQuestion } from './notifications/alert-question.tsx';
 import { type Totals, totalsOf } from './totals.ts';
 
 /** Shows on the first screen how much capacity is left, what needs attention, and what is running. */
@@ -34,6 +35,7 @@ export default function DatacenterSummary() {
           </>
         }
       >
+        <AlertQuestion canPostpone />
         <HealthOverview health={health} steps={checklist.steps} />
         <Checklist steps={checklist.steps} />
         <RecentFailures />

@@ -1,7 +1,8 @@
-/** Handlers for webhook presets, OAuth 2 logins, templates and the delivery history. */
+/** Handlers for the alert setup, webhook presets, OAuth 2 logins, templates and the delivery history. */
 
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
+import { alertsConfirm, alertsSetup, alertsStatus } from '@ryokan/api/methods/cluster/alerts.ts';
 import {
   nodeNotifications,
   notificationHistory,
@@ -15,6 +16,8 @@ import {
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { confirmAlerts, setUpAlerts } from '../../../notifications/alerts/setup.ts';
+import { alertStatus } from '../../../notifications/alerts/status.ts';
 import { createSection } from '../../../notifications/edit.ts';
 import { listDeliveries, requireFailed } from '../../../notifications/history.ts';
 import { completeLogin, loginUrl } from '../../../notifications/mail/oauth-login.ts';
@@ -32,6 +35,15 @@ const peerTimeoutMs = 5000;
 
 export function notificationExtensionHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, settings, paths, membership } = services;
+  table.on(alertsStatus, () => alertStatus(store, settings.node));
+  table.on(alertsSetup, async (params, call) => {
+    const editor = { author: call.user, reach: urlReach(services, call.user) };
+    return { target: await setUpAlerts(services, params, editor) };
+  });
+  table.on(alertsConfirm, async ({ target }, call) => {
+    await confirmAlerts(store, target, call.user);
+    return null;
+  });
   table.on(presetCreate, async (params, call) => {
     const { preset, name, token, comment, language, subscribe = true } = params;
     const values = { ...presetValues(preset, params['webhook-url'], token), comment, language };

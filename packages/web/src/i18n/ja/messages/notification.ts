@@ -1,5 +1,16 @@
 /** Japanese messages about notifications. */
 export const notification = {
+  'notification.alertsRemedy':
+    'ryokan notification setup を実行するか、「設定 → 通知」の質問に答えてください。',
+  'notification.alertsRequired': '値を指定してください。',
+  'notification.alertsTargetDisabled': 'ターゲット「{0}」は無効です。先に有効にしてください。',
+  'notification.alertsTargetOrType':
+    '既存のターゲットか、新しいターゲットの種類のどちらか一方を指定してください。',
+  'notification.alertsUnconfirmed': '次の送信先にアラートが届くことは、まだ確認されていません: {0}',
+  'notification.alertsUnrouted': 'バックアップ失敗のアラートを送信するマッチャーがありません。',
+  'notification.alertsUntested':
+    '「{0}」の現在の送信先には、テストメッセージがまだ送信されていません。ryokan notification setup --target {1} で送信してください。',
+  'notification.alertsUnused': '種類「{0}」では、このオプションを使用しません。',
   'notification.badRule': '「{0}」は有効なルールではありません。例: {1}',
   'notification.exists': '「{0}」はすでに存在します。',
   'notification.installMailSystem':

@@ -1,6 +1,5 @@
 import { backupJobs } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
-import { notificationHistory } from '@ryokan/api/methods/cluster/notification-extensions.ts';
 import { Link } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
@@ -12,6 +11,7 @@ import { useT } from '../../../i18n/index.ts';
 import { setPreferences, usePreferences } from '../../../util/preferences.ts';
 import { willBackUpAny } from '../backup/guest-selection.ts';
 import type { Report } from '../health/severity.tsx';
+import { useAlertStatus } from '../notifications/alert-question.tsx';
 import { type Step, stepsOf } from './steps.ts';
 import './checklist.css';
 
@@ -30,26 +30,19 @@ export function useChecklist(report: Report | undefined): { steps: readonly Step
   const options = { enabled, staleTime: 0 };
   const jobs = useCall(backupJobs, {}, options);
   const key = useCall(recoveryKeyInfo, {}, options);
-  // The page does not wait for the history, because a node that is down delays it.
-  const { data: deliveries } = useCall(notificationHistory, { status: 'delivered', limit: 50 }, options);
+  const { alerts, isLoading: isLoadingAlerts } = useAlertStatus();
   const guests = rows.filter(isGuest).filter(({ template }) => !template);
   const steps = stepsOf({
     rows,
     report,
     hasBackupJob: jobs.data?.some((job) => willBackUpAny(job, guests)),
-    hasDelivered: deliveries && hasDelivered(deliveries),
+    hasDelivered: alerts && alerts.status === 'confirmed',
     hasRecoveryKey: key.data && key.data.created !== undefined,
   });
   return {
     steps: enabled && steps.some(({ isDone }) => isDone === false) ? steps : [],
-    isLoading: [jobs, key].some(({ isLoading, isFetched }) => isLoading && !isFetched),
+    isLoading: isLoadingAlerts || [jobs, key].some(({ isLoading, isFetched }) => isLoading && !isFetched),
   };
-}
-
-/** The history also has an entry for each node that it could not read. */
-function hasDelivered(deliveries: readonly { readonly status: string }[]): boolean | undefined {
-  if (deliveries.some(({ status }) => status === 'delivered')) return true;
-  return deliveries.length === 0 ? false : undefined;
 }
 
 /** Leads from an empty node to a protected guest. */

@@ -66,7 +66,7 @@ export function stepsOf({ rows, report, hasBackupJob, hasDelivered, hasRecoveryK
       texts: ['checklist.notification', 'checklist.notificationAbout', 'checklist.notificationAction'],
       path: '/datacenter/notifications',
       isDone: hasDelivered,
-      findings: /^(notification-target-mail-to-root|system-mail)$/,
+      findings: /^(notification-target-mail-to-root|notification-unconfirmed|system-mail)$/,
     },
     {
       texts: ['checklist.key', 'checklist.keyAbout', 'checklist.keyAction'],

@@ -65,6 +65,7 @@ const checksByImpact = [
     'firewall',
     'initial-password',
     'realm-tls',
+    'notification-alerts',
     'notification-delivery',
     'notification-targets',
     'certificates',

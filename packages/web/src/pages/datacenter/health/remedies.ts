@@ -55,6 +55,7 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'unexpected-errors': ['remedy.logs', 'logs'],
   'metric-servers': ['remedy.metrics', '/datacenter/metrics'],
   'notification-logins': ['remedy.notifications', '/datacenter/notifications'],
+  'notification-alerts': ['remedy.notifications', '/datacenter/notifications'],
   'notification-targets': ['remedy.notifications', '/datacenter/notifications'],
   'notification-templates': ['remedy.notifications', '/datacenter/notifications'],
   'notification-delivery': ['remedy.notificationHistory', '/datacenter/notifications?part=history'],

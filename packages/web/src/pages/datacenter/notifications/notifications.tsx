@@ -1,6 +1,7 @@
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { useT } from '../../../i18n/index.ts';
 import { Sections } from '../section.tsx';
+import { AlertQuestion } from './alert-question.tsx';
 import { HistoryTable } from './history-table.tsx';
 import { MatcherTable } from './matcher-table.tsx';
 import { TargetTable } from './target-table.tsx';
@@ -20,6 +21,7 @@ export default function Notifications() {
           title: t('notification.targets'),
           content: (
             <>
+              <AlertQuestion />
               <TemplateNotice />
               <TargetTable />
             </>

@@ -18,7 +18,7 @@ const bind = ({ draft, change }: Props, key: TextKey) => ({
   onChange: (value: string) => change({ [key]: value }),
 });
 
-const presetHelp = {
+export const presetHelp = {
   slack: 'notification.slackHelp',
   teams: 'notification.teamsHelp',
   discord: 'notification.discordHelp',
@@ -53,7 +53,7 @@ export function TargetFields(props: Props) {
   );
 }
 
-const modes = [
+export const modes = [
   { value: 'tls', label: 'notification.mode.tls', port: '465' },
   { value: 'starttls', label: 'notification.mode.starttls', port: '587' },
   { value: 'insecure', label: 'notification.mode.insecure', port: '25' },
