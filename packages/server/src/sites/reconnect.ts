@@ -48,7 +48,7 @@ export async function connectForFailback(
 interface Renewal extends Pick<Partner, 'withoutAnswer'> {
   readonly allowsSwitch: boolean | undefined;
   /** Returns the storage to share if the site has none yet. */
-  storage(): string;
+  storage(): Promise<string>;
 }
 
 /** Pairs the second site with this one again, unless its polls arrive. A failure must not keep the guests from returning. */
@@ -70,7 +70,7 @@ export async function renewPairing(
     const { code } = await client.send(settings.node, siteInvite, { site: name });
     const { storages, withoutAnswer = 'wait' } = requirePartner(store, name);
     const grant = {
-      storages: storages.length > 0 ? storages : [renewal.storage()],
+      storages: storages.length > 0 ? storages : [await renewal.storage()],
       withoutAnswer: renewal.withoutAnswer ?? withoutAnswer,
       allowsSwitch: renewal.allowsSwitch,
     };

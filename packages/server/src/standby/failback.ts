@@ -141,7 +141,7 @@ const notGranted = (site: string): RyokanError =>
   );
 
 /** Prefers the storage that is shared with the second site, because it already has most chunks. */
-function pointsFor({ store, storage, settings }: BackupServices, request: Request): string {
+async function pointsFor({ store, storage, settings }: BackupServices, request: Request): Promise<string> {
   if (request.points !== undefined) return request.points;
   const usable = storage
     .configs()
@@ -152,9 +152,17 @@ function pointsFor({ store, storage, settings }: BackupServices, request: Reques
     (job) => (isDefaultJob(job.id) && sectionValue(job, 'storage')) || [],
   );
   const deduplicating = usable.filter(isShareable).map((config) => config.storage);
-  const preferred = [...shared, ...ofDefaultJob].find((id) => deduplicating.includes(id));
+  const preferred = [...shared, ...ofDefaultJob].filter((id) => deduplicating.includes(id));
   // A new installation has only the storage of its default job, which writes deduplicated backups there.
-  return preferred ?? deduplicating[0] ?? ofDefaultJob[0] ?? firstStorage;
+  for (const id of new Set([...preferred, ...deduplicating, ...ofDefaultJob])) {
+    // A restored configuration may name storages that the fire has destroyed.
+    const isOnline = await storage.list(id, { content: 'backup' }).then(
+      () => true,
+      () => false,
+    );
+    if (isOnline) return id;
+  }
+  return firstStorage;
 }
 
 async function failBackOn(services: BackupServices, node: string, request: Request, task: TaskContext) {
@@ -218,7 +226,7 @@ async function prepareJob(
   );
   const options = {
     ...{ source, storage, bridge, bwlimit: request.bwlimit, vmid: [...vmids].join(',') },
-    points: request.points ?? earlier?.points ?? pointsFor(services, request),
+    points: request.points ?? earlier?.points ?? (await pointsFor(services, request)),
     'storage-map': request['storage-map'],
     'network-map': request['network-map'],
     'vmid-map': renumbered.join(',') || undefined,

@@ -116,11 +116,18 @@ describe('a failover', { timeout }, () => {
     await updateRecord(services.store, site.job, site.guests[1]?.key ?? '', killed);
     expect(followedGuests(services, 'hq')).toContainEqual({
       uid: 'u101',
+      sourceVmid: 101,
+      points: 'points',
       state: 'failing-over',
       takeover: 1,
     });
     await site.update();
-    expect(followedGuests(services, 'hq')).toContainEqual({ uid: 'u101', state: 'standby' });
+    expect(followedGuests(services, 'hq')).toContainEqual({
+      uid: 'u101',
+      sourceVmid: 101,
+      points: 'points',
+      state: 'standby',
+    });
   });
 
   test('warns if the main site has returned and started a guest since the first check', async () => {
@@ -130,7 +137,7 @@ describe('a failover', { timeout }, () => {
       .mockRejectedValueOnce(new Error('no route'))
       .mockResolvedValue({ summary: { guests: [{ uid: 'u100', status: 'running' }] } });
     await site.failOver();
-    expect(site.log).toContain("WARN: site 'hq' still runs these guests: 100");
+    expect(site.log).toContain("WARN: site 'hq' has not stopped these guests: 100");
   });
 
   test('fails if HA cannot start a guest, and succeeds once HA has started it', async () => {

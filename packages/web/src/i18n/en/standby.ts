@@ -120,6 +120,7 @@ export const standby = {
   'standby.failbackBody':
     'The guests that have failed over are copied here, shut down at the second site, and started here with their last changes. No data is lost, and you can repeat an interrupted failback.',
   'standby.failbackSite': 'Name of the second site',
+  'standby.failbackCode': 'Pairing code',
   'standby.failbackCodeHelp':
     'At the second site, invite this site for a failback. A repetition needs no code.',
   'standby.copyTitle': 'This guest is a standby',

@@ -120,6 +120,7 @@ export const standby = {
   'standby.failbackBody':
     'フェイルオーバーしたゲストをこのサイトにコピーし、セカンドサイトでシャットダウンしてから、最後の変更を反映して起動します。データは失われません。途中で止まった場合は再実行できます。',
   'standby.failbackSite': 'セカンドサイトの名前',
+  'standby.failbackCode': 'ペアリングコード',
   'standby.failbackCodeHelp':
     'セカンドサイトで、このサイトをフェイルバック専用として招待してください。再実行の場合、コードは不要です。',
   'standby.copyTitle': 'このゲストはスタンバイです',

@@ -32,7 +32,7 @@ export function FailbackDialog({ onClose }: { readonly onClose: () => void }) {
       <AreaField
         {...bind('pairing-code')}
         mono
-        label={t('sites.code')}
+        label={t('standby.failbackCode')}
         help={t('standby.failbackCodeHelp')}
       />
       <CheckField {...bind('start')} label={t('standby.start')} />
