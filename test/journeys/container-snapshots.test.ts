@@ -3,8 +3,10 @@
  *
  * @module-tag safety
  */
+
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { type ContainerLab, openContainerLab } from '../support/containers/containers.ts';
@@ -51,6 +53,19 @@ test('snapshots all volumes of a busy container at one point in time', { timeout
   await expectOnePointInTime(100);
   await pct('rollback 100 two --start 1');
   expect(await lab.inside(100, 'cat /root/record')).toBe('second');
+});
+
+test('leaves nothing behind when the task is killed during the copy', { timeout }, async () => {
+  await lab.inside(100, 'dd if=/dev/urandom of=/root/large bs=1M count=150 conv=fsync 2>/dev/null');
+  const upid = String(await lab.admin.call('POST', lab.path(100, '/snapshot'), { snapname: 'killed' }));
+  await expect.poll(async () => (await files(100)).join(), { interval: 5, timeout }).toContain('.staging');
+  process.kill(parseUpid(upid)?.pid ?? Number.NaN, 'SIGKILL');
+  const log = async () =>
+    JSON.stringify(await lab.admin.get(`${lab.node.path}/tasks/${encodeURIComponent(upid)}/log`));
+  await expect.poll(log, { timeout: 60_000 }).toContain('TASK ERROR');
+  await expect.poll(async () => (await lab.config(100)).lock, { timeout: 60_000 }).toBeUndefined();
+  expect(await files(100)).toHaveLength(6);
+  expect(await lab.inside(100, 'rm /root/large && cat /root/record')).toBe('second');
 });
 
 test('clones the running container and one of its snapshots', { timeout }, async () => {

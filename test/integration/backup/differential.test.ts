@@ -89,5 +89,7 @@ test('restores the changed files of a container and keeps the excluded ones', as
     expect(await readFile(join(root, 'tmp/excluded'), 'utf8')).toBe('new');
     await expect(stat(join(root, 'etc/added'))).rejects.toThrow('ENOENT');
   });
+  await lab.node.cli('pct', 'rollback', String(vmid), 'before-restore');
+  await withFiles(async (root) => expect(await readFile(join(root, 'etc/added'), 'utf8')).toBe('new'));
   expect(await lab.leftovers(vmid)).toEqual([]);
 });

@@ -10,6 +10,7 @@ import { thawContainerUndo } from './lifecycle/freeze.ts';
 import { killOrphanedLxcMonitor } from './lifecycle/process.ts';
 import { containerRuntime } from './lifecycle/runtime.ts';
 import { thawAfterSnapshot, thawAfterSnapshotUndo } from './snapshot/hold.ts';
+import { removeTraceInstance, stopTrackingUndo } from './snapshot/write-tracker.ts';
 import { unmountAll, unmountUndo } from './volumes/task-mount.ts';
 
 const keyList = (keys: unknown) => (typeof keys === 'string' ? keys.split(' ') : undefined);
@@ -21,6 +22,9 @@ export function containerUndos(undos: UndoTable, services: GuestServices): void 
   );
   undos.onLocal(thawAfterSnapshotUndo, (args) =>
     thawAfterSnapshot(services, Number(args.vmid), args.processes === 1, keyList(args.keys)),
+  );
+  undos.onLocal(stopTrackingUndo, (args) =>
+    removeTraceInstance(textArg(args, 'name'), services.paths.lxcRun),
   );
   undos.onLocal(unmountUndo, (args) => unmountAll(services.paths, Number(args.vmid)));
   undos.onLocal(thawContainerUndo, async (args) => containerCgroup(Number(args.vmid), controlGroup).thaw());

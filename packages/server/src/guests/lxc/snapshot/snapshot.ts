@@ -66,7 +66,8 @@ export async function snapshotVolumes(
   }
   const tracked = isRunning(services.paths, vmid) ? copies.filter(({ usesReflinks }) => !usesReflinks) : [];
   const devices = tracked.flatMap(({ draft }) => loopDevicesOf(draft.image));
-  const tracker = devices.length > 0 ? await WriteTracker.start(devices, services.paths.lxcRun) : undefined;
+  const tracker =
+    devices.length > 0 ? await WriteTracker.start(devices, services.paths.lxcRun, task) : undefined;
   try {
     const seconds = tracker
       ? await copyAhead(services, vmid, tracked, tracker, task)

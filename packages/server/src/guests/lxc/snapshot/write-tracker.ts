@@ -3,12 +3,14 @@
  * reads the kernel's trace event for completed block requests, in a tracefs instance of its own. See the kernel's
  * Documentation/trace/events.rst and Documentation/block/stat.rst.
  */
+
 import { randomBytes } from 'node:crypto';
 import { closeSync, constants, openSync, readFileSync, readSync } from 'node:fs';
-import { mkdir, readdir, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { every, type Periodic } from '../../../host/every.ts';
 import { errorCode } from '../../../host/files.ts';
+import type { TaskContext } from '../../../tasks/task.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 
 export interface ByteRange {
@@ -82,6 +84,23 @@ class DeviceWrites {
   }
 }
 
+/** Undo that removes the tracefs instance of a killed task, with arguments `{ name }`. */
+export const stopTrackingUndo = 'lxc.stop-tracking';
+
+export async function removeTraceInstance(name: string, hidden: string): Promise<void> {
+  const namespace = await MountNamespace.open([], hidden);
+  try {
+    const folder = namespace.folder('tracing');
+    await namespace.mount(['-t', 'tracefs', 'tracefs', folder]);
+    await rmdir(namespace.path(`${folder}/instances/${basename(name)}`)).catch((error: unknown) => {
+      // Any other error means that the instance is gone or was never created.
+      if (errorCode(error) === 'EBUSY') throw error;
+    });
+  } finally {
+    namespace.close();
+  }
+}
+
 export class WriteTracker {
   private readonly buffer = Buffer.alloc(64 * 1024);
   private partialLine = '';
@@ -100,15 +119,19 @@ export class WriteTracker {
    * Starts to track loop devices, such as `/dev/loop0`. Returns undefined if the kernel does not allow tracing.
    * `hidden` is as in `MountNamespace.open`.
    */
-  static async start(loopDevices: readonly string[], hidden: string): Promise<WriteTracker | undefined> {
+  static async start(
+    loopDevices: readonly string[],
+    hidden: string,
+    task?: Pick<TaskContext, 'undo'>,
+  ): Promise<WriteTracker | undefined> {
     const namespace = await MountNamespace.open([], hidden);
     const folder = namespace.folder('tracing');
-    const instances = namespace.path(`${folder}/instances`);
-    const instance = `${instances}/ryokan-${Date.now()}-${randomBytes(4).toString('hex')}`;
+    const name = `ryokan-${randomBytes(8).toString('hex')}`;
+    const instance = namespace.path(`${folder}/instances/${name}`);
     let pipe: number | undefined;
     try {
       await namespace.mount(['-t', 'tracefs', 'tracefs', folder]);
-      await removeAbandoned(instances);
+      task?.undo(stopTrackingUndo, { name });
       await mkdir(instance);
       pipe = openSync(`${instance}/trace_pipe`, constants.O_RDONLY | constants.O_NONBLOCK);
       // The context includes the name of a process, which the container could choose.
@@ -181,14 +204,4 @@ function filterFor(devices: readonly DeviceWrites[]): string {
   );
   const anyDevice = [0, ...numbers].map((number) => `dev == ${number}`).join(' || ');
   return `(${anyDevice}) && dev != 0 && nr_sector > 0 && !(rwbs ~ "R*")`;
-}
-
-const setupTimeMs = 60_000;
-
-/** Removes the instances of killed tasks. The kernel refuses to remove one whose pipe is open. */
-async function removeAbandoned(instances: string): Promise<void> {
-  for (const name of await readdir(instances)) {
-    const createdMs = Number(/^ryokan-(\d+)-/.exec(name)?.[1]);
-    if (Math.abs(Date.now() - createdMs) > setupTimeMs) await rmdir(`${instances}/${name}`).catch(() => {});
-  }
 }
