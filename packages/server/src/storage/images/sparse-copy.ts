@@ -1,6 +1,6 @@
 /** Copies image files within a folder, as a reflink if the file system has them and otherwise without their holes. */
 import { constants } from 'node:fs';
-import { copyFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { copyFile, type FileHandle, open, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -11,15 +11,35 @@ import { stagingPath } from '../sources/uploads/staging.ts';
 
 /** Tries a reflink, because support depends on the options of the file system and, on a share, on the server. */
 export async function supportsReflinks(folder: string): Promise<boolean> {
-  const [source, clone] = [stagingPath(folder), stagingPath(folder)];
+  const files: FileHandle[] = [];
+  const newFile = async () => {
+    const file = await openUnnamed(folder);
+    files.push(file);
+    return `/proc/self/fd/${file.fd}`;
+  };
   try {
-    await writeFile(source, Buffer.alloc(4096, 1), { flag: 'wx', mode: 0o600, flush: true });
-    await copyFile(source, clone, constants.COPYFILE_FICLONE_FORCE);
+    const source = await newFile();
+    await writeFile(source, Buffer.alloc(4096, 1), { flush: true });
+    await copyFile(source, await newFile(), constants.COPYFILE_FICLONE_FORCE);
     return true;
   } catch {
     return false;
   } finally {
-    await Promise.allSettled([source, clone].map((path) => rm(path, { force: true })));
+    await Promise.allSettled(files.map((file) => file.close()));
+  }
+}
+
+/** O_TMPFILE of open(2), which Node.js does not define. */
+const unnamedFileFlags = 0o20000000 | constants.O_DIRECTORY | constants.O_RDWR;
+
+/** Creates a file that disappears when it is closed, even if the process is killed. */
+async function openUnnamed(folder: string): Promise<FileHandle> {
+  try {
+    return await open(folder, unnamedFileFlags, 0o600);
+  } catch {
+    // Network file systems lack that flag.
+    const path = stagingPath(folder);
+    return open(path, 'wx+', 0o600).finally(() => rm(path, { force: true }));
   }
 }
 
