@@ -3,7 +3,6 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { chown } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { addressOf } from '@ryokan/admin/lab/lab-cluster.ts';
 import { guestAccount } from '@ryokan/server/guests/qemu/guest-account.ts';
@@ -16,7 +15,7 @@ import { longRun } from '../lib/data-path.ts';
 import { waitForQmpReady } from '../lib/qmp-ready.ts';
 import { tapCommands } from '../lib/raw-guest.ts';
 import { forwardedPath, withSshServer } from '../lib/ssh-forward.ts';
-import { type Bench, vmid } from './guest.ts';
+import { type Bench, baselineFolder, vmid } from './guest.ts';
 import { credentials, credentialsFor, credentialsOption, type KeyUse, writeKey } from './qemu-tls.ts';
 
 /** `tls` is QEMU's own encryption with AES-GCM. */
@@ -49,7 +48,7 @@ async function withRoute<T>(
   transport: Transport,
   work: (route: Route) => Promise<T>,
 ): Promise<T> {
-  const folder = mkdtempSync(join(tmpdir(), 'ryokan-by-hand-'));
+  const folder = mkdtempSync(join(baselineFolder, 'route-'));
   const paths = dataPaths(folder);
   mkdirSync(paths.qemuRun, { recursive: true });
   const { uid, gid } = guestAccount();

@@ -1,4 +1,7 @@
 /** The VM that the migration benchmarks move between the two nodes of a lab. */
+import { mkdirSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { LabNode } from '@ryokan/admin/lab/lab-cluster.ts';
 import { ApiSession } from '../../test/support/node/api-session.ts';
 import { sleep } from '../../test/support/node/wait.ts';
@@ -11,6 +14,9 @@ export const vmid = 100;
 export const settleMs = 500;
 /** Time in ms for the guest to leave its firmware. */
 const bootMs = 3000;
+
+/** Has the keys and sockets of the baselines, which the guest's QEMU must be able to open. */
+export const baselineFolder = join(tmpdir(), 'ryokan-by-hand');
 
 export interface Bench {
   readonly lab: Lab;
@@ -37,6 +43,11 @@ export async function withGuest<T>(
 ): Promise<T> {
   const { root } = bench.lab;
   await createIdleVm(root, { ...placeOf(bench), ...guest });
+  mkdirSync(baselineFolder, { recursive: true });
+  // QEMU gets the folders that `args` names.
+  await root.run('PUT', `${vmPath(placeOf(bench))}/config`, {
+    args: `-fw_cfg name=opt/bench,string=${baselineFolder}`,
+  });
   await prepare?.();
   await root.run('POST', `${vmPath(placeOf(bench))}/status/start`);
   await sleep(bootMs);

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE
 #include <stdbool.h>
+#include <sys/types.h>
 
 /* main.c */
 /* Prints the message and the description of errno to stderr, and exits with errno as the status. */
@@ -15,6 +16,16 @@ void become_root_of(int user_namespace);
 int move_into_container(const char *from_pid, const char *source, const char *to_pid, const char *target);
 int unmount_in_container(const char *pid, const char *path);
 int idmap_mount(const char *pid, const char *path);
+
+/* confine.c */
+int confine(char **words);
+
+/* confined-root.c */
+struct entry;
+struct entry *open_entries(char ***words, uid_t uid);
+void attach_entries(const struct entry *entries);
+int add_to_confined(const char *pid, const char *uid, char **words);
+int remove_unused_from_confined(const char *pid, char **paths);
 
 /* dhcp-lease.c */
 int apply_dhcp_lease(const char *event);

@@ -5,6 +5,9 @@
  * ryokan-helper move-mount FROM-PID SOURCE TO-PID TARGET
  * ryokan-helper unmount PID PATH
  * ryokan-helper idmap-mount PID PATH
+ * ryokan-helper confine UID GID VM-GROUP REPORT-FD ENTRY... -- PROGRAM ARGUMENT...
+ * ryokan-helper add-to-confined PID UID ENTRY...
+ * ryokan-helper remove-unused-from-confined PID PATH...
  * ryokan-helper crypt
  * ryokan-helper clock-error
  * ryokan-helper wake MAC ADDRESS INTERFACE
@@ -41,6 +44,12 @@ int main(int argc, char **argv) {
     return unmount_in_container(argv[2], argv[3]);
   if (argc == 4 && strcmp(argv[1], "idmap-mount") == 0)
     return idmap_mount(argv[2], argv[3]);
+  if (argc >= 8 && strcmp(argv[1], "confine") == 0)
+    return confine(argv + 2);
+  if (argc >= 4 && strcmp(argv[1], "add-to-confined") == 0)
+    return add_to_confined(argv[2], argv[3], argv + 4);
+  if (argc >= 3 && strcmp(argv[1], "remove-unused-from-confined") == 0)
+    return remove_unused_from_confined(argv[2], argv + 3);
   if (argc == 2 && strcmp(argv[1], "crypt") == 0)
     return print_crypt_hash();
   if (argc == 2 && strcmp(argv[1], "clock-error") == 0)

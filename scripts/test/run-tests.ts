@@ -1,6 +1,6 @@
 /** Implements `./ryokan test` and `./ryokan bench`. */
 import { note, Problem, printLine } from '@ryokan/admin/terminal.ts';
-import { build, buildLibraryOnly, bundle } from '../build/build.ts';
+import { build, buildForUnitTests, bundle } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { runInForeground } from '../foreground.ts';
 import { type Additions, debian13Launcher, parseDebian13Request, runCommandOnDebian13 } from './debian13.ts';
@@ -106,7 +106,7 @@ async function prepare(jobs: readonly Job[]): Promise<void> {
   const files = jobs.flatMap(({ suite, file }) => (suite.needsRoot ? file : []));
   if (files.length === 0) {
     const packages = installTestPackages('node');
-    await Promise.all([packages, buildLibraryOnly(packages)]);
+    await Promise.all([packages, buildForUnitTests(packages)]);
     return;
   }
   const packages = installTestPackages(files.every((file) => quickFiles.includes(file)) ? 'quick' : 'all');

@@ -2,10 +2,11 @@
  * Headless Chromium for Web UI tests, using playwright-core and Debian's chromium package. Each page records
  * console errors and failed requests in `problems`, which a test checks at the end.
  */
+import { randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Locator, type Page } from 'playwright-core';
 import type { NetworkNamespace } from '../network/network-namespace.ts';
 import { projectRoot } from '../node/node.ts';
@@ -169,12 +170,11 @@ export async function canvasPicture(canvas: Locator): Promise<Picture> {
  * test-output/.
  */
 export async function guestPicture(qmpPath: string, keepAs?: string): Promise<Picture> {
-  const directory = await mkdtemp('/tmp/rydump-');
+  // QEMU sees its private folder in place of the folder of its sockets.
+  const name = `${randomUUID()}.png`;
+  const file = join(dirname(qmpPath), '../confined', basename(qmpPath, '.qmp'), 'qemu', name);
   try {
-    // QEMU writes the file as an unprivileged user that cannot access the test's directories.
-    await chmod(directory, 0o777);
-    const file = join(directory, 'screen.png');
-    await screendump(qmpPath, file);
+    await screendump(qmpPath, join(dirname(qmpPath), name));
     const content = await readFile(file);
     if (keepAs !== undefined) {
       await mkdir(outputDir, { recursive: true });
@@ -182,7 +182,7 @@ export async function guestPicture(qmpPath: string, keepAs?: string): Promise<Pi
     }
     return decodePng(content);
   } finally {
-    await rm(directory, { recursive: true });
+    await rm(file, { force: true });
   }
 }
 

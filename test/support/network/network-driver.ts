@@ -61,7 +61,8 @@ const functions: Readonly<Record<string, () => unknown>> = {
     withFirewall((firewall) => guardGuest(firewall, args[0] as number, args[1] as FirewallNetDevice[])),
   applyFirewall: () => withFirewall(applyFirewall),
   checkFirewall: () => withFirewall(checkFirewall),
-  createTap: () => createTap(args[0] as string, { dataDir, ...(args[1] as Omit<TapOptions, 'dataDir'>) }),
+  createTap: () =>
+    createTap(args[0] as string, { dataDir, ...(args[1] as Omit<TapOptions, 'dataDir'> & { uid: number }) }),
   configureTap: () => configureTap(args[0] as string, args[1] as TapSettings),
   removeTap: () => removeTap(args[0] as string, dataDir),
 };

@@ -104,7 +104,8 @@ childProcess.spawn = ((program: string, args: string[], options: object): ChildP
   if (action === 'fail' || action === 'cut') return spawn('/bin/false', args, options);
   const child = spawn(program, args, options);
   if (action === 'kill-after') {
-    if (name.startsWith('qemu-system')) die();
+    // The pipes of a confined process stay open until it exits.
+    if (args[0] === 'confine') die();
     child.prependListener('close', die);
   }
   return child;

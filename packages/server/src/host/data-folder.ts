@@ -42,8 +42,7 @@ export function dataFolders(
     // LXC checks from inside the container that it can traverse this directory.
     [paths.lxcRun, { mode: 0o711, owner: root }],
     [join(paths.log, 'lxc'), { mode: 0o700, owner: root }],
-    // QEMU creates its sockets and PID file here. Access is granted by user rather than by group, because
-    // QEMU may belong only to the group that owns /dev/kvm.
+    // The sockets and PID files of the VMs. Migration tunnels, and any QEMU that is not confined, create sockets here.
     [paths.qemuRun, { mode: 0o700, owner: users.guest }],
   ];
 }

@@ -42,6 +42,7 @@
  *       control-group         name of the parent cgroup of this node's guests
  *       no-quorum             exists while the cluster has no quorum
  *       refused-edits.json    edits of /etc/pve that were refused, for the health check
+ *       confined/<vmid>/      what each process of a VM sees in place of qemu/; see guests/qemu/confinement/
  *       firewall/             guest network devices that the firewall protects
  *       gateway/              copies of the gateway program and the Web UI that the gateway user can read
  *       qemu/, lxc/           sockets, PID files and other runtime files of each guest

@@ -24,9 +24,10 @@ export type { TapSettings };
 /** Maximum interface name length, which is IFNAMSIZ minus the terminating NUL. */
 const maxNameLength = 15;
 
+/** The user or group that may open the device. Anyone who can open a multi-queue tap receives a share of its packets. */
+type TapOwner = { readonly uid: number } | { readonly gid: number };
+
 export interface TapOptions extends TapSettings {
-  /** UID that may open the device, which is the UID of QEMU. */
-  readonly uid: number;
   /** Data directory of the owning node. See tap-owner.ts. */
   readonly dataDir: string;
   /** If omitted or 1, the bridge's MTU is used. */
@@ -54,11 +55,12 @@ export function portName(kind: 'tap' | 'veth', vmid: number, index: number): str
  * Creates a tap, attaches it to its bridge and VLAN, applies its rate limit and brings it up. A leftover tap
  * with the same name is replaced. Its firewall rules must already be loaded. Rejects like `createBridgePort`.
  */
-export async function createTap(name: string, options: TapOptions): Promise<void> {
-  const { bridge, uid } = options;
+export async function createTap(name: string, options: TapOptions & TapOwner): Promise<void> {
+  const { bridge } = options;
+  const owner = 'uid' in options ? `user ${options.uid}` : `group ${options.gid}`;
   assertBridgeExists(bridge);
   const mtu = options.mtu === undefined || options.mtu === 1 ? deviceMtu(bridge) : options.mtu;
-  const make = [`tuntap add dev ${name} mode tap user ${uid}${options.multiQueue ? ' multi_queue' : ''}`];
+  const make = [`tuntap add dev ${name} mode tap ${owner}${options.multiQueue ? ' multi_queue' : ''}`];
   ensureTunAccessible();
   await createBridgePort(name, { ...options, mtu, make });
 }

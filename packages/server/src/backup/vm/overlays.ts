@@ -3,8 +3,9 @@
  * process serves over NBD. QEMU reads from the backup any block that is not in the overlay yet.
  */
 
-import { join } from 'node:path';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { allowQemu } from '../../guests/qemu/confinement/vm-process.ts';
+import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import type { StoredDisk } from '../../storage/datastore/stored-disk.ts';
 import { NbdServer } from '../../storage/images/nbd/server.ts';
@@ -49,10 +50,11 @@ export async function whileServed<T>(
 ): Promise<T> {
   const served = new Map<string, StoredDisk>();
   for (const device of disksIn(source).keys()) served.set(device, await diskIn(source, device));
-  // Create the socket next to the VM's own sockets, where its QEMU process is allowed to access it.
-  const socket = join(paths.qemuRun, `${vmid}.restore`);
+  const socket = qemuRunPaths(paths, vmid).restore;
   const server = await NbdServer.listen(socket, served);
   try {
+    // A QEMU that is running already reconnects to the new socket.
+    await allowQemu(paths, vmid, [['write', socket]]);
     return await work(socket);
   } finally {
     server.close();

@@ -3,8 +3,9 @@
  *
  * @module-tag safety
  */
+
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -52,11 +53,17 @@ beforeEach(async () => {
     Object.entries(documents).map(([path, text]) => ({ path, text })),
   );
   mkdirSync(paths.qemuRun, { recursive: true });
-  // This wrapper would execute QEMU.
-  writeFileSync(join(paths.root, 'setpriv'), '#!/bin/sh\ntouch "$0.ran"\n', { mode: 0o755 });
-  vi.spyOn(guard, 'underGuard').mockReturnValue(['env', `PATH=${paths.root}:/usr/bin:/bin`]);
+  // Takes the place of the helper that confines QEMU, and of QEMU. It keeps only the gate between the two.
+  const script = [
+    'report=$6',
+    'while [ "$1" != -- ]; do shift; done',
+    'eval "echo $$ >&$report"',
+    'exec "$2" "$3" "$4" "$5" touch "$0.ran"',
+  ];
+  writeFileSync(join(paths.root, 'qemu'), script.join('\n'));
+  vi.spyOn(guard, 'underGuard').mockReturnValue(['sh', join(paths.root, 'qemu')]);
   vi.spyOn(guard, 'guardStatus').mockResolvedValue(partial({ phase: 'alive' }));
-  vi.spyOn(account, 'guestAccount').mockReturnValue(partial({ uid: 1, gid: 1 }));
+  vi.spyOn(account, 'guestAccount').mockReturnValue(userInfo());
   vi.spyOn(onExit, 'handleGuestExit').mockResolvedValue();
   vi.spyOn(hookscript, 'scheduleStopHook').mockResolvedValue();
   vi.spyOn(startHost, 'prepareQemuHost').mockResolvedValue(partial({ volumes: {} }));
@@ -78,7 +85,7 @@ async function start(stall: () => Promise<void>) {
   const lock = await testGuestLock('qemu', 100);
   const error = await startVm({ ...services, beforeAttach: stall }, lock, {}, testTask()).catch(String);
   await expect.poll(() => isRunning(services.paths, 100), { timeout: 20_000 }).toBe(false);
-  return { hasRun: existsSync(join(services.paths.root, 'setpriv.ran')), error };
+  return { hasRun: existsSync(join(services.paths.root, 'qemu.ran')), error };
 }
 
 test('does not run QEMU after another node has taken the VM over', async () => {

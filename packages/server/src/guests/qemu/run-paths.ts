@@ -17,6 +17,8 @@ export interface QemuRunPaths extends GuestRunPaths {
   virtiofs(key: string): string;
   /** NBD socket through which a backup reads the disks. */
   readonly nbd: string;
+  /** NBD socket from which QEMU reads the backup during a live restore. */
+  readonly restore: string;
   /** File that records the hook script to run when this QEMU exits. */
   readonly hook: string;
   /**
@@ -53,6 +55,7 @@ export function qemuRunPaths(paths: DataPaths, vmid: number): QemuRunPaths {
     // Socket names are kept short because of the path length limit. See `guestRunPaths`.
     virtiofs: (key) => `${stem}.vfs${key.slice('virtiofs'.length)}`,
     nbd: `${stem}.nbd`,
+    restore: `${stem}.restore`,
     hook: `${stem}.hookscript`,
     waiting: `${stem}.waiting`,
     diskSwitch: `${stem}.disk-switch`,

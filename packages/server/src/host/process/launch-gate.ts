@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { Socket } from 'node:net';
 
 /**
- * Returns a command prefix that waits for `openGate`. `fd` must be the last of the launch's `files`, and a 'pipe'. The
+ * Returns a command prefix that waits for `PassGate`. `fd` must be the last of the launch's `files`, and a 'pipe'. The
  * process exits instead if the caller does.
  */
 export const gateCommand = (fd: number): string[] => [
@@ -17,19 +17,23 @@ export const gateCommand = (fd: number): string[] => [
  * Runs `check` once the process has reached its gate, and then lets the process continue. If `check` rejects, so does this
  * function, and the process exits. Resolves without the check if the process exits before the gate.
  */
-export async function openGate(child: ChildProcess, check: () => Promise<unknown>): Promise<void> {
-  const pipe = child.stdio.at(-1);
-  if (!(pipe instanceof Socket) || pipe.destroyed) return;
+export type PassGate = (check: () => Promise<unknown>) => Promise<void>;
+
+export function watchGate(child: ChildProcess): PassGate {
+  const pipe = child.stdio?.at(-1);
+  if (!(pipe instanceof Socket) || pipe.destroyed) return async () => {};
   // The caller learns of a failed process from its exit.
   pipe.on('error', () => {});
-  const hasArrived = await new Promise<boolean>((resolve) => {
+  const hasArrived = new Promise<boolean>((resolve) => {
     pipe.once('data', () => resolve(true)).once('close', () => resolve(false));
   });
-  if (!hasArrived) return;
-  try {
-    await check();
-    pipe.write('\n');
-  } finally {
-    pipe.end();
-  }
+  return async (check) => {
+    if (!(await hasArrived)) return;
+    try {
+      await check();
+      pipe.write('\n');
+    } finally {
+      pipe.end();
+    }
+  };
 }

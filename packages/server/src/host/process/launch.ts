@@ -31,7 +31,6 @@ export interface LaunchOptions {
   /** Passed as the file descriptors 3 and up. The caller closes its own copies. */
   readonly files?: readonly (number | 'ipc' | 'pipe')[];
   readonly env?: NodeJS.ProcessEnv;
-  readonly account?: { readonly uid: number; readonly gid: number } | undefined;
   /** Set to true if the process must keep the caller alive. */
   readonly ref?: boolean;
 }
@@ -70,14 +69,7 @@ export function launch(program: string, args: readonly string[], options: Launch
 
 function spawnInOwnSession(program: string, args: readonly string[], options: LaunchOptions): ChildProcess {
   const output = options.log === undefined ? 'ignore' : openLog(options.log);
-  const {
-    stdin = 'ignore',
-    stdout = output,
-    stderr = output,
-    files = [],
-    env = minimalEnv,
-    account,
-  } = options;
+  const { stdin = 'ignore', stdout = output, stderr = output, files = [], env = minimalEnv } = options;
   try {
     const stdio = [stdin, stdout, stderr, ...files];
     return spawn(program, args, {
@@ -85,8 +77,6 @@ function spawnInOwnSession(program: string, args: readonly string[], options: La
       cwd: '/',
       stdio,
       env,
-      uid: account?.uid,
-      gid: account?.gid,
     });
   } finally {
     if (output !== 'ignore') closeSync(output);

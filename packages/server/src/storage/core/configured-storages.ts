@@ -28,6 +28,7 @@ import { assertDeletable } from '../deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from '../deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from '../deletion/staged-volumes.ts';
 import { createdVolumes } from '../deletion/volume-marks.ts';
+import { requireOwnBackingChain } from '../images/backing-chain.ts';
 import { diskKey, haveSameKey, keyFile } from '../images/disk-keys.ts';
 import { addOwner, dropOwner } from '../images/disk-owners.ts';
 import { noSpace } from '../images/image-names.ts';
@@ -333,6 +334,9 @@ class Manager implements StorageManager {
     }
     await driver.prepare?.(name);
     const opened = { source: driver.blockSource(name), format: format as ImageFormat };
+    // The caller reads the image as root.
+    if (format === 'qcow2' && typeof opened.source.filename === 'string')
+      await requireOwnBackingChain(opened.source.filename);
     const hold = driver.isNearlyFull ? { mustWait: () => this.mustWait(storage) } : {};
     return { ...opened, ...hold, ...(await this.keyFor(volid, format)) };
   }

@@ -11,6 +11,8 @@ export interface ImageHeader {
   readonly virtualSize: number;
   /** Backing file name exactly as stored in the image. */
   readonly backingFile?: string;
+  /** Set if the guest data is in a separate file, which the header names. */
+  readonly hasDataFile?: true;
 }
 
 const sector = 512;
@@ -62,13 +64,18 @@ async function readQcow2(read: Read, head: Buffer): Promise<ImageHeader | undefi
   if (virtualSize === undefined) return undefined;
   const offset = head.readBigUInt64BE(8);
   const length = head.readUInt32BE(16);
-  if (offset === 0n) return { virtualSize };
+  // Bit 2 of the incompatible features, which end at byte 79.
+  const known = {
+    virtualSize,
+    ...(version === 3 && (head[79] ?? 0) & 4 ? { hasDataFile: true as const } : {}),
+  };
+  if (offset === 0n) return known;
   // The backing file name must be within the first cluster.
   if (length === 0 || length > maxBackingNameBytes || offset + BigInt(length) > 1n << BigInt(clusterBits)) {
     return undefined;
   }
   const name = await read(Number(offset), length);
-  return name.length === length ? { virtualSize, backingFile: name.toString('utf8') } : undefined;
+  return name.length === length ? { ...known, backingFile: name.toString('utf8') } : undefined;
 }
 
 /**

@@ -49,6 +49,8 @@ export interface ResolvedPci {
   readonly functions: readonly string[];
   /** Directory of a mediated device under /sys/bus/mdev/devices. */
   readonly mdevPath?: string;
+  /** The files in /dev/vfio through which QEMU opens the device. */
+  readonly deviceFiles?: readonly string[];
 }
 
 export interface QemuHost {

@@ -13,7 +13,9 @@ import {
   isRedirected,
   usesOneController,
 } from '../command-line/devices/usb.ts';
+import { allowQemu, takeBackClosedFiles } from '../confinement/vm-process.ts';
 import { guestAccount } from '../guest-account.ts';
+import { connectedDevices } from '../resources/device-watch.ts';
 import { hostUsb } from '../resources/host-devices.ts';
 import type { HotplugChange, HotplugContext } from './live-guest.ts';
 import { HotplugPlan } from './plan.ts';
@@ -38,7 +40,10 @@ export async function changeUsb(
       msg`[qemu.spiceUsbPorts] USB redirection ports for SPICE are created when the guest starts`,
     );
   }
-  if (present.has(key)) await releaseDevice(live.qmp, key);
+  if (present.has(key)) {
+    await releaseDevice(live.qmp, key);
+    await takeBackClosedFiles(live.services, live.vmid);
+  }
   if (after === undefined) return 'done';
   await withRollback(
     () => plug(live, key, after),
@@ -57,11 +62,9 @@ async function plug(live: HotplugContext, key: string, value: string): Promise<v
   const guest = live.describe({ key, value });
   if (!(await deviceIds(live.qmp)).has('xhci')) addXhci(guest, plan);
   const { config } = guest;
-  const resources = hostUsb({
-    ...live,
-    config: { [key]: config[key as QemuConfigKey] },
-    user: guestAccount(),
-  });
+  const device = { [key]: config[key as QemuConfigKey] };
+  const resources = hostUsb({ ...live, config: device, user: guestAccount() });
+  await allowQemu(live.services.paths, live.vmid, connectedDevices(live.services, device));
   addUsbDevice(live.describe({ key, value }, resources), key as `usb${number}` & QemuConfigKey, plan);
   live.context.undo('guest.unplug', { vmid: live.vmid, key });
   await plan.apply(live.qmp, (line) => live.context.log(line));

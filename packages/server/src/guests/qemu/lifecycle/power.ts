@@ -17,11 +17,11 @@ import { preStop } from '../../core/hookscript.ts';
 import { handleGuestExit } from '../../core/on-exit.ts';
 import { endOutage } from '../../core/outages.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
+import { connectVmQmp } from '../confinement/vm-qmp.ts';
 import { qemuUnresponsiveError } from '../monitor/guest-warning.ts';
 import { terminateOnPurpose } from '../monitor/signals.ts';
-import { connectQmp, type ExecuteOptions, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
+import type { ExecuteOptions, QmpClient, QmpWaiting } from '../qmp/client.ts';
 import { endMigration, settledStatus } from '../qmp/migration-job.ts';
-import { qemuRunPaths } from '../run-paths.ts';
 import { hasBitmapsToSave } from '../saved-bitmaps/exit-hold.ts';
 import { saveBitmaps } from '../saved-bitmaps/save-restore.ts';
 import { assertDiskSwitchRecorded } from './pause.ts';
@@ -61,7 +61,7 @@ export async function withQmp<T>(
       'unavailable',
       msg`[qemu.frozenByHa] HA has frozen VM ${vmid}. Try again when the node has reconnected to the cluster`,
     );
-  const qmp = await connectQmp(qemuRunPaths(services.paths, vmid).qmp, waiting).catch((cause: unknown) => {
+  const qmp = await connectVmQmp(services, vmid, 'qmp', waiting).catch((cause: unknown) => {
     const process = vmProcess(services.paths, vmid);
     throw process ? qemuUnresponsiveError(services, vmid, process, cause) : cause;
   });

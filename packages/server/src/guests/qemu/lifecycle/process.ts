@@ -1,4 +1,5 @@
 /** Finds the QEMU process of a VM and cleans up after it exits. */
+
 import { readdirSync } from 'node:fs';
 import { qemuVirtiofsKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { removeFiles } from '../../../host/files.ts';
@@ -12,6 +13,7 @@ import { publishVmFiles, removeVmFiles } from '../../../host/standard-paths.ts';
 import { forgetGuest } from '../../../network/firewall/guard.ts';
 import { removeTap } from '../../../network/tap.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { endInit, removePrivateFolders } from '../confinement/vm-process.ts';
 import { qemuProgram } from '../qemu-facts.ts';
 import { releaseHostResources } from '../resources/resource-locks.ts';
 import { stopTpm, storageDaemonProgram, swtpmProgram, tpmFiles } from '../resources/tpm-process.ts';
@@ -67,6 +69,7 @@ export async function cleanUpAfter({ paths, settings, locks }: GuestServices, vm
   const taps = new RegExp(`^tap${vmid}i\\d+$`);
   for (const name of readdirSync('/sys/class/net')) if (taps.test(name)) await removeTap(name, paths.root);
   forgetGuest(paths, vmid);
+  await endInit(paths, vmid);
   guestCgroup(vmid, settings.controlGroup).remove();
   await stopTpm(paths, vmid);
   await stopVirtiofs(paths, vmid);
@@ -88,6 +91,7 @@ export async function cleanUpAfter({ paths, settings, locks }: GuestServices, vm
     run.ioErrors,
     ...[0, 1, 2, 3].map((n) => run.serial(n)),
   ]);
+  removePrivateFolders(paths, vmid);
   removeVmFiles(paths, vmid);
   removePidFile(run.pid);
 }
@@ -116,7 +120,7 @@ export async function killOrphanedProcesses(paths: DataPaths, vmid: number): Pro
     const pid = Number(name);
     if (!Number.isInteger(pid) || pid === known) continue;
     const args = commandLine(pid);
-    // Check every argument, because the process may still be the prlimit or setpriv wrapper that is about to
+    // Check every argument, because the process may still be a wrapper that is about to
     // exec the program.
     const sockets = args.flatMap((word) => socketsOf.get(word) ?? []);
     if (!sockets.some((socket) => args.some((argument) => refersToSocket(argument, socket)))) continue;

@@ -1,5 +1,5 @@
 /**
- * Starts a VM. Prepares the inputs for its command line, launches QEMU unprivileged and waits for it to
+ * Starts a VM. Prepares the inputs for its command line, launches QEMU in its confinement and waits for it to
  * respond.
  */
 
@@ -10,10 +10,9 @@ import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { every } from '../../../host/every.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
-import { type Launched, launch } from '../../../host/process/launch.ts';
-import { gateCommand, openGate } from '../../../host/process/launch-gate.ts';
+import type { ConfinedProcess, RootEntry } from '../../../host/process/confine.ts';
 import { logSize } from '../../../host/process/log-rotation.ts';
-import { processStat } from '../../../host/process/procfs.ts';
+import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
@@ -38,6 +37,9 @@ import { keyIdOf, type QemuHost } from '../command-line/host-input.ts';
 import { describeIgnoredVmMembers, requireQemuConfig } from '../config.ts';
 import { applyPending, droppedVolumes, referencesVolume } from '../config-change.ts';
 import { vmConfigRules } from '../config-rules.ts';
+import { qemuFiles } from '../confinement/qemu-files.ts';
+import { launchVmProcess, qemuFolder, recordInit } from '../confinement/vm-process.ts';
+import { connectVmQmp } from '../confinement/vm-qmp.ts';
 import { openDiskKey } from '../disk-key.ts';
 import { logUnreadableBootDisk } from '../firmware/boot-controller.ts';
 import { assertFirmwareInstalled } from '../firmware/efi-disk.ts';
@@ -47,7 +49,7 @@ import { certificateNotes, warnIfSecureBootIsOff } from '../firmware/secure-boot
 import { upgradeEfiDisk } from '../firmware/upgrade-efi-disk.ts';
 import { guestAccount } from '../guest-account.ts';
 import { qemuProgram } from '../qemu-facts.ts';
-import { connectQmp, type QmpClient, type QmpWaiting } from '../qmp/client.ts';
+import type { QmpClient, QmpWaiting } from '../qmp/client.ts';
 import { activateDisks } from '../qmp/migration-job.ts';
 import { withHugepagesLock } from '../resources/resource-locks.ts';
 import { adoptIncomingTpmState } from '../resources/tpm-export.ts';
@@ -126,37 +128,30 @@ export async function startVm(
     throw state ? withStateAdvice(error, vmid, snapshotState !== undefined) : error;
   };
   const qmp = await withHugepagesLock({ services, config, context }, async () => {
-    const gathered = await prepareQemuHost({
-      services,
-      vmid,
-      config,
-      user,
-      context,
-      isIncoming: incoming !== undefined,
-    });
+    const start = { services, vmid, config, user, context, isIncoming: incoming !== undefined };
+    const gathered = await prepareQemuHost(start);
     const host = { ...gathered, ...hardware };
     const { args, notes } = commandLine(config, host, failWithAdvice);
     for (const note of [...notes, ...describeIgnoredVmMembers(config)]) context.log(note);
     const cgroup = guestCgroup(vmid, services.settings.controlGroup);
     for (const warning of cgroup.apply(config)) context.warn(warning);
     const logStart = logSize(qemuRunPaths(services.paths, vmid).log);
+    const { entries, sockets } = await qemuFiles(start, host, args);
     const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
     const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
     const locksMemory = host.locksMemory === true;
-    const qemu = launchQemu(services, vmid, args, { user, guard, key, locksMemory }, context);
-    const pid = await qemu.spawned.catch((cause: Error) => {
-      throw new RyokanError('failed', msg`[qemu.notRun] failed to run ${qemuProgram}: ${cause.message}`, {
-        cause,
-      });
-    });
+    const qemu = await launchQemu(services, vmid, args, { user, guard, key, locksMemory, entries }, context);
     if (!incoming) await scheduleStopHook(services, vmRuntime, vmid);
-    for (const warning of cgroup.addProcess(pid)) context.warn(warning);
+    if (qemu.process) joinCgroup(services, vmid, qemu.process, cgroup, context);
     const timeout = options.timeout ?? deadline(startTimeoutMs(config), 'cpu').ms();
-    const waiting = startWaiting(services, vmid, pid, options.timeout !== undefined);
+    const waiting =
+      qemu.process && startWaiting(services, vmid, qemu.process.pid, options.timeout !== undefined);
     const [client] = await Promise.all([
-      waitForQmp(services, vmid, qemu, { timeout, ...waiting }, logStart, context),
+      qemuFolder(services.paths, vmid).publishDuring(sockets, () =>
+        waitForQmp(services, vmid, qemu, { timeout, ...waiting }, logStart, context),
+      ),
       incoming?.prepare?.(),
-      guard.renewClaim && openGate(qemu.child, guard.renewClaim),
+      guard.renewClaim && qemu.passGate?.(guard.renewClaim),
     ]);
     publishVm(services, vmid);
     return client;
@@ -276,61 +271,67 @@ interface QemuLaunch {
   /** The file descriptor of the disk key. It is closed after the launch. */
   readonly key: number | undefined;
   readonly locksMemory: boolean;
+  readonly entries: readonly RootEntry[];
 }
 
-function launchQemu(
+async function launchQemu(
   services: GuestServices,
   vmid: number,
   args: readonly string[],
-  { user, guard, key, locksMemory }: QemuLaunch,
+  { user, guard, key, locksMemory, entries }: QemuLaunch,
   context: ChangeContext,
-): Launched {
+): Promise<ConfinedProcess> {
   const { log, pid: pidFile } = qemuRunPaths(services.paths, vmid);
-  const onSpawn = (pid: number) => {
-    const startTime = processStat(pid)?.startTime;
-    if (startTime !== undefined) context.undo('process.kill', { pid, startTime });
-  };
-  const keyFiles = key === undefined ? [] : [key];
-  const gate = guard.renewClaim ? gateCommand(3 + keyFiles.length) : [];
-  const options = {
-    log,
-    pidFile,
-    onSpawn,
-    files: guard.renewClaim ? [...keyFiles, 'pipe' as const] : keyFiles,
-  };
   try {
-    const limit = locksMemory ? ['prlimit', '--memlock=unlimited:unlimited'] : [];
-    const [first, ...rest] = [...guard.prefix, ...gate, ...limit];
-    if (first === undefined) return launch(qemuProgram, args, { ...options, account: user });
-    // The wrappers need root, so privileges are dropped after them. Each program execs the next, so the PID
-    // stays the same.
-    const dropPrivileges = ['setpriv', `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups'];
-    return launch(first, [...rest, ...dropPrivileges, qemuProgram, ...args], options);
+    return await launchVmProcess(services, vmid, [qemuProgram, ...args], {
+      account: user,
+      folder: qemuFolder(services.paths, vmid),
+      entries,
+      log,
+      pidFile,
+      onSpawn: (process) => context.undo('process.kill', { ...process }),
+      files: key === undefined ? [] : [key],
+      prefix: [...guard.prefix, ...(locksMemory ? ['prlimit', '--memlock=unlimited:unlimited'] : [])],
+      hasGate: guard.renewClaim !== undefined,
+    });
+  } catch (cause) {
+    if (cause instanceof RyokanError) throw cause;
+    throw new RyokanError('failed', msg`[qemu.notRun] failed to run ${qemuProgram}: ${textOf(cause)}`, {
+      cause,
+    });
   } finally {
     if (key !== undefined) closeSync(key);
   }
 }
 
+function joinCgroup(
+  { paths }: GuestServices,
+  vmid: number,
+  qemu: ProcessId,
+  cgroup: ReturnType<typeof guestCgroup>,
+  context: ChangeContext,
+): void {
+  const init = recordInit(paths, vmid, qemu);
+  for (const warning of cgroup.addProcess(qemu.pid)) context.warn(warning);
+  if (init) cgroup.addProcess(init.pid);
+}
+
 async function waitForQmp(
   services: GuestServices,
   vmid: number,
-  qemu: Launched,
+  { exited }: ConfinedProcess,
   { timeout, ...waiting }: QmpWaiting & { readonly timeout: number },
   logStart: number,
   context: ChangeContext,
 ): Promise<QmpClient> {
-  const ended = new AbortController();
-  const onExit = () => ended.abort();
-  qemu.child.once('exit', onExit);
-  if (qemu.hasExited()) onExit();
   const beginMs = performance.now();
   const reports = every('the progress of a start', startLogIntervalMs, () => {
     const seconds = Math.round((performance.now() - beginMs) / 1000);
     context.log(msg`[qemu.stillStarting] QEMU is preparing the memory and devices (${seconds} s)`);
   });
   try {
-    const signal = AbortSignal.any([ended.signal, context.signal]);
-    return await connectQmp(qemuRunPaths(services.paths, vmid).qmp, {
+    const signal = AbortSignal.any([exited, context.signal]);
+    return await connectVmQmp(services, vmid, 'qmp', {
       ...waiting,
       timeout,
       signal,
@@ -338,9 +339,9 @@ async function waitForQmp(
     });
   } catch (cause) {
     // The socket may close slightly before the process exit is reported.
-    await waitUntil(qemu.hasExited, { intervalMs: 20, timeoutMs: 300 });
+    await waitUntil(() => exited.aborted, { intervalMs: 20, timeoutMs: 300 });
     const details = startFailure(services.paths, vmid, logStart);
-    const reason = ended.signal.aborted
+    const reason = exited.aborted
       ? msg`[qemu.endedAtOnce] QEMU exited immediately`
       : msg`[qemu.noAnswerAtStart] QEMU did not respond within ${timeout / 1000} s`;
     throw new RyokanError(
@@ -354,7 +355,6 @@ async function waitForQmp(
       },
     );
   } finally {
-    qemu.child.off('exit', onExit);
     await reports.stop();
   }
 }

@@ -19,6 +19,7 @@ import type { GuestServices } from '../../core/guest-services.ts';
 import { guestOwner } from '../../core/guest-store.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { isSameBoot, Outages } from '../../core/outages.ts';
+import { connectVmQmp } from '../confinement/vm-qmp.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
   isRunning,
@@ -29,7 +30,7 @@ import {
   waitForExit,
 } from '../lifecycle/process.ts';
 import { vmRuntime } from '../lifecycle/runtime.ts';
-import { connectQmp, type QmpClient } from '../qmp/client.ts';
+import type { QmpClient } from '../qmp/client.ts';
 import { watchHelpers } from '../resources/helper-watch.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { crashText, qemuUnresponsiveError, unresponsiveQemuText } from './guest-warning.ts';
@@ -236,7 +237,7 @@ export class QemuMonitor {
   private async connect(vmid: number): Promise<boolean> {
     const { paths, log } = this.services;
     try {
-      const qmp = await connectQmp(qemuRunPaths(paths, vmid).event, { timeout: 15_000, waitForSocket: true });
+      const qmp = await connectVmQmp(this.services, vmid, 'event', { timeout: 15_000, waitForSocket: true });
       // Subscribe to events before querying the state. Otherwise an event right after the response would be
       // lost and the state would stay stale.
       const watch = new GuestWatch(this.services, vmid, qmp, () => this.onChange(vmid));

@@ -2,6 +2,7 @@
  * Keeps the USB devices and render nodes of running VMs accessible. A device that is plugged in again gets a
  * new device file, and udev can reset the owner of an existing one.
  */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
@@ -9,9 +10,11 @@ import { type QemuConfig, qemuUsbKeys } from '@ryokan/api/schema/qemu-config.ts'
 import { usbFields } from '@ryokan/api/schema/qemu-options.ts';
 import { every } from '../../../host/every.ts';
 import { readDirOrEmpty } from '../../../host/files.ts';
+import type { RootEntry } from '../../../host/process/confine.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { salvageGuest } from '../../core/guest-store.ts';
 import { optionOf, readQemuConfig } from '../config.ts';
+import { allowQemu } from '../confinement/vm-process.ts';
 import { guestAccount } from '../guest-account.ts';
 import { runningVms } from '../lifecycle/process.ts';
 import { type GrantAccess, grantAccessTo, grantRenderAccess, grantUsbAccess } from './device-ownership.ts';
@@ -23,11 +26,11 @@ const checkIntervalMs = 1000;
 /** Returns a function that stops watching. */
 export function watchDeviceAccess(services: GuestServices): () => void {
   let last = '';
-  const check = () => {
+  const check = async () => {
     const now = deviceFilesState();
     if (now === last) return;
     last = now;
-    for (const vmid of runningVms(services.paths)) restoreAccess(services, vmid);
+    for (const vmid of runningVms(services.paths)) await restoreAccess(services, vmid);
   };
   return every('device access', checkIntervalMs, check).stop;
 }
@@ -44,14 +47,25 @@ export function deviceFilesState(dev = '/dev'): string {
     .join('\n');
 }
 
-function restoreAccess(services: GuestServices, vmid: number): void {
+async function restoreAccess(services: GuestServices, vmid: number): Promise<void> {
   try {
     const { properties } = salvageGuest(services.store, 'qemu', services.settings.node, vmid).file;
-    const resolve = (key: string, mapping: string) => mappedUsb(services, key, mapping);
-    grantConnectedDevices(readQemuConfig(properties).config, resolve, grantAccessTo(guestAccount().uid));
+    const devices = connectedDevices(services, readQemuConfig(properties).config);
+    for (const [, path] of devices) grantAccessTo(guestAccount().uid)(path);
+    await allowQemu(services.paths, vmid, devices);
   } catch (error) {
     services.log.warn({ vmid, reason: messageOf(error) }, 'access to a device could not be restored');
   }
+}
+
+/** Returns the files of the VM's connected USB devices and GPUs. Another VM may get a USB device later. */
+export function connectedDevices(services: GuestServices, config: QemuConfig): RootEntry[] {
+  const entries: RootEntry[] = [];
+  const resolve = (key: string, mapping: string) => mappedUsb(services, key, mapping);
+  grantConnectedDevices(config, resolve, (path) => {
+    entries.push(path.startsWith('/dev/bus/usb/') ? ['write', path, 'revocable'] : ['write', path]);
+  });
+  return entries;
 }
 
 /**

@@ -227,26 +227,30 @@ interface Chosen {
   readonly addresses: readonly string[];
 }
 
+const vfioContainer = '/dev/vfio/vfio';
+
 async function claimPciDevice(
   { user }: VmStartContext,
   { device, addresses, mdevPath }: Chosen,
   host: PciHost,
 ): Promise<ResolvedPci> {
   if (mdevPath !== undefined) {
-    grantVfioGroupAccess(basename(readlinkSync(join(mdevPath, 'iommu_group'))), user.uid);
-    return { functions: [], mdevPath };
+    const group = grantVfioGroupAccess(basename(readlinkSync(join(mdevPath, 'iommu_group'))), user.uid);
+    return { functions: [], mdevPath, deviceFiles: [vfioContainer, group] };
   }
   if (device.driver !== 'keep') for (const address of addresses) await bindToVfio(address, host);
-  for (const address of addresses)
-    grantVfioGroupAccess(String(requirePassthroughDevice(address, host).iommuGroup), user.uid);
-  return { functions: addresses };
+  const groups = addresses.map((address) =>
+    grantVfioGroupAccess(String(requirePassthroughDevice(address, host).iommuGroup), user.uid),
+  );
+  return { functions: addresses, deviceFiles: [vfioContainer, ...groups] };
 }
 
-/** Changes the owner of the VFIO group device so that the unprivileged QEMU process can open it. */
-function grantVfioGroupAccess(group: string, uid: number): void {
+/** Changes the owner of the VFIO group device so that the unprivileged QEMU process can open it. Returns its path. */
+function grantVfioGroupAccess(group: string, uid: number): string {
   const path = join('/dev/vfio', group);
   try {
     chownSync(path, uid, -1);
+    return path;
   } catch (cause) {
     throw new RyokanError(
       'failed',

@@ -2,6 +2,7 @@
  * Manages the host-side tap device of a VM's network device. The tap is created at start or on hotplug and
  * can be reconfigured while the VM runs.
  */
+
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type QemuNet, qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -18,6 +19,9 @@ import {
 import { canUseVhost } from '../../../network/vhost.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import type { ResolvedTap } from '../command-line/host-input.ts';
+import { confinedQemu } from '../confinement/vm-process.ts';
+import { vmGroupId } from '../guest-account.ts';
+import { isRunning } from '../lifecycle/process.ts';
 
 /** The VM that a tap device belongs to. */
 export interface TapGuest {
@@ -43,9 +47,11 @@ export async function createVmTap(
   if (netDevice.bridge === undefined) return undefined;
   await waitForVnet(services, netDevice.bridge, vmid);
   const ifname = tapNameOf(vmid, key);
+  // A QEMU that is not confined lacks the group of its VM.
+  const isUnconfined = isRunning(services.paths, vmid) && !confinedQemu(services.paths, vmid);
   await createTap(ifname, {
     ...settingsOf(netDevice, netDevice.bridge),
-    uid: user.uid,
+    ...(isUnconfined ? { uid: user.uid } : { gid: vmGroupId(vmid) }),
     dataDir: services.paths.root,
     mtu: netDevice.mtu,
     multiQueue: netDevice.queues !== undefined && netDevice.queues > 1,

@@ -8,6 +8,7 @@
  * storage driver takes and removes the snapshots of the volume as it does for a stopped VM, and only one node has a
  * shared image open for writing. The NBD connection also keeps swtpm from truncating the volume.
  */
+
 import { chownSync, existsSync, rmSync, truncateSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -19,6 +20,7 @@ import type { ImageSource } from '../../../storage/core/driver.ts';
 import { fillImage } from '../../../storage/images/qemu-img.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
+import { blockFiles } from '../confinement/block-files.ts';
 import { parseDrive } from '../drive-value.ts';
 import { guestAccount } from '../guest-account.ts';
 import { hasFuse, tpmStateBytes } from '../tpm-volume.ts';
@@ -119,14 +121,15 @@ export async function adoptIncomingTpmState(services: GuestServices, vmid: numbe
 async function startServer(state: ExportedState): Promise<void> {
   const { incoming, server } = tpmFiles(state.services.paths, state.vmid);
   const { format, source } = existsSync(incoming) ? rawFile(incoming) : await imageOf(state);
+  const image = { driver: format, 'node-name': 'image', file: source };
   await startHelper(state, {
     ...server,
     program: storageDaemonProgram,
-    account: guestAccount(),
+    confinedTo: await blockFiles(image),
     failure: tpmError,
     args: [
       // The options are applied in order, so the socket appears only once the image is open.
-      ...['--blockdev', JSON.stringify({ driver: format, 'node-name': 'image', file: source })],
+      ...['--blockdev', JSON.stringify(image)],
       ...['--nbd-server', `addr.type=unix,addr.path=${server.socket}`],
       ...['--export', 'type=nbd,id=image,node-name=image,name=,writable=on,writethrough=on'],
     ],

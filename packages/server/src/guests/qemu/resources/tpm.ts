@@ -157,7 +157,7 @@ async function launch(start: VmStartContext, state: string, version: string): Pr
     program: swtpmProgram,
     socket,
     pidFile: tpmPid,
-    account: start.user,
+    confinedTo: [['write', state]],
     failure: tpmError,
     args: [
       ...['socket', ...(version === 'v2.0' ? ['--tpm2'] : [])],

@@ -1,4 +1,5 @@
 /** Mounts a Ceph file system with the kernel client, or with ceph-fuse if the kernel has none. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { release } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -7,6 +8,7 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir } from '../../../host/files.ts';
 import type { Mount } from '../../../host/mount-table.ts';
+import { assertNotUsedByConfined } from '../../../host/process/confine.ts';
 import { run } from '../../../host/process/exec.ts';
 import { claimPidFile, readPidFile, releasePidFile } from '../../../host/process/pidfile.ts';
 import { runTool } from '../../../host/process/tools.ts';
@@ -71,9 +73,10 @@ export async function suspendMount(config: StorageConfig, host: DriverHost): Pro
   claimPidFile(pidFileOf(storage, host, 'suspended'));
   await withMountLock(pidFileOf(storage, host, 'mount'), async () => {
     const mount = await mountAt(mountPointOf(config));
+    if (!mount || !isMountOf(properties, mount)) return;
+    await assertNotUsedByConfined(mount);
     // The mount point stays write-protected, because a task may still have a path below it.
-    if (mount && isMountOf(properties, mount))
-      await run('umount', ['--no-canonicalize', mount.point], { timeout: mountTimeout });
+    await run('umount', ['--no-canonicalize', mount.point], { timeout: mountTimeout });
   });
 }
 

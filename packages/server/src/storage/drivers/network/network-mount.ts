@@ -13,6 +13,7 @@ import { broadContentType } from '@ryokan/api/schema/storage-types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ensureDir, makePublicFolders, writeFileAtomic } from '../../../host/files.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
+import { assertNotUsedByConfined } from '../../../host/process/confine.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import { runTool } from '../../../host/process/tools.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
@@ -214,8 +215,10 @@ export class NetworkMount {
 
   async unmount(): Promise<void> {
     const { point } = this.description;
+    const mount = await this.mounted();
+    if (mount) await assertNotUsedByConfined(mount);
     // Pass the path as is. Resolving it would block if the server is down.
-    if (await this.mounted()) await run('umount', [point], { timeout: mountTimeout });
+    if (mount) await run('umount', [point], { timeout: mountTimeout });
     await setImmutable(point, false);
     await rmdir(point).catch(() => {});
   }

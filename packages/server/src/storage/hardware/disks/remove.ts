@@ -2,11 +2,13 @@
  * Removes directories, volume groups and pools from the node's disks. Each function returns the devices that held
  * nothing else, which the caller may wipe.
  */
+
 import { realpath, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Mount, readMounts } from '../../../host/mount-table.ts';
+import { assertNotUsedByConfined } from '../../../host/process/confine.ts';
 import { run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
@@ -31,6 +33,7 @@ export async function removeDirectory(
   if (!unit) throw new RyokanError('not-found', msg`[disk.noDirectory] there is no mount unit for ${path}`);
   const mount = (await readMounts()).findLast(({ point }) => point === path);
   if (mount) await assertUnused(path);
+  if (mount) await assertNotUsedByConfined(mount);
   const disks = withWholeDisks(await devicesOf(mount), await readBlockDevices());
   if (hasSystemd()) await run('systemctl', ['disable', '--now', mountUnitName(path)]);
   else if (mount) await run('umount', [path]);

@@ -21,6 +21,8 @@ export const node = {
   'node.unexpectedErrors':
     'ノードの起動後に予期しないエラーが {0} 件発生しました。最後のエラー: {1} ({2})。影響を受けたのは該当する操作だけです。詳細はデーモンのログを確認してください。',
   'node.missing': 'ノード「{0}」は存在しません。',
+  'node.mountUsedByVm':
+    '実行中の VM (プロセス {1}) が「{2}」を使用しているため、{0} は使用中です。先に VM を停止するか、ファイルを切り離してください。',
   'node.noSandbox':
     '外部のファイルはサンドボックス内でのみ読み取ります。必要な bwrap コマンドがインストールされていません。ノードで apt install bubblewrap を実行してください。',
   'node.unreadableFile':

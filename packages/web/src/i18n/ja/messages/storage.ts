@@ -56,6 +56,8 @@ export const storage = {
   'storage.fixedLuns': 'ストレージ「{0}」: SAN のディスクは、サーバ側で管理します。',
   'storage.flatVolumeName': '「{1}」は {0} のボリューム名として正しくありません。',
   'storage.folderLink': '{0} は、シンボリックリンクでストレージの外を指しています。',
+  'storage.foreignBackingFile':
+    'イメージ「{0}」が、このディスクの一部ではない「{1}」を参照しています。自分で設定した場合は、「qemu-img convert」でファイルを統合してください。そうでない場合は、バックアップからディスクをリストアしてください。',
   'storage.foreignReferences': '受信したイメージが壊れているか、ほかのファイルを参照しています。',
   'storage.isBase':
     '別のストレージのベースとして使用されているため、削除できません。先に「{0}」を削除してください。',

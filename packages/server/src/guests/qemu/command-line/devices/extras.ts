@@ -171,8 +171,8 @@ function assertLegacyIgdPossible(
 const romDirectory = '/usr/share/kvm';
 
 /**
- * Returns the path of a ROM file, which must be in `romDirectory`. QEMU can read the disks of all VMs, and a
- * guest can read the contents of its ROM file. An arbitrary path could therefore expose other VMs' data.
+ * Returns the path of a ROM file, which must be in `romDirectory`. A guest can read the contents of its
+ * ROM file, so an arbitrary path could expose other files that QEMU can read.
  */
 function romFile(key: string, name: string | undefined): string | undefined {
   if (name?.includes('/'))

@@ -274,11 +274,16 @@ export function addBalloon(guest: CommandLineContext, args: Arguments): void {
   args.device('virtio-balloon-pci', { id: 'balloon0', ...place, 'free-page-reporting': true });
 }
 
+/** Host programs and other VMs open the file by this name, which is the same as in Proxmox VE. */
+export function sharedMemoryPath(config: CommandLineContext['config'], vmid: number): string | undefined {
+  const shared = optionOf(config, 'ivshmem', ivshmemFields);
+  return shared && `/dev/shm/pve-shm-${shared.name ?? vmid}`;
+}
+
 export function addSharedMemory(guest: CommandLineContext, args: Arguments): void {
   const shared = optionOf(guest.config, 'ivshmem', ivshmemFields);
-  if (!shared) return;
-  // Host programs and other VMs open the file by this name, which is the same as in Proxmox VE.
-  const path = `/dev/shm/pve-shm-${shared.name ?? guest.host.vmid}`;
+  const path = sharedMemoryPath(guest.config, guest.host.vmid);
+  if (!shared || !path) return;
   args.object('memory-backend-file', 'ivshmem', { size: shared.size * mib, 'mem-path': path, share: true });
   args.device('ivshmem-plain', { id: 'ivshmem', memdev: 'ivshmem', ...pciAddressOf(guest, 'ivshmem') });
 }

@@ -1,0 +1,205 @@
+/**
+ * Tests what the processes of a VM can reach. Each probe runs with the credentials and in the namespaces of one of them.
+ * @module-tag safety
+ */
+import { existsSync, lstatSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { chmod, chown, readdir, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { guestAccount } from '../../../packages/server/src/guests/qemu/guest-account.ts';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { startNode, type TestNode } from '../../support/node/node.ts';
+import { waitFor } from '../../support/node/wait.ts';
+
+let node: TestNode;
+let folder: string;
+const qm = (...args: (string | number)[]) => node.cli('qm', ...args.map(String));
+const inData = (path: string) => join(node.dataDir, path);
+const disk = (vmid: number, name = 'disk-0.qcow2') => inData(`storage/images/${vmid}/vm-${vmid}-${name}`);
+const pidOf = (vmid: number, file = 'pid') =>
+  Number.parseInt(readFileSync(inData(`run/qemu/${vmid}.${file}`), 'utf8'), 10);
+const mountsOf = (vmid: number) => readFileSync(`/proc/${pidOf(vmid)}/mountinfo`, 'utf8');
+
+/** Returns true if the shell command succeeds as the process `pid`. `args` become $1 and up. */
+async function succeedsAs(pid: number, script: string, ...args: (string | number)[]): Promise<boolean> {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  const field = (name: string) =>
+    new RegExp(`^${name}:\\t(.*)$`, 'm').exec(status)?.[1]?.trim().split(/\s+/) ?? [];
+  const groups = field('Groups').join(',');
+  const { stdout } = await run('nsenter', [
+    ...['--target', String(pid), '--mount', '--pid', '--ipc', '--net', '--root', '--wd'],
+    ...[
+      'setpriv',
+      `--reuid=${field('Uid')[0]}`,
+      `--regid=${field('Gid')[0]}`,
+      groups ? `--groups=${groups}` : '--clear-groups',
+    ],
+    ...[
+      'sh',
+      '-c',
+      `if (${script}) >/dev/null 2>&1; then echo yes; else echo no; fi`,
+      'sh',
+      ...args.map(String),
+    ],
+  ]);
+  expect(stdout).toMatch(/^(yes|no)\n$/);
+  return stdout === 'yes\n';
+}
+
+const reads = (pid: number, path: string) => succeedsAs(pid, 'true <"$1"', path);
+const writes = (pid: number, path: string) => succeedsAs(pid, 'test -e "$1" && true >>"$1"', path);
+const sees = (pid: number, path: string) => succeedsAs(pid, 'test -e "$1"', path);
+
+beforeAll(async () => {
+  node = await startNode({ natBridge: true });
+  folder = mkdtempSync('/tmp/ryokan-confined-');
+  await chmod(folder, 0o777);
+  await writeFile(inData('storage/template/iso/tools.iso'), Buffer.alloc(2048));
+  await chown(inData('storage/template/iso/tools.iso'), guestAccount().uid, 0);
+  await qm('create', 900, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
+  await qm('template', 900);
+  await qm('clone', 900, 100);
+  await qm('create', 101, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
+  await qm('set', 100, '--scsihw', 'virtio-scsi-pci', '--ide2', 'local:iso/tools.iso,media=cdrom');
+  for (const vmid of [100, 101]) {
+    await qm(
+      'set',
+      vmid,
+      '--tpmstate0',
+      'local:1,version=v2.0,format=raw',
+      '--serial0',
+      'socket',
+      '--agent',
+      1,
+    );
+    await qm('set', vmid, '--net0', 'virtio,bridge=vmbr0,queues=2');
+    await qm('start', vmid);
+  }
+}, 180_000);
+afterAll(async () => {
+  await node?.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+describe.each([
+  ['QEMU', 'pid', 'disk-0.qcow2'],
+  ['swtpm', 'tpm-pid', 'disk-1.raw'],
+])('%s', (_name, pidFile, ownDisk) => {
+  const own = () => pidOf(100, pidFile);
+
+  test('opens its own disk, and none of another VM', async () => {
+    expect(await writes(own(), disk(100, ownDisk))).toBe(true);
+    for (const path of [disk(101), disk(101, 'disk-1.raw')]) {
+      expect(existsSync(path)).toBe(true);
+      expect(await reads(own(), path), path).toBe(false);
+    }
+  });
+
+  test("finds none of another VM's sockets and runtime files", async () => {
+    const names = (await readdir(inData('run/qemu'))).filter((name) => name.startsWith('101.'));
+    expect(names).toEqual(
+      expect.arrayContaining(['101.qmp', '101.vnc', '101.qga', '101.serial0', '101.tpm', '101.pid']),
+    );
+    for (const name of names) expect(await sees(own(), inData(`run/qemu/${name}`)), name).toBe(false);
+  });
+
+  test("cannot signal or trace another VM's processes", async () => {
+    expect(await succeedsAs(own(), 'kill -0 $$ && true </proc/self/environ')).toBe(true);
+    for (const pid of [pidOf(101), pidOf(101, 'tpm-pid')]) {
+      expect(await succeedsAs(own(), 'kill -0 $1', pid)).toBe(false);
+      // These files have the access check of ptrace(2).
+      for (const name of ['mem', 'environ', 'fd/1'])
+        expect(await reads(own(), `/proc/${pid}/${name}`)).toBe(false);
+    }
+    expect(await succeedsAs(own(), 'grep -a "run/qemu/10[1]" /proc/[0-9]*/cmdline')).toBe(false);
+  });
+
+  test("finds none of the node's secrets and logs", async () => {
+    for (const path of ['config.db', 'pki', 'run/daemon.sock', 'run/confined', 'log/qemu/101.log'].map(
+      inData,
+    )) {
+      expect(existsSync(path), path).toBe(true);
+      expect(await sees(own(), path), path).toBe(false);
+    }
+    expect(await reads(own(), '/etc/shadow')).toBe(false);
+    expect(await succeedsAs(own(), 'test -w /tmp || test -w /dev/shm')).toBe(false);
+  });
+});
+
+test('gives an ISO image and the base of a linked clone read-only, and only to the VM that uses them', async () => {
+  for (const path of ['template/iso/tools.iso', 'images/900/base-900-disk-0.qcow2'].map((name) =>
+    inData(`storage/${name}`),
+  )) {
+    expect(await reads(pidOf(100), path), path).toBe(true);
+    expect(await succeedsAs(pidOf(100), 'chmod u+w "$1" && true >>"$1"', path), path).toBe(false);
+    expect(await sees(pidOf(101), path), path).toBe(false);
+  }
+});
+
+test('adds a queue to its own tap device, but not to that of another VM', async () => {
+  // TUNSETIFF, with the flags for a multi-queue tap without packet information.
+  const script = `open(T, '+<', '/dev/net/tun') && ioctl(T, 0x400454ca, $r = pack('Z16 s x22', shift, 0x1102)) or exit 1`;
+  const attaches = (name: string) => succeedsAs(pidOf(100), 'perl -e "$1" "$2"', script, name);
+  expect([await attaches('tap100i0'), await attaches('tap101i0')]).toEqual([true, false]);
+});
+
+test('adds a disk on hotplug, and takes it back when it is detached', async () => {
+  const path = disk(100, 'disk-2.raw');
+  await qm('set', 100, '--scsi1', 'local:1,format=raw');
+  expect([await writes(pidOf(100), path), await sees(pidOf(101), path)]).toEqual([true, false]);
+  await qm('set', 100, '--delete', 'scsi1');
+  expect([existsSync(path), await sees(pidOf(100), path)]).toEqual([true, false]);
+  expect(await writes(pidOf(100), disk(100))).toBe(true);
+});
+
+test('holds no deleted file after a backup and a disk move', async () => {
+  await node.cli('vzdump', '101', '--storage', 'local', '--fleecing', '1,storage=local');
+  await qm('disk', 'move', 101, 'scsi0', 'local', '--format', 'raw', '--delete', 1);
+  const images = mountsOf(101)
+    .split('\n')
+    .filter((line) => line.includes('/images/'));
+  expect(images).toEqual([expect.stringMatching(/vm-101-disk-\d\.raw /)]);
+}, 120_000);
+
+test('does not follow a symlink that QEMU puts in place of its socket', async () => {
+  const [own, other] = [inData('run/qemu/100.vnc'), inData('run/qemu/101.vnc')];
+  const { ino } = lstatSync(own);
+  expect(await succeedsAs(pidOf(100), 'ln -sf "$2" "$1"', own, other)).toBe(true);
+  expect(lstatSync(own).ino).toBe(ino);
+});
+
+test('gives the files, folders and sockets that `args` names', async () => {
+  const [log, rom, socket] = [join(folder, 'log'), join(folder, 'data'), inData('run/qemu/102.extra')];
+  await writeFile(rom, 'data', { mode: 0o644 });
+  const server = createServer().listen(join(folder, 'peer'));
+  await waitFor(() => server.listening, { timeout: 5, what: 'the socket' });
+  await chmod(join(folder, 'peer'), 0o666);
+  const args = [
+    `-chardev file,id=a,path=${log} -fw_cfg name=opt/a,file=${rom} -chardev pty,id=d`,
+    `-chardev socket,id=b,path=${socket},server=on,wait=off -chardev socket,id=c,path=${folder}/peer`,
+  ];
+  await qm(
+    'create',
+    102,
+    '--memory',
+    32,
+    '--scsi0',
+    'local:1',
+    '--args',
+    `${args.join(' ')} -fw_cfg name=opt/b,string=/tmp`,
+  );
+  await qm('start', 102).finally(() => server.close());
+  expect([existsSync(log), lstatSync(socket).isSocket()]).toEqual([true, true]);
+  // The last option names the folder that contains the node's data.
+  expect(await sees(pidOf(102), disk(100))).toBe(false);
+  await qm('stop', 102);
+  expect(existsSync(inData('run/confined/102'))).toBe(false);
+});
+
+test("refuses a disk whose header has been rewritten to name another VM's disk", async () => {
+  await qm('create', 103, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
+  await run('qemu-img', ['rebase', '-u', '-b', '../100/vm-100-disk-0.qcow2', '-F', 'qcow2', disk(103)]);
+  await expect(qm('start', 103)).rejects.toThrow('which is not part of this disk');
+  await expect(qm('clone', 103, 104, '--full', 1)).rejects.toThrow('which is not part of this disk');
+});
