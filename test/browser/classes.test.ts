@@ -72,7 +72,7 @@ test('a teacher creates a class, sees the screen of a member and removes the cla
 
   await button('More actions').click();
   await page.getByRole('menuitem', { name: 'Remove class' }).click();
-  await page.getByRole('dialog').getByText('Account bob@pve').waitFor();
+  await page.getByRole('dialog').getByText("User 'bob@pve'").waitFor();
   await page.locator('#confirm').fill('school/c');
   await screenshot('removal');
   await button('Remove').click();

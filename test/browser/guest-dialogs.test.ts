@@ -246,7 +246,7 @@ test('creates a directory mapping, uses it in a VM and removes it', async () => 
   await waitForConfig('virtiofs0', /^(dirid=)?docs/, 200);
   await page.goto(`${node.url}/datacenter/mappings`);
   await choose('Actions for docs', 'Remove');
-  await dialog().getByText('cannot start until you change').waitFor();
+  await dialog().getByText('VM 200 (other) · it cannot start').waitFor();
   await press('Remove');
   await page.getByText('No mappings').waitFor();
 });

@@ -11,6 +11,7 @@ import { printHaAdvice } from './commands/ha-advice.ts';
 import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
 import { printNotes } from './commands/notes.ts';
+import { confirmConsequences } from './commands/operations/consequences.ts';
 import { confirmQuorumLoss } from './commands/operations/quorum-warning.ts';
 import { askToStoreRecoveryKey } from './commands/operations/recovery-key.ts';
 import { exitCode, LocalError, UsageError } from './errors.ts';
@@ -40,6 +41,7 @@ export async function runMethod(
   const keyWarning = await askToStoreRecoveryKey(session, rest);
   if (spec.words === 'qm enroll-efi-keys' && rest['dry-run'] !== '1') await confirmEnrollment(session);
   await confirmQuorumLoss(session, method, params);
+  await confirmConsequences(session, method, path, rest);
   // Another node may run a release without this parameter.
   if (spec.words === 'pct df' && session.output.format === 'text' && params.node === session.localNode)
     rest.measure ??= '1';

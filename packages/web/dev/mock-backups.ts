@@ -160,6 +160,7 @@ export const backupRoutes: Route[] = [
         ? ok([1, 2, 3].map((run) => ({ timestamp: now() + run * day, utc: '', timezone: 'Asia/Tokyo' })))
         : fail(400, 'Parameter verification failed.', { schedule: 'invalid schedule' }),
   ],
+  ['GET /nodes/([^/]+)/storage/([^/]+)/former-guests', () => ok([])],
   [
     'GET /nodes/([^/]+)/storage/([^/]+)/prunebackups',
     () =>

@@ -1,4 +1,6 @@
 /** Types and helpers shared by the mock server's routes. */
+
+import type { Consequence } from '@ryokan/api/dry-run/consequences.ts';
 import type { MockData, MockGuest } from './mock-data.ts';
 import { random } from './mock-data.ts';
 
@@ -76,3 +78,18 @@ export function rrd(keys: Readonly<Record<string, (t: number) => number>>): unkn
 
 export const wave = (base: number, size: number, period: number) => (t: number) =>
   Math.max(0, base + size * Math.sin(t / period) + size * 0.3 * Math.sin(t * 1.7));
+
+/** Accepts every dry run. Only those on a guest or a volume have consequences. */
+export function dryRunReply({ guests }: MockData, verb: string, path: string): Reply {
+  const [, type, vmid, rest = ''] = /\/(qemu|lxc)\/(\d+)(.*)/.exec(path) ?? [];
+  const guest = guests.get(Number(vmid));
+  const volid = /\/content\/(.+)/.exec(decodeURIComponent(path))?.[1];
+  const consequences: Consequence[] = volid
+    ? [{ action: 'delete', kind: 'volume', id: volid, name: volid }]
+    : [];
+  if (guest && (rest === '' ? verb === 'DELETE' : rest.endsWith('/rollback'))) {
+    const name = `${type === 'lxc' ? 'CT' : 'VM'} ${vmid} (${guest.name})`;
+    consequences.push({ action: rest ? 'overwrite' : 'trash', kind: 'guest', id: String(vmid), name });
+  }
+  return ok({ 'dry-run': 1, accepted: 1, blocked: [], consequences });
+}

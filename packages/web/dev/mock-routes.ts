@@ -15,7 +15,7 @@ import { logRoutes } from './mock-logs.ts';
 import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
 import { notificationRoutes } from './mock-notifications.ts';
-import { fail, ok, type Params, type Reply } from './mock-reply.ts';
+import { dryRunReply, fail, type Params, type Reply } from './mock-reply.ts';
 import { sdnRoutes } from './mock-sdn.ts';
 import { snapshotRoutes } from './mock-snapshots.ts';
 import { storageRoutes } from './mock-storage.ts';
@@ -46,8 +46,7 @@ const routes = [
 ];
 
 export function handleMockRequest(data: MockData, verb: string, path: string, params: Params): Reply {
-  // The mock server accepts every dry run.
-  if (params['dry-run'] === '1') return ok({ 'dry-run': 1, accepted: 1, blocked: [] });
+  if (params['dry-run'] === '1') return dryRunReply(data, verb, path);
   for (const [pattern, handler] of routes) {
     const match = new RegExp(`^${pattern}$`).exec(`${verb} ${path}`);
     if (match) return handler(data, match, params);

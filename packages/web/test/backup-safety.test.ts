@@ -1,6 +1,7 @@
 /** Browser tests, on the mock server, for pages and dialogs that must not mislead the user about backups. */
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -235,7 +236,7 @@ test('the restore dialog asks for a snapshot and a confirmation before a differe
     await page.locator('#restore-changes').check();
     await page.getByRole('dialog').getByRole('textbox').fill(vmid);
     const [request] = await Promise.all([
-      page.waitForRequest(/vzdump\/restore-differential/),
+      page.waitForRequest((sent) => sent.url().includes('restore-differential') && !isDryRun(sent)),
       inDialog(page, 'Restore').click(),
     ]);
     expect(Object.fromEntries(new URLSearchParams(request.postData() ?? ''))).toMatchObject({

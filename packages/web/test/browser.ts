@@ -1,5 +1,5 @@
 /** Launches Debian's Chromium for tests, headless and with background networking disabled. */
-import { type Browser, chromium } from 'playwright-core';
+import { type Browser, chromium, type Request } from 'playwright-core';
 
 export const chromiumPath = process.env.CHROMIUM ?? '/usr/bin/chromium';
 
@@ -18,3 +18,6 @@ export function launchBrowser(): Promise<Browser> {
     ],
   });
 }
+
+/** Destructive dialogs send their request as a dry run first. */
+export const isDryRun = (request: Request): boolean => /dry-run/.test(request.url() + request.postData());

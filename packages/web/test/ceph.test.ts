@@ -1,6 +1,7 @@
 /** Tests the states of the Ceph page and the override that a lab cannot easily produce, on the mock server. */
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 import { withoutCeph } from './ceph-pages.ts';
 
@@ -13,7 +14,7 @@ const button = (page: Page, name: string) => page.getByRole('button', { name, ex
 
 /** Presses a button and returns the parameters of the change that it sends. */
 async function sentBy(page: Page, name: string): Promise<Record<string, string>> {
-  const sent = page.waitForRequest((request) => request.method() !== 'GET');
+  const sent = page.waitForRequest((request) => request.method() !== 'GET' && !isDryRun(request));
   await button(page, name).click();
   const request = await sent;
   return Object.fromEntries(new URLSearchParams(request.postData() ?? new URL(request.url()).search));

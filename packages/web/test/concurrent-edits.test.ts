@@ -2,6 +2,7 @@
 import type { Locator, Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import type { MockServer } from '../dev/mock-server.ts';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -18,7 +19,7 @@ const serve = (page: Page, path: string, data: () => unknown) =>
 /** Clicks a button and returns the parameters of the change that it sends. */
 async function submit(page: Page, target: Locator): Promise<Record<string, string>> {
   const [request] = await Promise.all([
-    page.waitForRequest((sent) => ['PUT', 'DELETE'].includes(sent.method())),
+    page.waitForRequest((sent) => ['PUT', 'DELETE'].includes(sent.method()) && !isDryRun(sent)),
     target.click(),
   ]);
   const { searchParams } = new URL(request.url());

@@ -1,6 +1,7 @@
 /** Browser tests, on the mock server, for guest forms that must act on what they show. */
 import type { Page, Request } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -10,7 +11,7 @@ const paramsOf = (request: Request) => Object.fromEntries(new URLSearchParams(re
 
 async function submit(page: Page, name: string): Promise<Record<string, string>> {
   const [request] = await Promise.all([
-    page.waitForRequest((sent) => sent.method() === 'PUT'),
+    page.waitForRequest((sent) => sent.method() === 'PUT' && !isDryRun(sent)),
     button(page, name).click(),
   ]);
   return paramsOf(request);

@@ -2,6 +2,7 @@
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
 import type { Resource } from '../src/api/rows.ts';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -33,7 +34,7 @@ async function choose(page: Page, menu: string | RegExp, entry: string): Promise
 
 async function submit(page: Page, name: string): Promise<Record<string, string>> {
   const [request] = await Promise.all([
-    page.waitForRequest((sent) => sent.method() === 'POST'),
+    page.waitForRequest((sent) => sent.method() === 'POST' && !isDryRun(sent)),
     page.getByRole('dialog').getByRole('button', { name, exact: true }).click(),
   ]);
   return Object.fromEntries(new URLSearchParams(request.postData() ?? ''));

@@ -1,6 +1,7 @@
 /** Browser tests, on the mock server, for the UPS, the temperatures, the replacement of a disk and the SAN. */
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -11,7 +12,7 @@ async function submit(page: Page, button: string, path: string): Promise<string>
     route.request().method() === 'GET' ? route.fallback() : route.fulfill({ json: { data: null } }),
   );
   const [request] = await Promise.all([
-    page.waitForRequest((sent) => sent.method() !== 'GET' && sent.url().endsWith(path)),
+    page.waitForRequest((sent) => sent.method() !== 'GET' && sent.url().endsWith(path) && !isDryRun(sent)),
     page.getByRole('dialog').getByRole('button', { name: button }).click(),
   ]);
   return decodeURIComponent(request.postData() ?? '');

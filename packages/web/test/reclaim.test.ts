@@ -1,5 +1,6 @@
 /** Browser tests, on the mock server, for reclaimable space and the retention of a new backup job. */
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -27,7 +28,7 @@ test('removes a disk of unknown origin only after a separate confirmation', () =
     expect(await remove.isDisabled()).toBe(true);
     await page.getByLabel('I have checked that no other host needs it').check();
     const [request] = await Promise.all([
-      page.waitForRequest((sent) => sent.method() === 'DELETE'),
+      page.waitForRequest((sent) => sent.method() === 'DELETE' && !isDryRun(sent)),
       remove.click(),
     ]);
     expect(request.url()).toContain('unknown-origin=1');

@@ -1,13 +1,16 @@
 /** Browser tests, on the mock server, for snapshot jobs and the expiry of snapshots. */
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
 
 async function submit(page: Page, name: string): Promise<Record<string, string>> {
   const [request] = await Promise.all([
-    page.waitForRequest((sent) => sent.method() !== 'GET' && sent.url().includes('snapshot')),
+    page.waitForRequest(
+      (sent) => sent.method() !== 'GET' && sent.url().includes('snapshot') && !isDryRun(sent),
+    ),
     page.getByRole('dialog').getByRole('button', { name, exact: true }).click(),
   ]);
   return Object.fromEntries(new URLSearchParams(request.postData() ?? ''));

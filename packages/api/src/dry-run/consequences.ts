@@ -72,3 +72,13 @@ export function groupConsequences(reports: readonly ConsequenceReport[]): Conseq
     }))
     .filter(({ items, unnamed }) => items.length + unnamed > 0);
 }
+
+/** Returns true if the request does something that its user is unlikely to expect, and should confirm. */
+export const isSurprising = (groups: readonly ConsequenceGroup[]): boolean =>
+  groups.some(
+    ({ action, items }) =>
+      action === 'break' ||
+      action === 'pause' ||
+      // The detail of such an object says why it skips the trash, or that it is not the one in the backup.
+      (action !== 'trash' && items.some(({ kind, detail }) => kind !== 'snapshot' && detail !== undefined)),
+  );

@@ -5,7 +5,7 @@
 
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
-import { type ConfigStore, ConflictError, queueUpdate } from '../config-store/store.ts';
+import { type CommitOptions, type ConfigStore, ConflictError, queueUpdate } from '../config-store/store.ts';
 import { formatTokenOrigins, parseTokenOrigins, type TokenOrigins } from './auth/token-origins.ts';
 import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
 import { formatTfaConfig, parseTfaConfig, type TfaConfig } from './second-factor/tfa-config.ts';
@@ -163,13 +163,14 @@ export function editAccess<T>(
   store: ConfigStore,
   author: string,
   edit: (state: AccessState) => T,
+  options: Pick<CommitOptions, 'recordsFact'> = {},
 ): Promise<T> {
-  return queueUpdate(store, userCfg, () => tryEditAccess(store, author, edit));
+  return queueUpdate(store, userCfg, () => tryEditAccess(store, { ...options, author }, edit));
 }
 
 async function tryEditAccess<T>(
   store: ConfigStore,
-  author: string,
+  options: CommitOptions,
   edit: (state: AccessState) => T,
 ): Promise<T> {
   for (let attempt = 1; ; attempt++) {
@@ -192,7 +193,7 @@ async function tryEditAccess<T>(
     if (writes.length === 0) return result;
     try {
       const conditions = docs.map(({ path, doc }) => ({ path, revision: doc?.revision ?? 0 }));
-      await store.commit(conditions, writes, { author });
+      await store.commit(conditions, writes, options);
       if (!isInDryRun()) lastWrittenTexts.set(store, after);
       return result;
     } catch (error) {

@@ -21,14 +21,17 @@ import { usedGuestIdsPath } from '../config-store/documents/used-guest-ids.ts';
 import { type DocumentChange, runDryRun, type StoreDryRunResult } from '../config-store/dry-run.ts';
 import { maskConfigLine } from '../guests/core/config/config-secrets.ts';
 import { parseGuestPath } from '../guests/core/guest-store.ts';
+import { guestName } from '../guests/guest-name.ts';
 import type { Services } from '../node/services.ts';
 import { changedLines } from '../util/line-diff.ts';
 import { authorize } from './authorize.ts';
+import { documentConsequences } from './consequences/documents.ts';
 import { visibleConsequences } from './consequences/visible.ts';
 import { assertLocalNode, type Call, type Entry } from './handler-table.ts';
-import { readableLines } from './policy/readable-lines.ts';
+import { readableLines, visibleRules } from './policy/readable-lines.ts';
 
 const parameter = 'dry-run';
+const nothing: StoreDryRunResult = { changes: [], effects: [], consequences: [] };
 
 export interface DryRunReport extends ConsequenceReport {
   readonly 'dry-run': 1;
@@ -101,19 +104,25 @@ export async function dryRun(
   const { method } = entry;
   const { caller, needs } = recordPrivilegeChecks(call);
   const blocked: ErrorBody[] = [];
-  let outcome: StoreDryRunResult = { changes: [], effects: [], consequences: [] };
+  const block = (error: unknown) => {
+    if (!(error instanceof RyokanError)) throw error;
+    blocked.push(blockingError(error));
+  };
+  let outcome = nothing;
   try {
     if (method.transport === 'upload')
       throw new RyokanError('unsupported', msg`[api.noDryRunOfUpload] uploads do not support dry-run`);
     authorize(method.permission, raw, caller, services.access);
     const params = requireValid(method.params, raw, method.openParams === true) as Record<string, unknown>;
     assertLocalNode(method, params, services.settings.node);
-    outcome = await runDryRun(services.store, () => dryRunEntry(entry, params, caller));
+    outcome = await runDryRun(services.store, () => dryRunEntry(entry, params, caller).catch(block));
   } catch (error) {
-    if (!(error instanceof RyokanError)) throw error;
-    blocked.push(blockingError(error));
+    block(error);
   }
   const accepted = blocked.length === 0;
+  // The dependents that were found before a refusal are usually its reason.
+  if (!accepted)
+    outcome = { ...nothing, consequences: outcome.consequences.filter(({ action }) => action === 'break') };
   const complete = accepted && isComplete(entry);
   return {
     'dry-run': 1,
@@ -126,9 +135,23 @@ export async function dryRun(
       readableLines(path, readUserConfig(services.store), call),
     ),
     effects: accepted && !complete ? [...outcome.effects, describeMethod(method, raw)] : outcome.effects,
-    ...visibleConsequences(outcome.consequences, call, raw.vmid === undefined ? undefined : Number(raw.vmid)),
+    ...visibleConsequences(allConsequences(services, outcome), {
+      can: (path, privileges, any) => call.can(path, privileges, any),
+      ownVmid: accepted && method.path.includes('{vmid}') ? Number(raw.vmid) : undefined,
+      seesRulesOn: (path) => visibleRules(call)(path),
+      guestName: (vmid) => guestName(services.store, vmid),
+    }),
     complete: complete ? 1 : 0,
   };
+}
+
+function allConsequences({ store }: Services, { consequences, changes }: StoreDryRunResult) {
+  // The permissions and jobs of a guest come back with it.
+  const isTrashed = consequences.some(({ action, kind }) => action === 'trash' && kind === 'guest');
+  const derived = documentConsequences(store, changes).map((item) =>
+    isTrashed && item.action === 'delete' ? { ...item, action: 'trash' as const } : item,
+  );
+  return [...consequences, ...derived];
 }
 
 async function dryRunEntry(entry: Entry, params: Record<string, unknown>, caller: Call): Promise<void> {

@@ -46,6 +46,10 @@ export async function planChange(
   authorizeClass(caller, pool);
   assertHoldsMembers(store, pool);
   const stored = readClass(services, pool);
+  if (stored && request.create)
+    throw new ParameterError({
+      poolid: msg`[class.exists] class '${pool}' exists. Choose another name, or change that class with Edit or 'ryokan class apply'`,
+    });
   const before = stored?.plan;
   const plan = { ...withSettings(before, request), ...memberSource(services, stored, request) };
   const next = { pool, plan, members: stored?.members ?? [] };

@@ -7,7 +7,7 @@ import { readUserConfig } from '../access/access-documents.ts';
 import { configDigest } from '../config-store/digest.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { ClassAction } from './actions.ts';
-import { type ClassPlan, loginOf, type StoredClass, savePlan } from './documents.ts';
+import { type ClassPlan, loginOf, type Member, type StoredClass, savePlan } from './documents.ts';
 import { type Holding, listHoldings } from './holdings.ts';
 import { namedMembers, presentMembers } from './ownership.ts';
 import { reconcile } from './reconcile.ts';
@@ -77,8 +77,7 @@ export async function removeFromClass(
   await reconcile(run, target, { holdings, provided: [], endsClass });
 }
 
-export const resetMembers: ClassAction = async (run, target, named) => {
-  const { store } = run.services;
+export function planReset(store: ConfigStore, target: StoredClass, named: readonly Member[] | undefined) {
   const present = [...presentMembers(readUserConfig(store), target).values()];
   const former = named?.find((member) => !present.includes(member));
   if (former)
@@ -86,5 +85,9 @@ export const resetMembers: ClassAction = async (run, target, named) => {
       member: msg`[class.formerMember] '${loginOf(former)}' is a former member, whose guests can only be removed`,
     });
   const resetting = named ?? present;
-  await reconcile(run, target, { holdings: listHoldings(store, target, { resetting }), provided: resetting });
+  return { holdings: listHoldings(store, target, { resetting }), provided: resetting };
+}
+
+export const resetMembers: ClassAction = async (run, target, named) => {
+  await reconcile(run, target, planReset(run.services.store, target, named));
 };

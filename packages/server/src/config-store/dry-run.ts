@@ -19,15 +19,18 @@ export interface DocumentChange {
 
 /** Something that a request would delete, move to the trash, overwrite, break or pause. */
 export interface PlannedConsequence extends ConsequenceFacts {
-  /** The object as a user knows it: a noun phrase such as `CT 101 (db)`, without size or date. */
-  readonly name: AnyText;
+  /** The object as a user knows it: a noun phrase such as `CT 101 (db)`, without size or date. A guest needs none. */
+  readonly name?: AnyText;
   /** The reason, or what exactly happens, in the style of an error message. */
   readonly detail?: AnyText | undefined;
   /**
-   * The caller sees the object with any one of these privileges. By default, an object with a `vmid` is visible
-   * to those who see that guest, and any other object to every caller.
+   * The caller sees the object with any one of these privileges, or if it sees the permissions on `aclPath`. By default,
+   * an object with a `vmid` is visible to those who see that guest, and any other object to every caller.
    */
-  readonly visibleWith?: { readonly path: string; readonly privileges: readonly Privilege[] } | undefined;
+  readonly visibleWith?:
+    | { readonly path: string; readonly privileges: readonly Privilege[] }
+    | { readonly aclPath: string }
+    | undefined;
 }
 
 export interface StoreDryRunResult {

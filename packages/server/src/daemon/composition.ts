@@ -3,6 +3,7 @@
 import { join } from 'node:path';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { createAccessService } from '../access/access-service.ts';
+import { keepLastAdministrator } from '../access/auth/last-administrator.ts';
 import { HandlerTable } from '../api/handler-table.ts';
 import { backupHandlers } from '../api/handlers/backup/backup.ts';
 import { bulkActionHandlers } from '../api/handlers/guests/bulk-action.ts';
@@ -125,7 +126,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     refusal: () => quorumLoss(paths),
   });
   const store = withDryRunSupport(engine, (handle) =>
-    withTransactionHooks(withGuestHooks(handle), [rejectInvalidChanges]),
+    withTransactionHooks(withGuestHooks(handle), [rejectInvalidChanges, keepLastAdministrator()]),
   );
   setDatacenterProxy(() => datacenterOption(store, 'http_proxy'));
   const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });

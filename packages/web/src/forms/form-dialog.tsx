@@ -1,11 +1,13 @@
 import { Button, Form } from '@patternfly/react-core';
 import { ApiError } from '@ryokan/api/client.ts';
 import { type ReactNode, useEffect, useId, useRef, useState } from 'react';
+import { useDryRun } from '../api/dry-run.ts';
 import { useTasks } from '../api/hooks.ts';
 import { invalidate } from '../api/query.ts';
-import { type Requests, requestList, sendRequests, withParams } from '../api/request.ts';
+import { type ApiRequest, type Requests, requestList, sendRequests, withParams } from '../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../api/run.ts';
 import { Dialog } from '../components/dialog.tsx';
+import { Consequences } from '../components/feedback/consequences.tsx';
 import { ErrorNotice } from '../components/feedback/error-notice.tsx';
 import { RunningTasks } from '../components/feedback/running-tasks.tsx';
 import { toastError } from '../components/feedback/toasts.tsx';
@@ -13,6 +15,7 @@ import { useT } from '../i18n/index.ts';
 import { type Check, Checks, type Remedy } from './core/checks.tsx';
 import { CommandView } from './core/command-view.tsx';
 import { type Confirmation, useConfirmation } from './core/confirmation.tsx';
+import { failedCheck } from './core/failed-check.ts';
 import { FormContext, type Rules, useFormState } from './core/form-state.ts';
 import { useOverride } from './core/override-field.tsx';
 
@@ -43,6 +46,11 @@ export interface FormDialogProps<R = unknown> {
   readonly danger?: boolean;
   /** The request or requests that the form sends. The user can view them as commands. */
   readonly request?: Requests<R>;
+  /**
+   * Whether to show the consequences of `request` according to a dry run, or other requests to use for that. By default,
+   * a dangerous dialog does so if it deletes something.
+   */
+  readonly preview?: boolean | readonly ApiRequest[];
   /** The queries to reload after the request has succeeded, or a function that reloads them. */
   readonly refresh?: readonly { readonly id: string }[] | (() => unknown);
   /** Keeps the dialog open, with the progress, until the task of the request has finished. */
@@ -84,7 +92,7 @@ export interface FormDialogProps<R = unknown> {
   /** Content shown above the form, such as a switch between related dialogs. */
   readonly header?: ReactNode;
   readonly onClose: () => void;
-  readonly children: ReactNode;
+  readonly children?: ReactNode;
 }
 
 const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: 'nearest' });
@@ -122,6 +130,15 @@ export function FormDialog<R>(props: FormDialogProps<R>) {
   const isReady = (props.ready ?? true) && !override.isMissing && !confirmation.isMissing;
   const state = useFormState(isReady, props.rules);
   const requests = requestList(props.request).map(override.apply);
+  const { preview = Boolean(props.danger) && requests.some(({ method }) => method.verb === 'DELETE') } =
+    props;
+  const dryRun = useDryRun(preview === true ? requests : preview || []);
+  const isOutdated = dryRun.reports.some(({ consequences }) => consequences === undefined);
+  const allChecks: readonly Check[] = [
+    ...checks,
+    ...failedCheck(dryRun.error, t),
+    ...(isOutdated ? [{ state: 'warning', text: t('consequences.unknown') } as const] : []),
+  ];
   const send = async (guard?: object) => {
     const result = await sendRequests(requests.map((request) => withParams(request, guard)));
     if (props.awaitsTask) {
@@ -164,8 +181,10 @@ export function FormDialog<R>(props: FormDialogProps<R>) {
     if (!isIdle || !state.check()) return;
     if (isBlocked)
       document.getElementById(form)?.querySelector('.ry-checks')?.scrollIntoView({ block: 'nearest' });
-    else void call(label, onSubmit);
+    else void call(label, dryRun.isLoading ? submitAfterDryRun : onSubmit);
   };
+  const submitAfterDryRun = async () =>
+    (await dryRun.waitForSurprise()) || wasClosed.current ? stayOpen : onSubmit();
   const applyRemedy = ({ text, run, submits }: Remedy) => {
     if (submits && !state.check()) return;
     void call(submits ? label : text, async () => {
@@ -251,11 +270,21 @@ export function FormDialog<R>(props: FormDialogProps<R>) {
         </div>
         <FormContext value={state.context}>
           {props.children}
+          {/* After a failure, the notice or the override field has the reason. */}
+          <Consequences
+            reports={dryRun.reports}
+            hidesRefusals={error !== undefined || props.risk !== undefined}
+          />
           {confirmation.field}
           {override.field}
         </FormContext>
-        {checking || checks.length > 0 ? (
-          <Checks checks={checks} isChecking={checking} isBusy={!isIdle} onRemedy={applyRemedy} />
+        {checking || dryRun.isLoading || allChecks.length > 0 ? (
+          <Checks
+            checks={allChecks}
+            isChecking={checking || dryRun.isLoading}
+            isBusy={!isIdle}
+            onRemedy={applyRemedy}
+          />
         ) : null}
         <RunningTasks tasks={running} />
         {/* Lets the Enter key submit the form. */}

@@ -58,6 +58,8 @@ const Job = Type.Object(
     'next-run': Optional(Type.Integer({ renderer: 'timestamp', description: 'Seconds since the epoch.' })),
     'prune-backups': Optional(Type.Record(Type.String(), Type.Any())),
     'exclude-path': Optional(Type.Array(Type.String())),
+    problem: Optional(Type.String({ description: 'Why the next run will fail (extension).' })),
+    texts: Texts(),
   },
   { additionalProperties: true },
 );

@@ -3,7 +3,7 @@ import { defineMethod } from '../../method.ts';
 import { backupOptions } from '../../schema/backup-options.ts';
 import { PropertyString } from '../../schema/property-string.ts';
 import { PruneBackups } from '../../schema/storage-options.ts';
-import { Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+import { Enum, Node, StorageId, Texts, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const anyUser = { user: 'all' } as const;
@@ -91,6 +91,28 @@ export const backupConfig = defineMethod({
   permission: anyUser,
   proxyTo: 'node',
   cli: { command: 'pvesm extractconfig', args: ['volume'] },
+});
+
+export const backupFormerGuests = defineMethod({
+  id: 'backup.formerGuests',
+  verb: 'GET',
+  path: '/nodes/{node}/storage/{storage}/former-guests',
+  description: 'Lists the backups of removed guests whose VMID belongs to another guest now.',
+  params: Type.Object({ node: Node(), storage: StorageId(), vmid: Optional(Vmid()) }),
+  returns: Type.Array(
+    Type.Object({
+      volid: Type.String(),
+      guest: Type.String({ description: 'The guest in the backup.' }),
+      texts: Texts(),
+    }),
+  ),
+  permission: {
+    perm: '/storage/{storage}',
+    privs: ['Datastore.Audit', 'Datastore.AllocateSpace'],
+    any: true,
+  },
+  proxyTo: 'node',
+  extension: true,
 });
 
 const pruneParams = {

@@ -139,6 +139,7 @@ export const classApply = defineMethod({
   params: Type.Object({
     node: Node(),
     poolid,
+    create: Optional(Type.Boolean({ description: 'Fail if the class exists, instead of changing it.' })),
     roster: Optional(roster),
     image: Optional(
       Type.Array(Type.String({ pattern: '\\S.*', maxLength: 8192 }), {

@@ -100,6 +100,9 @@ export const qemuDestroy = defineMethod({
       Type.Boolean({ description: 'Also remove it from backup jobs, replication, HA and permissions.' }),
     ),
     permanent,
+    'assume-stopped': Optional(
+      Type.Boolean({ description: 'Lets a dry run pass although the VM is running (extension).' }),
+    ),
     'destroy-unreferenced-disks': Optional(
       Type.Boolean({
         default: false,

@@ -23,6 +23,7 @@ async function run(line: string, responses: Record<string, unknown> = {}, system
       const vmid = /\/(?:qemu|lxc)\/([^/]+)/.exec(path)?.[1] ?? '0';
       if (/\D/.test(vmid)) throw new ApiError(400, 'Parameter verification failed.');
       if (path.endsWith('/stop')) stopped.add(vmid);
+      if (params['dry-run']) return { data: responses[`dry-run ${path}`] };
       if (verb !== 'GET') changes.push(`${verb} ${path} ${new URLSearchParams(params)}`.trim());
       const status = stopped.has(vmid)
         ? 'stopped'
@@ -118,6 +119,31 @@ test('removes a running guest only after the answer yes', async () => {
     'POST /nodes/pve1/qemu/100/status/stop overrule-shutdown=1',
     'DELETE /nodes/pve1/qemu/100 purge=1',
   ]);
+});
+
+test('lists what the node would remove in the question', async () => {
+  const consequences = [
+    { action: 'trash', kind: 'volume', id: 'a', name: 'local:vm-100-disk-0', size: 1024 },
+  ];
+  const responses = { 'dry-run /nodes/pve1/qemu/100': { blocked: [], consequences } };
+  const { err } = await run('ryokan remove web', responses, { askLine: async () => 'no' });
+  expect(err).toContain('Will be moved to the trash:\n  local:vm-100-disk-0, 1.00 KiB\n');
+});
+
+test('asks before a removal that breaks a guest, but only at a terminal', async () => {
+  const consequences = [{ action: 'break', kind: 'guest', id: '100', name: 'VM 100 (web)' }];
+  const responses = {
+    'dry-run /nodes/pve1/storage/nas/content/nas%3Aa': { blocked: [], consequences, unnamed: { break: 2 } },
+  };
+  const answering = (answer: string) => ({ askLine: async () => answer, stdoutIsTerminal: true });
+  expect(await run('pvesm free nas:a', responses, answering('no'))).toMatchObject({
+    code: 1,
+    changes: [],
+    err: expect.stringContaining('Will stop working:\n  VM 100 (web)\n  2 more that you may not see\n'),
+  });
+  const removed = { code: 0, changes: ['DELETE /nodes/pve1/storage/nas/content/nas%3Aa'] };
+  expect(await run('pvesm free nas:a', responses, answering('yes'))).toMatchObject(removed);
+  expect(await run('pvesm free nas:a', responses)).toMatchObject({ ...removed, err: '' });
 });
 
 test('keeps a guest that has taken over the VMID while the question was open', async () => {

@@ -1,6 +1,7 @@
 /** `ryokan snapshot` and `ryokan backup`. */
 import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
+import { confirmConsequences } from '../operations/consequences.ts';
 import { findGuest, guestLabel, guestPath } from './find-guest.ts';
 import {
   apiParams,
@@ -41,11 +42,10 @@ const snapshot: LocalCommand = {
         snapshotSpec.words,
       );
     const snapname = singleParam(parsed, 'snapname') ?? snapshotName();
+    const [path, params] = [`${guestPath(guest)}/snapshot`, { ...apiParams(parsed), snapname }];
+    await confirmConsequences(session, { verb: 'POST', path, params: {} }, path, params);
     note(session, `Taking the snapshot ${snapname} of ${guestLabel(guest)}`);
-    const code = await runTask(session, 'POST', `${guestPath(guest)}/snapshot`, {
-      ...apiParams(parsed),
-      snapname,
-    });
+    const code = await runTask(session, 'POST', path, params);
     const rollback = `${guest.type === 'lxc' ? 'pct' : 'qm'} rollback ${guest.vmid} ${snapname}`;
     const place = guest.node === session.localNode ? '' : ` on ${guest.node}`;
     if (code === exitCode.ok) note(session, `To return to it${place}: ${rollback}`);

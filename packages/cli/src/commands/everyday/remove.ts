@@ -1,7 +1,9 @@
 /** `ryokan remove` deletes guests after a confirmation. */
+
 import { ApiError, exitCode, LocalError, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
+import { dryRun, printConsequences } from '../operations/consequences.ts';
 import { findGuests, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 import {
   currentStatus,
@@ -18,6 +20,14 @@ const spec = guestSpec('remove', 'several', { yes: { type: 'boolean' } });
 
 /** The lock of a hibernated VM. Unlike the others, it belongs to no operation that will end. */
 const hibernated = 'suspended';
+
+/** Lets the dry run pass for a guest that this command will power off first. */
+const asIfStopped = { lxc: { force: '1' }, qemu: { 'assume-stopped': '1' } } as const;
+
+const removalParams = (lock: string | undefined) => ({
+  purge: '1',
+  ...(lock === hibernated ? { skiplock: '1' } : {}),
+});
 
 /** The node checks this too, but only after the guest has been powered off. */
 async function assertRemovable({ api }: Session, guest: GuestRow): Promise<void> {
@@ -43,9 +53,16 @@ async function confirm(session: Session, guests: readonly GuestRow[]): Promise<v
   const lines = guests.map(
     (guest) => `  ${guestLabel(guest)} on ${guest.node}, ${guest.template ? 'template' : guest.status}\n`,
   );
-  session.system.err(
-    `This powers off and deletes the following, with all disks, snapshots and job entries. Backups are kept.\n${lines.join('')}`,
-  );
+  session.system.err(`This powers off and removes the following. Backups are kept.\n${lines.join('')}`);
+  const reports = [];
+  for (const guest of guests) {
+    const params = {
+      ...removalParams(guest.lock),
+      ...(guest.status === 'stopped' ? {} : asIfStopped[guest.type]),
+    };
+    reports.push(await dryRun(session, 'DELETE', guestPath(guest), params));
+  }
+  printConsequences(session, reports);
   if (!/^y(es)?$/i.test((await askLine('Remove (yes/no)? ')).trim().normalize('NFKC')))
     throw new LocalError('nothing was removed');
   // The question may have been open for hours, in which a VMID can pass to another guest.
@@ -75,7 +92,7 @@ async function remove(session: Session, guest: GuestRow): Promise<number> {
     if (ha?.managed) await waitForHa(session, guest, 'stopped');
   }
   note(session, `Removing ${guestLabel(guest)}`);
-  return runTask(session, 'DELETE', path, { purge: '1', ...(lock === hibernated ? { skiplock: '1' } : {}) });
+  return runTask(session, 'DELETE', path, removalParams(lock));
 }
 
 export const removeCommand: LocalCommand = {

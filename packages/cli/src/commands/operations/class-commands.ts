@@ -18,6 +18,7 @@ import type { Transport } from '../../transport.ts';
 import { listGuests } from '../everyday/find-guest.ts';
 import { note, runTask } from '../everyday/guest-command.ts';
 import { printRows } from '../template-commands.ts';
+import { dryRun, printConsequences } from './consequences.ts';
 
 type Preview = ResultOf<typeof classPreview>;
 
@@ -67,7 +68,7 @@ function classCommand(verb: string, definition: Definition): LocalCommand {
       required: [...args.filter((name) => name !== 'member'), ...required],
       implied: [],
     },
-    inherits: { method, except: method === 'classes.apply' ? ['digest'] : ['digest', 'node'] },
+    inherits: { method, except: method === 'classes.apply' ? ['digest', 'create'] : ['digest', 'node'] },
     description,
     paramHelp: {
       as: { description: "Act with the permissions of this user, such as the class's teacher." },
@@ -108,20 +109,15 @@ const query = async <T>({ api }: Session, name: string, params: ParamValues = {}
 const findClass = async (session: Session, { poolid }: ParamValues): Promise<ClassSummary | undefined> =>
   (await query<ClassSummary[]>(session, '')).find((entry) => entry.poolid === poolid);
 
-/** Runs the task on the node of the class, where its guests are created. */
-async function runOnClass(
-  session: Session,
-  action: string,
-  { node, ...params }: ParamValues,
-): Promise<number> {
+/** Addresses the node of the class, where its guests are created. */
+async function requestOf(session: Session, action: string, { node, ...params }: ParamValues) {
   const target = String(node ?? (await findClass(session, params))?.node ?? session.localNode);
-  return runTask(
-    session,
-    'POST',
-    `/nodes/${encodeURIComponent(target)}/classes${action && `/${action}`}`,
-    params,
-  );
+  const path = `/nodes/${encodeURIComponent(target)}/classes${action && `/${action}`}`;
+  return [session, 'POST', path, params] as const;
 }
+
+const runOnClass = async (session: Session, action: string, params: ParamValues): Promise<number> =>
+  runTask(...(await requestOf(session, action, params)));
 
 const dateOf = ({ output }: Session, end: unknown): string =>
   cell(end, { name: 'end', renderer: 'timestamp' }, output.human);
@@ -197,6 +193,8 @@ const action = (verb: string, description: string, question?: string, required?:
     required,
     ...(question ? { asks: true } : {}),
     async run({ session, params, confirm }) {
+      if (verb === 'reset' && session.system.askLine)
+        printConsequences(session, [await dryRun(...(await requestOf(session, verb, params)))]);
       if (question)
         await confirm(
           `${question} ${[params.member ?? `all members of ${params.poolid}`].flat().join(', ')}`,
@@ -250,14 +248,15 @@ export const classCommands: readonly LocalCommand[] = [
     asks: true,
     description:
       'Creates a class. The limits apply to each member. Example: ryokan class create linux101 --roster names.csv --image debian-13',
-    async run(invocation) {
-      const { session, params, words } = invocation;
+    async run({ params, ...invocation }) {
+      const { session, words } = invocation;
+      // Refuse before the question. The node checks again, because the class may be created meanwhile.
       if (await findClass(session, params))
         throw new UsageError(
           `class '${params.poolid}' exists. Change or complete it with 'ryokan class apply'`,
           words,
         );
-      return apply(invocation);
+      return apply({ ...invocation, params: { ...params, create: '1' } });
     },
   }),
   classCommand('apply', {

@@ -43,7 +43,7 @@ const isBuiltin = (realm: string): boolean => builtin.some((config) => config.re
  * Returns all realms sorted by `order`. Within the same order, pam and pve come first, followed by the others
  * by name.
  */
-export function realms(store: ConfigStore): RealmConfig[] {
+export function realms(store: Pick<ConfigStore, 'get'>): RealmConfig[] {
   return readRealms(parseSections(store.get(domainsCfg)?.text ?? ''));
 }
 

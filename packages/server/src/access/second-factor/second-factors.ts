@@ -189,7 +189,7 @@ interface FactorAttempt {
  * Returns whether the user must provide a second factor. Disabled factors do not count. Factors of an
  * unsupported kind do count, but the user needs a factor of a supported kind to complete the login.
  */
-function requiresSecondFactor(factors: UserFactors): boolean {
+export function requiresSecondFactor(factors: UserFactors): boolean {
   const listed = [factors.totp, factors.webauthn, factors.u2f, factors.yubico].flatMap((list) => list ?? []);
   return factors.recovery !== undefined || listed.some(isEnabled);
 }

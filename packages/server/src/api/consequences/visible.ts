@@ -1,28 +1,45 @@
 /** Reduces the consequences of a dry run to those that the caller may see, and counts the others. */
 import type { Consequence, ConsequenceAction, ConsequenceReport } from '@ryokan/api/dry-run/consequences.ts';
-import { withTexts } from '@ryokan/api/text.ts';
+import { type AnyText, withTexts } from '@ryokan/api/text.ts';
 import type { PlannedConsequence } from '../../config-store/dry-run.ts';
 import type { Call } from '../handler-table.ts';
 
-/** `ownVmid` is the guest that the request addresses. Whoever may send the request may know what it does to that guest. */
+export interface Viewer extends Pick<Call, 'can'> {
+  /** The guest that an accepted request addresses. Whoever may send the request may know what it does to that guest. */
+  readonly ownVmid: number | undefined;
+  seesRulesOn(path: string): boolean;
+  guestName(vmid: number): AnyText;
+}
+
+/** Lists each object once, with the first detail that was reported for it. */
 export function visibleConsequences(
   planned: readonly PlannedConsequence[],
-  call: Pick<Call, 'can'>,
-  ownVmid: number | undefined,
+  viewer: Viewer,
 ): Required<Pick<ConsequenceReport, 'consequences'>> & Pick<ConsequenceReport, 'unnamed'> {
+  const unique = new Map<string, PlannedConsequence>();
+  for (const item of planned) {
+    const key = [item.action, item.kind, item.id, item.vmid].join('\n');
+    const first = unique.get(key);
+    unique.set(key, { ...item, ...first, detail: first?.detail ?? item.detail });
+  }
   const consequences: Consequence[] = [];
   const unnamed: Partial<Record<ConsequenceAction, number>> = {};
-  const seen = new Set<string>();
-  for (const { visibleWith, name, detail, ...facts } of planned) {
-    const key = [facts.action, facts.kind, facts.id, facts.vmid].join('\n');
-    if (seen.has(key)) continue;
-    seen.add(key);
-    const { vmid, action } = facts;
-    const isVisible = visibleWith
-      ? call.can(visibleWith.path, visibleWith.privileges, true)
-      : vmid === undefined || vmid === ownVmid || call.can(`/vms/${vmid}`, ['VM.Audit']);
-    if (isVisible) consequences.push({ ...facts, ...withTexts({ name, detail }) });
-    else unnamed[action] = (unnamed[action] ?? 0) + 1;
+  for (const item of unique.values()) {
+    const { visibleWith: _visibleWith, name, detail, ...facts } = item;
+    if (isVisible(item, viewer))
+      consequences.push({
+        ...facts,
+        ...withTexts({ name: name ?? viewer.guestName(Number(item.id)), detail }),
+      });
+    else unnamed[item.action] = (unnamed[item.action] ?? 0) + 1;
   }
   return { consequences, ...(Object.keys(unnamed).length > 0 ? { unnamed } : {}) };
+}
+
+function isVisible({ visibleWith, vmid }: PlannedConsequence, viewer: Viewer): boolean {
+  if (!visibleWith)
+    return vmid === undefined || vmid === viewer.ownVmid || viewer.can(`/vms/${vmid}`, ['VM.Audit']);
+  return 'aclPath' in visibleWith
+    ? viewer.seesRulesOn(visibleWith.aclPath)
+    : viewer.can(visibleWith.path, visibleWith.privileges, true);
 }

@@ -14,9 +14,10 @@ import {
   configToRestore,
   targetStorages,
 } from '../../backup/restore/preflight.ts';
-import { skipInDryRun } from '../../config-store/dry-run.ts';
+import { type PlannedConsequence, reportConsequences, skipInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { claimGuest, type GuestType, guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { currentIdentity, identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { authorizeAllocateSpace, authorizeOnGuest } from '../../guests/core/permissions.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import type { Services } from '../../node/services.ts';
@@ -62,12 +63,23 @@ export async function checkRestore(
   if (replaces) {
     assertReplaceable(services, type, vmid, owner);
     skipInDryRun(`replaces ${driver.label} ${vmid} and its disks by the backup '${archive}'`);
+    reportConsequences([overwrittenGuest(services, vmid, properties)]);
     return [];
   }
   await authorizeVmidUse(services, call, vmid);
   await claimGuest(store, type, settings.node, vmid, call.user, 'create', pool);
   skipInDryRun(`restores '${archive}'`);
   return [{ name: 'guest.remove-claim', args: { vmid } }];
+}
+
+function overwrittenGuest({ store }: Services, vmid: number, backup: ConfigProperties): PlannedConsequence {
+  const present = currentIdentity(store, vmid);
+  const name = backup.name ?? backup.hostname ?? '?';
+  const detail =
+    present && !isSameGuest(present, identityOf(backup))
+      ? msg`[consequence.otherGuestsBackup] the backup is of another guest (${name})`
+      : undefined;
+  return { action: 'overwrite', kind: 'guest', id: String(vmid), vmid, detail };
 }
 
 /** A boot test restores a temporary guest, so it needs the permissions of a restore. */

@@ -16,7 +16,7 @@ import { inTask } from './waiting.ts';
 
 export type PoolRemoval = Omit<ParamsOf<typeof cephPoolDestroy>, 'node' | 'force'>;
 
-const storagesOf = (services: CephServices, pool: string) =>
+export const storagesOf = (services: CephServices, pool: string) =>
   managedStorages(services, 'rbd').filter(({ properties }) => poolsOf(properties).includes(pool));
 
 /** Throws if the pool must not be destroyed. Returns all pools. */

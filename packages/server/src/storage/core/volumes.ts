@@ -13,6 +13,7 @@ import {
   parseVolumeName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { reportConsequences } from '../../config-store/dry-run.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
@@ -394,15 +395,23 @@ export async function assertNoLinkedClones(
   const base = parseVolumeName(name);
   if (base.kind !== 'image' || !base.isBase) return;
   const parent = formatImageName(base);
-  const clone = (await driver.list({ content: 'images' })).find(
+  const clones = (await driver.list({ content: 'images' })).filter(
     (info) => info.parent === parent && !isIgnored(info.name),
   );
-  if (!clone) return;
+  if (clones.length === 0) return;
+  const detail = linkedCloneText;
+  reportConsequences(
+    clones.flatMap(({ vmid }) =>
+      vmid ? { action: 'break', kind: 'guest', id: String(vmid), vmid, detail } : [],
+    ),
+  );
   throw new RyokanError(
     'state',
-    msg`[storage.baseInUse] base volume '${parent}' is still in use by linked clone '${clone.name}'`,
+    msg`[storage.baseInUse] base volume '${parent}' is still in use by linked clone '${clones[0]?.name ?? ''}'`,
   );
 }
+
+export const linkedCloneText = msg`[consequence.linkedClone] it is a linked clone`;
 
 /** Returns true if a copy to a new volume may skip zeros. Otherwise it must write, and takes, the full size. */
 export const canSkipZeros = async (driver: StorageDriver): Promise<boolean> =>

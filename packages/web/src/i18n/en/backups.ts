@@ -32,7 +32,6 @@ export const backups = {
   'backup.restoreChangesHelp':
     'A fast way to go back. The present disks are overwritten where they differ from the backup.',
   'backup.restoreChangesArchive': 'This needs a deduplicated backup.',
-  'backup.restoreChangesLoses': 'All changes made since {{when}} are lost, unless a snapshot keeps them.',
   'backup.snapshotFirst': 'Take a snapshot first',
   'backup.snapshotFirstHelp': 'The snapshot keeps the present state until you remove it.',
   'backup.snapshotUnsupported': 'The disks of this guest do not support snapshots.',
@@ -49,7 +48,6 @@ export const backups = {
     'They stay as unused disks and are then removed. 0: remove them when the restore is complete.',
   'backup.restoreDamaged':
     'This backup is damaged or unreadable, so the restore is likely to fail. Choose another one if you can.',
-  'backup.restoreLoses': 'All changes made since {{when}} are lost, and all snapshots of the guest.',
   'backup.restoreNew': 'New guest',
   'backup.restoreNewHelp': 'The existing guest is not changed. The new one gets new MAC addresses.',
   'backup.restoreOver': 'Replace {{name}}',
@@ -176,7 +174,7 @@ export const backups = {
   'replication.ok': 'OK',
   'replication.rate': 'Rate limit',
   'replication.rateHelp': 'Leave empty for no limit.',
-  'replication.removeBody': 'The copy on the target node is deleted as well. The guest does not change.',
+  'replication.removeBody': 'The guest does not change.',
   'replication.removeTitle': 'Remove replication job {{id}}?',
   'replication.removing': 'Being removed',
   'replication.runFailed': 'Failed to start the replication',

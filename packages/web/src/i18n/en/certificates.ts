@@ -72,7 +72,6 @@ export const certificates = {
   'certs.reloadHint': 'The certificate applies immediately. You may have to reload this page.',
   'certs.removeBody':
     "The certificate and its key are deleted, and browsers see the node's own certificate again. With HSTS, browsers that do not trust it cannot connect.",
-  'certs.removePluginBody': 'Nodes that use this plugin can no longer renew their certificates.',
   'certs.removePluginTitle': "Remove plugin '{{name}}'?",
   'certs.removeTitle': 'Remove the custom certificate?',
   'certs.renew': 'Renew now',

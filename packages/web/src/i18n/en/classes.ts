@@ -10,7 +10,6 @@ export const classes = {
   'classes.container': 'Create containers instead of VMs',
   'classes.cores': 'Cores per guest',
   'classes.create': 'Create',
-  'classes.deleted': 'These are deleted, with all disks and snapshots. Backups are kept.',
   'classes.disk': 'Disk per guest',
   'classes.edit': 'Edit class',
   'classes.extend': 'Change end date',

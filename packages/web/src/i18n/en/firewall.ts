@@ -55,8 +55,6 @@ export const firewall = {
   'firewall.problem': 'The firewall configuration of this guest is invalid',
   'firewall.protocolHelp': 'tcp, udp, icmp, … or a protocol number',
   'firewall.removeAlias': 'Remove alias {{name}}?',
-  'firewall.removeAliasBody':
-    'Rules that use this alias become invalid. The last valid rules remain in effect until they are corrected.',
   'firewall.removeMember': 'Remove {{name}} from IP set {{set}}?',
   'firewall.removeMemberBody': 'Rules that use this IP set no longer apply to the address.',
   'firewall.removeRule': 'Remove rule {{pos}}?',
@@ -86,8 +84,6 @@ export const firewall = {
   'firewall.addNewGroup': 'Add security group',
   'firewall.groupRules': 'Rules of security group {{name}}',
   'firewall.removeGroup': 'Remove security group {{name}}?',
-  'firewall.removeGroupBody':
-    'Only an empty security group can be removed. Rules that refer to it no longer apply.',
   'firewall.iface': 'Network interface',
   'firewall.optionLogConnections': 'Log connections',
   'firewall.optionMaxConnections': 'Maximum number of tracked connections',

@@ -1,6 +1,16 @@
 /** Strings that all forms share. */
 export const forms = {
   'form.cannotWork': 'Saved, but the settings will not work',
+  'consequences.delete': 'Will be deleted:',
+  'consequences.overwrite': 'Will be overwritten:',
+  'consequences.break': 'Will stop working:',
+  'consequences.pause': 'Will be paused:',
+  'consequences.trash': 'Will be moved to the trash:',
+  'consequences.dependents': 'These depend on it:',
+  'consequences.refused': 'This is not possible at the moment',
+  'consequences.unnamed': 'Others that you may not see: {{number}}',
+  'consequences.seconds': 'about {{number}} s',
+  'consequences.unknown': 'A node with an older version cannot list what this will change.',
   'form.checking': 'Checking…',
   'form.checkFailed': 'The effects of this action could not be checked: {{reason}}',
   'form.choose': 'Select…',

@@ -21,6 +21,7 @@ export const guestProtection = {
   'backupJob.lastResult': 'Last result',
   'backupJob.localStorage':
     'This storage can also hold the disks of guests. A backup on the same disk is lost together with its guest.',
+  'backupJob.cannotRun': 'Cannot run',
   'backupJob.neverRun': 'No run yet',
   'backupJob.new': 'New job',
   'backupJob.noGuest': 'No guest has this VMID',
@@ -108,7 +109,6 @@ export const guestProtection = {
   'bulk.skipped': 'Skipped: {{names}}. {{reason}}',
   'bulk.replaced': 'Another guest now has this VMID.',
   'bulk.inHa': 'The guest is managed by HA.',
-  'bulk.removeLoses': 'These guests are permanently deleted, with their disks and snapshots:',
   'bulk.typeCount': 'Enter the number of guests ({{number}}) to confirm',
   'bulk.newest': 'The newest of each guest',
   'bulk.noSnapshot': 'There is no matching snapshot.',
@@ -116,5 +116,4 @@ export const guestProtection = {
   'bulk.restart': 'Start running guests again',
   'bulk.restartHelp':
     'Running guests are stopped without a clean shutdown. A snapshot with memory always resumes.',
-  'bulk.rollbackLoses': 'All changes made since these snapshots are lost:',
 } as const;

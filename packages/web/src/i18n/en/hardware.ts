@@ -98,7 +98,6 @@ export const hardware = {
   'hardware.videoMemory': 'Video memory',
   'hardware.vlan': 'VLAN tag',
   'hardware.vlanNone': 'none',
-  'hardware.volumeGoes': 'The volume and all its data are permanently deleted.',
   'hardware.volumeStays': 'The volume is kept as an unused disk of this guest.',
   'hardware.writeLimit': 'Write limit',
   'options.acpi': 'ACPI support',

@@ -15,6 +15,5 @@ export const mappings = {
   'mappings.port': 'Match USB port',
   'mappings.portHelp':
     'If disabled, the first device of this type is used, whatever port it is connected to.',
-  'mappings.removeBody':
-    'Guests that use this mapping cannot start until you change their configuration. The devices themselves are not affected.',
+  'mappings.removeBody': 'The devices themselves are not affected.',
 } as const;

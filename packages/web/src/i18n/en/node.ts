@@ -24,8 +24,7 @@ export const node = {
   'natBridge.expires': 'Lease expires',
   'natBridge.leases': 'DHCP leases',
   'natBridge.noLeases': 'No DHCP leases.',
-  'natBridge.removeBody':
-    'Guests on this bridge lose their network connection. The DHCP server and the firewall rules of the bridge are removed as well.',
+  'natBridge.removeBody': 'The DHCP server and the firewall rules of the bridge are removed as well.',
   'natBridge.removeTitle': 'Remove NAT bridge {{iface}}?',
   'network.address': 'IPv4/IPv6 address',
   'network.down': 'Down',

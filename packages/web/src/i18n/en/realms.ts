@@ -89,7 +89,7 @@ export const realms = {
   'realms.part.login': 'Login',
   'realms.preselected': 'Default',
   'realms.preview': 'Preview',
-  'realms.removeBody': 'Users of {{realm}} are kept, but can no longer log in.',
+  'realms.removeBody': 'The users of {{realm}} are kept.',
   'realms.removeVanished': 'Remove vanished',
   'realms.scope': 'Sync scope',
   'realms.scope.both': 'Users and groups',

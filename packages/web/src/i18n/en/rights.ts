@@ -52,8 +52,6 @@ export const rights = {
   'access.propagateColumn': 'Propagate',
   'access.realmHelp': 'The realm authenticates the user: the account must already exist there.',
   'access.removeGroupBody': 'Its permissions are removed as well. Its members are kept.',
-  'access.removeRoleBody': 'All permissions that grant this role are removed as well.',
-  'access.removeRuleBody': 'The role is revoked on this path.',
   'access.removeTokenBody': 'Clients that use this token can no longer log in.',
   'access.removeUserBody': "The user's API tokens, permissions and password are removed as well.",
   'access.secretOnce': 'Copy the secret now. It cannot be displayed again.',

@@ -72,6 +72,5 @@ export const sites = {
     'The waiting guests start now. Make sure that the second site has not taken them over, or they will run twice.',
   'sites.removeTitle': 'Remove site {{site}}?',
   'sites.removeBody': 'The connection to this site ends. Guests, their locks and backups are kept.',
-  'sites.removeStorages': 'These storages are removed too: {{storages}}',
   'sites.removeFollowed': 'Its standbys are no longer updated, and this site will not learn of a failover.',
 } as const;

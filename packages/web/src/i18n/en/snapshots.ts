@@ -42,10 +42,7 @@ export const snapshots = {
   'snapshot.after': 'after {{name}}',
   'snapshot.clone': 'Clone',
   'snapshot.delete': 'Delete',
-  'snapshot.deleteBody':
-    'The snapshot is permanently deleted. The current state of the guest is not affected.',
-  'snapshot.deleteBodyRam':
-    'The snapshot, including the saved memory, is permanently deleted. The current state of the guest is not affected.',
+  'snapshot.deleteBody': 'The current state of the guest is not affected.',
   'snapshot.deleteForce': 'Force deletion',
   'snapshot.deleteForceHelp':
     'Removes the snapshot from the configuration even if deleting a disk snapshot fails. Leftover data stays on the storage.',
@@ -62,14 +59,11 @@ export const snapshots = {
   'snapshot.now': 'NOW',
   'snapshot.nowBody': 'You are here',
   'snapshot.ram': 'RAM',
-  'snapshot.rollbackKeeps':
-    'Other snapshots are kept. To keep the current state as well, take a snapshot first.',
-  'snapshot.rollbackLoses':
-    'The disks and the configuration are rolled back to {{when}}. All changes made since then are lost:',
   'snapshot.rollbackRam': 'The guest resumes from the saved memory.',
   'snapshot.rollbackStart': 'Start after rollback',
   'snapshot.rollbackStops': 'The guest is running. It is stopped immediately, without a clean shutdown.',
   'snapshot.rollbackTitle': 'Roll back to {{name}}?',
+  'snapshot.rollbackBody': 'The disks and the configuration are rolled back to {{when}}.',
   'snapshot.rollbackTo': 'Roll back to {{name}}',
   'snapshot.takeSubmit': 'Take snapshot',
   'snapshot.withRam': 'Include RAM',
@@ -85,8 +79,6 @@ export const snapshots = {
   'snapshot.never': 'Never',
   'snapshot.excluded': 'Left out, because they belong to the node: {{keys}}',
   'snapshot.ofJob': 'Taken by job {{job}}',
-  'snapshot.rollbackNewer':
-    'On ZFS, you must first delete the newer snapshots: {{names}}. To keep them, clone this snapshot instead.',
   'snapshotJob.add': 'Add snapshot job',
   'snapshotJob.editTitle': 'Edit snapshot job',
   'snapshotJob.idForm': 'Use 2 to 64 letters, digits, _ and -, starting with a letter.',

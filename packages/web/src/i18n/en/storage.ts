@@ -19,8 +19,6 @@ export const storage = {
   'content.orphaned': 'Orphaned',
   'content.orphanedHelp': 'No guest uses this disk. It can be left over from an interrupted task.',
   'content.owner': 'Guest',
-  'content.removeBody': 'The volume is permanently deleted.',
-  'content.removeOwned': 'The volume belongs to guest {{vmid}}',
   'content.removeTitle': 'Remove this volume?',
   'content.rootdir': 'Container volumes',
   'content.restore': 'Restore',
@@ -67,8 +65,7 @@ export const storage = {
     'The remaining space is kept for running guests. New disks are refused, and tasks that write large amounts of data are paused. Free up space or expand the storage.',
   'storage.none': 'No storages',
   'storage.notFound': 'Storage {{storage}} not found on node {{node}}',
-  'storage.removeBody':
-    'Only the configuration is removed. The data is kept. Guests with disks on this storage cannot start until you add it again.',
+  'storage.removeBody': 'Only the configuration is removed. The data is kept.',
   'storage.shared': 'Shared',
   'storage.space': 'Capacity',
   'storage.type': 'Type',

@@ -33,7 +33,6 @@ export const backups = {
   'backup.restoreChangesHelp':
     'すばやく元に戻す方法です。現在のディスクのうち、バックアップと異なる部分だけを上書きします。',
   'backup.restoreChangesArchive': '重複排除されたバックアップが必要です。',
-  'backup.restoreChangesLoses': '{{when}} 以降の変更は、スナップショットに残さない限りすべて失われます。',
   'backup.snapshotFirst': '先にスナップショットを取得',
   'backup.snapshotFirstHelp': 'スナップショットを削除するまで、現在の状態が保持されます。',
   'backup.snapshotUnsupported': 'このゲストのディスクはスナップショットに対応していません。',
@@ -51,7 +50,6 @@ export const backups = {
     '未使用ディスクとして残り、その後削除されます。0: リストアの完了時に削除します。',
   'backup.restoreDamaged':
     'このバックアップは破損しているか読み取れないため、リストアに失敗する可能性があります。できるだけ別のバックアップを選択してください。',
-  'backup.restoreLoses': '{{when}} 以降の変更と、ゲストのすべてのスナップショットが失われます。',
   'backup.restoreNew': '新しいゲスト',
   'backup.restoreNewHelp':
     '既存のゲストは変更されません。新しいゲストには新しい MAC アドレスが割り当てられます。',
@@ -169,7 +167,7 @@ export const backups = {
   'replication.ok': '正常',
   'replication.rate': '速度制限',
   'replication.rateHelp': '空欄の場合は制限しません。',
-  'replication.removeBody': 'ターゲットノードのコピーも削除します。ゲストは変わりません。',
+  'replication.removeBody': 'ゲストは変更されません。',
   'replication.removeTitle': 'レプリケーションジョブ {{id}} を削除しますか?',
   'replication.removing': '削除中',
   'replication.runFailed': 'レプリケーションを開始できませんでした',

@@ -73,7 +73,6 @@ export const certificates = {
   'certs.reloadHint': '証明書はすぐに反映されます。このページの再読み込みが必要になる場合があります。',
   'certs.removeBody':
     '証明書と秘密鍵を削除し、ブラウザにはノード自身の証明書を提示します。HSTS が有効な場合、その証明書を信頼していないブラウザからは接続できなくなります。',
-  'certs.removePluginBody': 'このプラグインを使用するノードでは、証明書を更新できなくなります。',
   'certs.removePluginTitle': 'プラグイン「{{name}}」を削除しますか?',
   'certs.removeTitle': 'カスタム証明書を削除しますか?',
   'certs.renew': '今すぐ更新',

@@ -10,7 +10,6 @@ export const classes = {
   'classes.container': 'VM の代わりにコンテナを作成する',
   'classes.cores': 'ゲストのコア数',
   'classes.create': '作成',
-  'classes.deleted': '次のものを、ディスクとスナップショットごと削除します。バックアップは残ります。',
   'classes.disk': 'ゲストのディスク',
   'classes.edit': 'クラスを編集',
   'classes.extend': '終了日時を変更',

@@ -57,8 +57,6 @@ export const firewall = {
   'firewall.problem': 'このゲストのファイアウォール設定は正しくありません',
   'firewall.protocolHelp': 'tcp、udp、icmp など、またはプロトコル番号',
   'firewall.removeAlias': 'エイリアス {{name}} を削除しますか?',
-  'firewall.removeAliasBody':
-    'このエイリアスを使用しているルールは無効になります。修正するまで、最後に有効だったルールが適用されます。',
   'firewall.removeMember': 'IP セット {{set}} から {{name}} を削除しますか?',
   'firewall.removeMemberBody': 'この IP セットを使用しているルールは、このアドレスに適用されなくなります。',
   'firewall.removeRule': 'ルール {{pos}} を削除しますか?',
@@ -90,8 +88,6 @@ export const firewall = {
   'firewall.addNewGroup': 'セキュリティグループを追加',
   'firewall.groupRules': 'セキュリティグループ {{name}} のルール',
   'firewall.removeGroup': 'セキュリティグループ {{name}} を削除しますか?',
-  'firewall.removeGroupBody':
-    '削除できるのは空のセキュリティグループだけです。これを参照するルールは適用されなくなります。',
   'firewall.iface': 'インターフェース',
   'firewall.optionLogConnections': '接続のログ',
   'firewall.optionMaxConnections': '追跡する接続の最大数',

@@ -1,6 +1,16 @@
 /** Strings that all forms share. */
 export const forms = {
   'form.cannotWork': '保存しましたが、この設定では動作しません',
+  'consequences.delete': '削除されるもの:',
+  'consequences.overwrite': '上書きされるもの:',
+  'consequences.break': '動作しなくなるもの:',
+  'consequences.pause': '一時停止されるもの:',
+  'consequences.trash': 'ごみ箱に移動されるもの:',
+  'consequences.dependents': '依存しているもの:',
+  'consequences.refused': '現在は実行できません',
+  'consequences.unnamed': '表示する権限がないもの: {{number}} 件',
+  'consequences.seconds': '約 {{number}} 秒',
+  'consequences.unknown': '旧バージョンのノードでは、この操作の影響を表示できません。',
   'form.checking': '確認しています…',
   'form.checkFailed': 'この操作の影響を確認できませんでした: {{reason}}',
   'form.choose': '選択してください',

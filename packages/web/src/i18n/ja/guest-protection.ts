@@ -21,6 +21,7 @@ export const guestProtection = {
   'backupJob.lastResult': '前回の結果',
   'backupJob.localStorage':
     'このストレージにはゲストのディスクも保存できます。ゲストと同じディスクにあるバックアップは、ディスク障害の際にゲストと一緒に失われます。',
+  'backupJob.cannotRun': '実行できません',
   'backupJob.neverRun': '未実行',
   'backupJob.new': '新しいジョブ',
   'backupJob.noGuest': 'この VMID のゲストはありません',
@@ -114,7 +115,6 @@ export const guestProtection = {
   'bulk.skipped': '対象外: {{names}}。{{reason}}',
   'bulk.replaced': 'この VMID は現在、別のゲストが使用しています。',
   'bulk.inHa': 'HA で管理されています。',
-  'bulk.removeLoses': '次のゲストは、ディスクやスナップショットとともに完全に削除されます:',
   'bulk.typeCount': '確認のため、ゲストの台数 ({{number}}) を入力してください',
   'bulk.newest': '各ゲストの最新のスナップショット',
   'bulk.noSnapshot': '該当するスナップショットがありません。',
@@ -122,5 +122,4 @@ export const guestProtection = {
   'bulk.restart': '実行中のゲストをロールバック後に起動',
   'bulk.restartHelp':
     '実行中のゲストは強制停止されます。メモリを含むスナップショットの場合は、常に実行が再開されます。',
-  'bulk.rollbackLoses': '次のスナップショット以降の変更はすべて失われます:',
 } as const;

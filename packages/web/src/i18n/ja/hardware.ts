@@ -101,7 +101,6 @@ export const hardware = {
   'hardware.videoMemory': 'ビデオメモリ',
   'hardware.vlan': 'VLAN タグ',
   'hardware.vlanNone': 'なし',
-  'hardware.volumeGoes': 'ボリュームとそのデータは完全に削除されます。',
   'hardware.volumeStays': 'ボリュームは、このゲストの未使用ディスクとして残ります。',
   'hardware.writeLimit': '書き込み制限',
   'options.acpi': 'ACPI サポート',

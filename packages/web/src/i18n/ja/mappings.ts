@@ -14,6 +14,5 @@ export const mappings = {
   'mappings.path': '{{node}} 上のディレクトリ',
   'mappings.port': 'USB ポートを指定',
   'mappings.portHelp': '無効の場合は、接続先のポートに関係なく、この種類の最初のデバイスを使用します。',
-  'mappings.removeBody':
-    'このマッピングを使用するゲストは、設定を変更するまで起動できません。デバイス自体には影響しません。',
+  'mappings.removeBody': 'デバイス自体には影響しません。',
 } as const;

@@ -20,6 +20,7 @@ import { certificate } from './messages/certificate.ts';
 import { classes } from './messages/class.ts';
 import { cluster } from './messages/cluster.ts';
 import { config } from './messages/config.ts';
+import { consequence } from './messages/consequence.ts';
 import { console } from './messages/console.ts';
 import { conversion } from './messages/conversion.ts';
 import { disk } from './messages/disk.ts';
@@ -131,6 +132,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...ha,
   ...health,
   ...mapping,
+  ...consequence,
   ...console,
   ...quota,
   ...classes,

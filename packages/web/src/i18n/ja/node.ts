@@ -23,8 +23,7 @@ export const node = {
   'natBridge.expires': 'リース期限',
   'natBridge.leases': 'DHCP リース',
   'natBridge.noLeases': 'DHCP リースはありません。',
-  'natBridge.removeBody':
-    'このブリッジのゲストはネットワーク接続を失います。DHCP サーバと、ブリッジのファイアウォールルールも削除されます。',
+  'natBridge.removeBody': 'ブリッジの DHCP サーバとファイアウォールのルールも削除されます。',
   'natBridge.removeTitle': 'NAT ブリッジ {{iface}} を削除しますか?',
   'network.address': 'IPv4/IPv6 アドレス',
   'network.down': 'ダウン',

@@ -88,7 +88,7 @@ export const realms = {
   'realms.part.login': 'ログイン',
   'realms.preselected': '既定',
   'realms.preview': 'プレビュー',
-  'realms.removeBody': '{{realm}} のユーザーは残りますが、ログインできなくなります。',
+  'realms.removeBody': '{{realm}} のユーザーは残ります。',
   'realms.removeVanished': 'ディレクトリにない項目の削除',
   'realms.scope': '同期の対象',
   'realms.scope.both': 'ユーザーとグループ',

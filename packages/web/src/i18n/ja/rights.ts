@@ -53,8 +53,6 @@ export const rights = {
   'access.propagateColumn': '下位に継承',
   'access.realmHelp': '認証はこのレルムが行います。レルム側にアカウントが必要です。',
   'access.removeGroupBody': 'グループのアクセス権も削除されます。メンバーは残ります。',
-  'access.removeRoleBody': 'このロールを割り当てているアクセス権もすべて削除されます。',
-  'access.removeRuleBody': 'このパスに対するロールが取り消されます。',
   'access.removeTokenBody': 'このトークンを使用しているクライアントはログインできなくなります。',
   'access.removeUserBody': 'API トークン、アクセス権、パスワードも削除されます。',
   'access.secretOnce': 'シークレットを今すぐ控えてください。再表示はできません。',

@@ -73,7 +73,6 @@ export const sites = {
     '待機中のゲストをすぐに起動します。二重に実行されないよう、セカンドサイトが引き継いでいないことを確認してください。',
   'sites.removeTitle': 'サイト {{site}} を削除しますか?',
   'sites.removeBody': 'このサイトとの接続を解除します。ゲスト、ロック、バックアップはそのまま残ります。',
-  'sites.removeStorages': '次のストレージも削除されます: {{storages}}',
   'sites.removeFollowed':
     'スタンバイは更新されなくなり、フェイルオーバーしてもこのサイトには通知されません。',
 };

@@ -44,9 +44,7 @@ export const snapshots = {
   'snapshot.after': '{{name}} の後',
   'snapshot.clone': 'クローン',
   'snapshot.delete': '削除',
-  'snapshot.deleteBody': 'スナップショットは完全に削除されます。ゲストの現在の状態には影響しません。',
-  'snapshot.deleteBodyRam':
-    '保存されたメモリを含め、スナップショットは完全に削除されます。ゲストの現在の状態には影響しません。',
+  'snapshot.deleteBody': 'ゲストの現在の状態には影響しません。',
   'snapshot.deleteForce': '強制的に削除',
   'snapshot.deleteForceHelp':
     'ディスクのスナップショットの削除に失敗しても、設定からスナップショットを削除します。残ったデータはストレージに残ります。',
@@ -63,14 +61,11 @@ export const snapshots = {
   'snapshot.now': '現在',
   'snapshot.nowBody': '現在の状態',
   'snapshot.ram': 'メモリ',
-  'snapshot.rollbackKeeps':
-    'ほかのスナップショットは残ります。現在の状態も残す場合は、先にスナップショットを取得してください。',
-  'snapshot.rollbackLoses':
-    'ディスクと設定を {{when}} の状態にロールバックします。それ以降の変更はすべて失われます:',
   'snapshot.rollbackRam': 'ゲストは、保存されたメモリの状態から再開します。',
   'snapshot.rollbackStart': 'ロールバック後に起動',
   'snapshot.rollbackStops': 'ゲストは実行中です。正常なシャットダウンをせずに、直ちに停止されます。',
   'snapshot.rollbackTitle': '{{name}} にロールバックしますか?',
+  'snapshot.rollbackBody': 'ディスクと設定を {{when}} の状態にロールバックします。',
   'snapshot.rollbackTo': '{{name}} にロールバック',
   'snapshot.takeSubmit': 'スナップショットを取得',
   'snapshot.withRam': 'メモリを含める',
@@ -85,8 +80,6 @@ export const snapshots = {
   'snapshot.never': 'しない',
   'snapshot.excluded': 'ノードのものであるため対象外: {{keys}}',
   'snapshot.ofJob': 'ジョブ {{job}} が取得',
-  'snapshot.rollbackNewer':
-    'ZFS では、先に新しいスナップショットを削除する必要があります: {{names}}。残したい場合は、このスナップショットをクローンしてください。',
   'snapshotJob.add': 'スナップショットジョブを追加',
   'snapshotJob.editTitle': 'スナップショットジョブを編集',
   'snapshotJob.idForm': '英字で始まる 2〜64 文字の英数字、_、- を使用してください。',

@@ -20,8 +20,6 @@ export const storage = {
   'content.orphanedHelp':
     'このディスクを使用しているゲストはありません。途中で停止したタスクの残りの可能性があります。',
   'content.owner': 'ゲスト',
-  'content.removeBody': 'ボリュームは完全に削除されます。',
-  'content.removeOwned': 'このボリュームはゲスト {{vmid}} に属しています',
   'content.removeTitle': 'このボリュームを削除しますか?',
   'content.rootdir': 'コンテナボリューム',
   'content.restore': 'リストア',
@@ -69,8 +67,7 @@ export const storage = {
     '残りの空き容量は実行中のゲスト用に確保されています。新しいディスクは作成できず、大量のデータを書き込むタスクは一時停止されます。不要なデータを削除するか、ストレージを拡張してください。',
   'storage.none': 'ストレージはありません',
   'storage.notFound': 'ノード {{node}} にストレージ {{storage}} が見つかりません',
-  'storage.removeBody':
-    '削除されるのは設定だけで、データは残ります。このストレージにディスクがあるゲストは、ストレージを追加し直すまで起動できません。',
+  'storage.removeBody': '削除されるのは設定だけです。データは残ります。',
   'storage.shared': '共有',
   'storage.space': '容量',
   'storage.type': '種類',

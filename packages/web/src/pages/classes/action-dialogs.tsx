@@ -71,6 +71,7 @@ export function ActionDialog(props: Props) {
       confirm={t(`classes.${kind}`)}
       confirmation={asksName ? { label: t('classes.typeName', { poolid }), accepted: [poolid] } : undefined}
       request={requestOf(methods[kind], { node, poolid, member })}
+      preview={kind === 'reset'}
       onClose={props.onClose}
     >
       <Scope {...props} />
@@ -114,13 +115,13 @@ function RemoveDialog({ summary: { node, poolid }, action: { kind, member }, onC
       disabled={digest === undefined || answer.isFetching}
       confirmation={isWhole ? { label: t('classes.typeName', { poolid }), accepted: [poolid] } : undefined}
       request={requestOf(classRemove, { node, ...scope, digest })}
+      preview={digest !== undefined}
       run={(send) => send().finally(() => invalidate(classRemoval))}
       onClose={onClose}
     >
       <Loaded answer={answer}>
         {() => (
           <>
-            <ItemList title={t('classes.deleted')} items={items.filter(({ kept }) => !kept)} />
             <ItemList title={t('classes.kept')} items={items.filter(({ kept }) => kept)} />
             {items.length === 0 ? <p>{t('classes.nothingToDelete')}</p> : null}
           </>

@@ -67,6 +67,7 @@ export function ClassDialog(props: {
         ...changes,
         node,
         poolid,
+        create: saved ? undefined : true,
         roster: roster || undefined,
         group: group || undefined,
         ...(source === 'group' ? { 'login-prefix': undefined } : {}),

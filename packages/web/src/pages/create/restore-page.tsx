@@ -1,5 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { useState } from 'react';
+import { useFormerGuests } from '../../api/former-guests.ts';
 import { guestNameOf } from '../../api/guest-names.ts';
 import { useStorages, useVolumes, type Volume } from '../../api/volumes.ts';
 import { DamageBadges } from '../../components/damage-badges.tsx';
@@ -21,6 +22,8 @@ export default function RestorePage() {
   const { volumes, loaded, isError } = useVolumes(node, 'backup');
   const isIncomplete = useStorages(node, 'backup').inactive.length > 0 || isError;
   const [chosen, setChosen] = useState<Volume>();
+  const formerOf = useFormerGuests(volumes, node);
+  const nameOf = (volume: Volume) => formerOf(volume)?.name ?? guestNameOf(volume.vmid ?? 0);
   const columns: Column<Volume>[] = [
     {
       key: 'guest',
@@ -28,7 +31,7 @@ export default function RestorePage() {
       sort: ({ vmid }) => vmid,
       render: (volume) => (
         <>
-          <DamageBadges volume={volume} /> {guestNameOf(volume.vmid ?? 0)}
+          <DamageBadges volume={volume} /> {nameOf(volume)}
         </>
       ),
     },
@@ -59,7 +62,7 @@ export default function RestorePage() {
         label={t('content.backup')}
         rows={volumes.filter(({ vmid }) => vmid !== undefined)}
         rowKey={({ volid }) => volid}
-        filterBy={({ volid, vmid = 0, notes }) => [volid, guestNameOf(vmid), notes]}
+        filterBy={(volume) => [volume.volid, nameOf(volume), volume.notes]}
         initialSort={{ key: 'ctime', descending: true }}
         columns={columns}
         actions={nodeSelect}

@@ -112,9 +112,7 @@ function Groups({ mayChange }: { mayChange: boolean }) {
           onClose={close}
           request={requestOf(clusterFirewall.groups.remove, { group: open.name })}
           run={(send) => commitFirewallChange({}, send())}
-        >
-          <p>{t('firewall.removeGroupBody')}</p>
-        </ConfirmDialog>
+        />
       ) : null}
     </>
   );

@@ -5,6 +5,7 @@ import UploadIcon from '@patternfly/react-icons/dist/esm/icons/upload-icon';
 import { volumeList } from '@ryokan/api/methods/storage/storage.ts';
 import { lazy, Suspense, useEffect, useState } from 'react';
 import { Link, useNavigate } from 'react-router';
+import { useFormerGuests } from '../../api/former-guests.ts';
 import { useGuest, useResources } from '../../api/hooks.ts';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCall } from '../../api/query.ts';
@@ -86,6 +87,7 @@ export function StorageContent({
   const [open, setOpen] = useState<Open>();
   const answer = useCall(volumeList, { node, storage, content });
   const { refetch } = answer;
+  const formerOf = useFormerGuests(content === 'backup' ? (answer.data ?? []) : [], node);
   const { rows } = useResources();
   const isWritable = isWritableStorage({ type: rows.find((row) => row.storage === storage)?.plugintype });
   const isShared = rows.some((row) => row.storage === storage && row.shared === 1);
@@ -139,7 +141,8 @@ export function StorageContent({
             sort: (volume: Volume) => volume.vmid,
             render: (volume: Volume) => (
               <>
-                {volume.vmid ? <Owner vmid={volume.vmid} /> : '–'}{' '}
+                {(content === 'backup' && volume.vmid && formerOf(volume)?.name) ||
+                  (volume.vmid ? <Owner vmid={volume.vmid} /> : '–')}{' '}
                 {volume.orphaned ? (
                   <Badge tone="warn" title={t('content.orphanedHelp')}>
                     {t('content.orphaned')}

@@ -3,18 +3,15 @@ import { invalidate } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import type { Volume } from '../../api/volumes.ts';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
-import { Alert } from '../../components/feedback/alert.tsx';
 import { useT } from '../../i18n/index.ts';
-import { useFormat } from '../../util/use-format.ts';
 
 export default function RemoveVolumeDialog(props: {
   node: string;
   storage: string;
-  volume: Pick<Volume, 'volid' | 'size' | 'vmid'>;
+  volume: Pick<Volume, 'volid'>;
   onClose: () => void;
 }) {
   const t = useT();
-  const format = useFormat();
   const { node, storage, volume } = props;
   return (
     <ConfirmDialog
@@ -28,13 +25,7 @@ export default function RemoveVolumeDialog(props: {
         return task;
       }}
     >
-      <p>
-        <span className="ry-id">{volume.volid}</span> ({format.bytes(volume.size ?? 0)})
-      </p>
-      {volume.vmid ? (
-        <Alert isInline variant="warning" title={t('content.removeOwned', { vmid: volume.vmid })} />
-      ) : null}
-      <p>{t('content.removeBody')}</p>
+      <p className="ry-id">{volume.volid}</p>
     </ConfirmDialog>
   );
 }

@@ -118,7 +118,7 @@ export default function SetAsideVolumes({ node, storage }: { node: string; stora
         <RemoveVolumeDialog
           node={node}
           storage={storage}
-          volume={{ volid: open.volume.volid, size: open.volume.size }}
+          volume={{ volid: open.volume.volid }}
           onClose={close}
         />
       ) : null}

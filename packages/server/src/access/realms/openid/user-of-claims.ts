@@ -28,10 +28,16 @@ export async function userOfClaims(
   claims: Claims,
 ): Promise<ClaimedUser> {
   const user = claimedId(settings, claims);
-  return editAccess(store, user, ({ config }) => {
-    if (!config.users.has(user)) createUser(config, settings, user, claims);
-    return { user, warnings: setGroups(config, settings, user, claims) };
-  });
+  // The provider decides about the groups, even those of the last administrator.
+  return editAccess(
+    store,
+    user,
+    ({ config }) => {
+      if (!config.users.has(user)) createUser(config, settings, user, claims);
+      return { user, warnings: setGroups(config, settings, user, claims) };
+    },
+    { recordsFact: true },
+  );
 }
 
 function claimedId({ realm, usernameClaim }: OpenIdSettings, claims: Claims): string {

@@ -32,6 +32,7 @@ import { poolOf } from '../../../access/pools.ts';
 import { coveredBytes, coveredDisks } from '../../../backup/check/covered-disks.ts';
 import { isTestOutdated } from '../../../backup/check/health/boot-tests.ts';
 import { destinationProblems } from '../../../backup/check/health/destinations.ts';
+import { jobStorageProblem } from '../../../backup/check/health/job-storages.ts';
 import { protectionOf } from '../../../backup/check/protection/protection.ts';
 import { BackupSchedule } from '../../../backup/check/protection/schedule.ts';
 import { backupState } from '../../../backup/core/guest-state.ts';
@@ -58,6 +59,7 @@ import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackup } from '../../policy/backup-access.ts';
+import { reportJobPrune } from './prune.ts';
 
 /** Options that responses return as objects instead of property strings, as the public API does. */
 const objectOptions = {
@@ -69,7 +71,12 @@ const objectOptions = {
 export function backupJobHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store } = services;
   const check = (job: Section, before?: Section) => assertJobCanEncrypt(services, job, before);
-  table.on(backupJobs, () => jobs(store, jobSectionType).map(formatJob));
+  table.on(backupJobs, () =>
+    jobs(store, jobSectionType).map((job) => ({
+      ...formatJob(job),
+      ...withTexts({ problem: jobStorageProblem(store, job) }),
+    })),
+  );
   table.on(backupJob, ({ id }) => formatJob(requireJob(store, jobSectionType, id)));
   table.on(backupJobCreate, async ({ id = `backup-${randomUUID()}`, ...settings }, call) => {
     await authorizeJob(services, call, settings);
@@ -113,8 +120,11 @@ function runHandlers(table: HandlerTable, services: DaemonServices): void {
     authorizeBackup(call, {}, planRun(storage === undefined ? {} : { storage }).storage);
     return job;
   };
-  const plan = ({ id }: { id: string }, call: Call) =>
-    void skipInDryRun(`runs the backup job '${authorizedJob(id, call).id}'`);
+  const plan = async ({ id, node }: { id: string; node?: string }, call: Call) => {
+    const job = authorizedJob(id, call);
+    skipInDryRun(`runs the backup job '${id}'`);
+    await reportJobPrune(services, job, node, call);
+  };
   table.on(backupJobStart, ({ id }, call) => startJobEverywhere(services, authorizedJob(id, call)), { plan });
   table.on(backupJobJoinRun, ({ id, time }, call) => startJobHere(services, authorizedJob(id, call), time), {
     plan,

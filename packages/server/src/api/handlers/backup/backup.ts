@@ -36,7 +36,7 @@ import { shownConfigText } from '../../policy/guest-secrets.ts';
 import { authorizeBootTest, checkRestore } from '../../policy/restore-access.ts';
 import { checkBackup, effectiveDefaults } from './backup-request.ts';
 import { differentialRestoreHandlers } from './differential-restore.ts';
-import { pruneHandlers } from './prune.ts';
+import { pruneHandlers, reportRunPrune } from './prune.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -45,9 +45,10 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       if (!onlyStops(params)) await checkBackup(services, params, call);
       if (params.stop) await stopBackups(services, call);
     },
-    plan(params) {
+    async plan(params, call) {
       if (onlyStops(params)) return;
       for (const { vmid } of guestsToBackUp(services, params)) skipInDryRun(`backs up guest ${vmid}`);
+      await reportRunPrune(services, params, call);
     },
     run: async (params, task) => {
       // The restore point of an image update holds the only copy of the files outside the volumes.

@@ -1,21 +1,34 @@
-/** Handlers for pruning the backups of a storage, and for the preview. */
+/** Handlers for pruning the backups of a storage, for its preview, and for the guests that its backups belong to. */
 import type { ParamsOf } from '@ryokan/api/method.ts';
-import { pruneBackups as pruneMethod, prunePreview } from '@ryokan/api/methods/backup/backup.ts';
-import { jobSectionType } from '../../../backup/core/job-selection.ts';
+import {
+  backupFormerGuests,
+  type backupRun,
+  pruneBackups as pruneMethod,
+  prunePreview,
+} from '@ryokan/api/methods/backup/backup.ts';
+import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
+import { withTexts } from '@ryokan/api/text.ts';
+import { withGuestJob } from '../../../backup/core/guest-job.ts';
+import { hasSelection, jobSectionType, selectionIn } from '../../../backup/core/job-selection.ts';
 import { retentionOf } from '../../../backup/core/options.ts';
 import { pruneRecords } from '../../../backup/core/ownership.ts';
-import { planRun } from '../../../backup/core/run-plan.ts';
+import { defaultStorage, planRun } from '../../../backup/core/run-plan.ts';
+import type { OwnedBackup } from '../../../backup/keep/backup-owner.ts';
+import { deletedBackups, formerGuests } from '../../../backup/keep/former-guests.ts';
 import { knownDamage } from '../../../backup/keep/known-damage.ts';
 import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/keep/prune.ts';
-import { sectionValue } from '../../../config-store/documents/section-document.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { permittedGuests, selectedGuests } from '../../../backup/take/selection.ts';
+import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
+import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { currentIdentity } from '../../../guests/core/identity.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
 import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { jobs } from '../../../tasks/jobs/jobs.ts';
-import type { HandlerTable } from '../../handler-table.ts';
+import { groupBy } from '../../../util/group-by.ts';
+import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizePrune, filterOwnBackups } from '../../policy/backup-access.ts';
 
 export function pruneHandlers(table: HandlerTable, services: Services): void {
@@ -40,15 +53,23 @@ export function pruneHandlers(table: HandlerTable, services: Services): void {
       }),
     );
   });
+  table.on(backupFormerGuests, async (params, call) => {
+    const { storage: id, vmid } = params;
+    const listed = await storage.list(id, { content: 'backup', vmid });
+    const readable = listed.filter((volume) => mayReadVolume(call, { ...volume, storage: id }));
+    const names = await formerGuests(services, await filterOwnBackups(services, call, readable), call.signal);
+    return [...names].map(([volid, guest]) => ({ volid, ...withTexts({ guest }) }));
+  });
   table.onTask(pruneMethod, {
     check(params, call) {
       authorizePrune(call, params.storage, params.vmid);
       planPrune(services, params);
     },
-    async plan(params) {
+    async plan(params, call) {
       const { retention, filter } = planPrune(services, params);
-      for (const { volid, mark } of await markedBackups(storage, params.storage, retention, filter))
-        if (mark === 'remove') skipInDryRun(`removes '${volid}'`);
+      const expired = (await markedBackups(storage, params.storage, retention, filter)).filter(isExpired);
+      for (const { volid } of expired) skipInDryRun(`removes '${volid}'`);
+      await reportExpired(services, expired, call);
     },
     async run(params, task) {
       const { retention, filter } = planPrune(services, params);
@@ -59,8 +80,60 @@ export function pruneHandlers(table: HandlerTable, services: Services): void {
   });
 }
 
+const isExpired = ({ mark }: { readonly mark: string }): boolean => mark === 'remove';
+
+/** Permissions on a reused VMID do not cover the backups of its earlier guests, so those stay unnamed. */
+async function reportExpired(services: Services, expired: readonly OwnedBackup[], call: Call): Promise<void> {
+  const own = new Set((await filterOwnBackups(services, call, expired)).map(({ volid }) => volid));
+  const ofOthers = { visibleWith: { path: '/vms', privileges: ['VM.Backup'] } } as const;
+  const deleted = await deletedBackups(services, expired, call.signal);
+  reportConsequences(deleted.map((item) => (own.has(item.id) ? item : { ...item, ...ofOthers })));
+}
+
+/** Reports the backups that a run removes from its storage once it has made the new ones. */
+export async function reportRunPrune(services: Services, params: ParamsOf<typeof backupRun>, call: Call) {
+  const plan = planRun(withGuestJob(services, params, call.user));
+  // A hook script may define the storage.
+  if (plan.storage === undefined || plan.options.script !== undefined || params['test-only']) return;
+  const { remove, retention, origin } = plan.settings(services.storage);
+  if (!remove) return;
+  const { filter } = planPrune(services, { storage: plan.storage, job: origin.job, 'after-backup': true });
+  const vmids = new Set(permittedGuests(services, params, call.user).map(({ vmid }) => vmid));
+  const marked = await markedBackups(services.storage, plan.storage, retention, filter, call.signal);
+  await reportExpired(
+    services,
+    marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0)),
+    call,
+  );
+}
+
+/** Like `reportRunPrune`, for a job. Each node previews its own guests, because the storage may be local. */
+export async function reportJobPrune(services: Services, job: Section, only: string | undefined, call: Call) {
+  if (!hasSelection(job) || sectionValue(job, 'test-only') === '1') return;
+  const [named, dumpdir, script] = ['storage', 'dumpdir', 'script'].map((key) => sectionValue(job, key));
+  if (dumpdir !== undefined || script !== undefined) return;
+  const storage = named ?? defaultStorage();
+  const guests = selectedGuests(services, selectionIn(job) as BackupOptions, sectionValue(job, 'node'));
+  const client = clusterClient(services, { signal: call.signal });
+  for (const [node, own] of groupBy(guests, ({ vmid }) => guestOwner(services.store, vmid)?.node)) {
+    if (node === undefined || node !== (only ?? node)) continue;
+    const params = { node, storage, job: job.id, 'after-backup': true };
+    const { retention, filter } = planPrune(services, params);
+    const marked: readonly (OwnedBackup & { mark: string })[] =
+      node === services.settings.node
+        ? await markedBackups(services.storage, storage, retention, filter, call.signal)
+        : await client.send(node, prunePreview, params);
+    const vmids = new Set(own.map(({ vmid }) => vmid));
+    await reportExpired(
+      services,
+      marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0)),
+      call,
+    );
+  }
+}
+
 /** Throws if the retention is invalid. */
-function planPrune(services: Services, params: ParamsOf<typeof prunePreview>) {
+function planPrune(services: Services, params: Omit<ParamsOf<typeof prunePreview>, 'node'>) {
   const { store } = services;
   const { storage, type, vmid, job, 'prune-backups': requested, 'after-backup': isAfterBackup } = params;
   const section = jobs(store, jobSectionType).find(({ id }) => id === job);

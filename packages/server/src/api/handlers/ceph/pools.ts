@@ -15,11 +15,14 @@ import { checkNewFilesystem, createFilesystem } from '../../../ceph/filesystems/
 import { checkFilesystemRemoval, destroyFilesystem } from '../../../ceph/filesystems/destroy.ts';
 import { listFilesystems } from '../../../ceph/filesystems/read.ts';
 import { addsStorage, checkNewPool, createPool } from '../../../ceph/pools/create.ts';
-import { checkPoolRemoval, destroyPool, type PoolRemoval } from '../../../ceph/pools/destroy.ts';
+import { checkPoolRemoval, destroyPool, type PoolRemoval, storagesOf } from '../../../ceph/pools/destroy.ts';
 import { listPools, listRules, readPoolStatus } from '../../../ceph/pools/read.ts';
 import { checkPoolUpdate, updatePool } from '../../../ceph/pools/settings.ts';
 import { authorizeOverride } from '../../../ceph/safety/ask.ts';
+import { reportConsequences } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
+import { poolName } from '../../consequences/access.ts';
+import { storageDependents } from '../../consequences/dependents.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -67,6 +70,11 @@ function poolTaskHandlers(table: HandlerTable, services: Services): void {
     async check(params, call) {
       authorizeOptions(call, params.override, params.remove_storages);
       await checkPoolRemoval(services, withForce(params, call.user));
+    },
+    plan({ name }) {
+      reportConsequences([{ action: 'delete', kind: 'pool', id: name, name: poolName(name) }]);
+      for (const { storage } of storagesOf(services, name))
+        reportConsequences(storageDependents(services.store, storage));
     },
     run: (params, task) => destroyPool(services, task, withForce(params, task.user)),
   });

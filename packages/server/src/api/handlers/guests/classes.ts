@@ -35,14 +35,21 @@ import { namedMembers, plannedUsers } from '../../../classes/ownership.ts';
 import { previewRoster } from '../../../classes/preview.ts';
 import { planProvision, provisionClass } from '../../../classes/provision.ts';
 import { applyClass } from '../../../classes/reconcile.ts';
-import { planRemoval, removeFromClass, requireRemoval, resetMembers } from '../../../classes/removal.ts';
+import {
+  planRemoval,
+  planReset,
+  removeFromClass,
+  requireRemoval,
+  resetMembers,
+} from '../../../classes/removal.ts';
 import { listClasses, loginsCsv, memberRows } from '../../../classes/report.ts';
 import { type ClassRun, withClassLock } from '../../../classes/run.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { changePrivateNetworks } from '../../../procedures/sdn/private-networks.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { deletedHoldings, leavingMembers } from '../../consequences/classes.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { urlReach } from '../../policy/url-policy.ts';
 import { callOf, withSteps } from './launch.ts';
@@ -123,8 +130,9 @@ function taskHandlers(table: HandlerTable, services: Services): void {
       const run = runOf(task);
       return withClassLock(run, params.poolid, () => work(run, params));
     };
-  const describe = ({ next }: ClassChange) => {
-    for (const user of plannedUsers(readUserConfig(store), next.plan))
+  const describe = (change: ClassChange) => {
+    reportConsequences(leavingMembers(store, change));
+    for (const user of plannedUsers(readUserConfig(store), change.next.plan))
       skipInDryRun(`gives '${user}' a pool, permissions and clones, unless they exist`);
   };
   table.onTask(classApply, {
@@ -149,7 +157,15 @@ function taskHandlers(table: HandlerTable, services: Services): void {
     check,
     run: (params, task) => perform(shutDownMembers)(runOf(task), params),
   });
-  table.onTask(classReset, { check, run: locked(perform(resetMembers)) });
+  table.onTask(classReset, {
+    check,
+    plan({ poolid, member }) {
+      const target = requireClass(services, poolid);
+      const { holdings } = planReset(store, target, namedMembers(store, target, member));
+      reportConsequences(deletedHoldings(holdings));
+    },
+    run: locked(perform(resetMembers)),
+  });
   table.onTask(classPassword, { check, run: locked(perform(replacePasswords)) });
   table.onTask(classExtend, {
     check,
@@ -160,7 +176,8 @@ function taskHandlers(table: HandlerTable, services: Services): void {
   });
   table.onTask(classRemove, {
     check(params, call) {
-      const { items } = requireRemoval(store, managedClass(services, call, params.poolid), params);
+      const { items, holdings } = requireRemoval(store, managedClass(services, call, params.poolid), params);
+      reportConsequences(deletedHoldings(holdings));
       for (const { kind, id, kept } of items) if (!kept) skipInDryRun(`deletes the ${kind} '${id}'`);
     },
     run: locked((run, params: ParamsOf<typeof classRemove>) => {

@@ -5,6 +5,7 @@ import { qemuDestroy } from '@ryokan/api/methods/qemu/qemu.ts';
 import { forgetGuest } from '../../../access/acl.ts';
 import { prepareMemberships } from '../../../backup/restore/memberships.ts';
 import { purgeFromJobs } from '../../../backup/take/job-changes.ts';
+import { isInDryRun } from '../../../config-store/dry-run.ts';
 import { planDestroy } from '../../../guests/core/destroy.ts';
 import type { DestroyOptions, GuestDriver } from '../../../guests/core/driver.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
@@ -48,7 +49,8 @@ function handlerFor(
     check(params, call) {
       const options = optionsOf(params);
       authorizeSkiplock(call, options.skiplock);
-      lifecycle.assertRemovable(services, params.vmid, options);
+      const force = 'assume-stopped' in params ? params['assume-stopped'] && isInDryRun() : options.force;
+      lifecycle.assertRemovable(services, params.vmid, { ...options, force });
       assertNotHaManaged(store, params.vmid, params.purge === true);
     },
     async run(params, task) {

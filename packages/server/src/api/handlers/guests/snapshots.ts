@@ -19,6 +19,8 @@ import {
   qemuSnapshots,
   qemuSnapshotUpdateConfig,
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { reportConsequences } from '../../../config-store/dry-run.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
 import { holdRunningShare } from '../../../guests/core/quota/restart.ts';
@@ -33,6 +35,7 @@ import {
 } from '../../../guests/core/snapshots/snapshot.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
+import { guestName } from '../../../guests/guest-name.ts';
 import { requestHaStart, startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
 import { childrenOf } from '../../directory.ts';
@@ -94,6 +97,13 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       const { file } = read(vmid);
       assertGuestUnlocked(file.properties, type);
       sectionOf(file, snapname);
+    },
+    plan({ vmid, snapname: id }) {
+      const { snaptime, vmstate } = sectionOf(read(vmid).file, id);
+      const name = msg`[consequence.snapshot] snapshot '${id}' of ${guestName(services.store, vmid)}`;
+      const detail = vmstate ? msg`[consequence.withMemory] with its saved memory` : undefined;
+      const ctime = Number(snaptime) || undefined;
+      reportConsequences([{ action: 'delete', kind: 'snapshot', id, vmid, name, detail, ctime }]);
     },
     run: ({ vmid, snapname, force }, task) =>
       removeSnapshot(services, driver, vmid, { name: snapname, force: force === true }, task),

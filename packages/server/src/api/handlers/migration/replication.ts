@@ -18,9 +18,15 @@ import {
 } from '@ryokan/api/methods/migration/replication.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
-import { replicationCfg } from '../../../config-store/documents/replication-config.ts';
+import {
+  replicationCfg,
+  replicationJobSections,
+} from '../../../config-store/documents/replication-config.ts';
 import { sectionsDigest } from '../../../config-store/documents/section-document.ts';
+import { type PlannedConsequence, reportConsequences } from '../../../config-store/dry-run.ts';
+import type { ConfigStore } from '../../../config-store/store.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
+import { guestName } from '../../../guests/guest-name.ts';
 import type { Services } from '../../../node/services.ts';
 import {
   createReplicationJob,
@@ -146,10 +152,20 @@ function jobChangeHandlers(table: HandlerTable, services: DaemonServices): void 
   table.on(replicationDelete, async ({ id, keep, force }, call) => {
     authorizeReplication(call, id);
     await assertJobExists(id);
+    if (!force && !keep) reportConsequences(replicaOf(store, id));
     if (force) await deleteReplicationJob(store, id, call.user);
     else await markJobForRemoval(store, id, keep ? 'local' : 'full', call.user);
     return null;
   });
+}
+
+function replicaOf(store: ConfigStore, id: string): PlannedConsequence[] {
+  return replicationJobSections(store)
+    .filter((job) => job.section.id === id)
+    .map(({ vmid, target }) => {
+      const name = msg`[consequence.replica] the replica of ${guestName(store, vmid)} on node '${target}'`;
+      return { action: 'delete', kind: 'volume', id, vmid, name };
+    });
 }
 
 function jobRow(job: ReplicationJob): ResultOf<typeof replicationRead> {

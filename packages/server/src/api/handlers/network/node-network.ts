@@ -18,7 +18,7 @@ import {
   nodeNetworkSet,
 } from '@ryokan/api/methods/network/node-network.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { networkTraffic } from '../../../host/process/procfs.ts';
 import { seesBridge } from '../../../network/bridge-access.ts';
 import { bridgeOwners } from '../../../network/bridge-owners.ts';
@@ -45,6 +45,7 @@ import {
   writeHosts,
 } from '../../../node/system/name-resolution.ts';
 import { changedLines } from '../../../util/line-diff.ts';
+import { bridgeDependents } from '../../consequences/dependents.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type HandlerTable, Reply } from '../../handler-table.ts';
 
@@ -107,11 +108,12 @@ function interfaceHandlers(table: HandlerTable, services: DaemonServices): void 
       )(),
     plan('changes'),
   );
-  table.on(
-    nodeNetworkDelete,
-    ({ iface }) => change((file) => removeInterface(file, iface))(),
-    plan('removes'),
-  );
+  table.on(nodeNetworkDelete, ({ iface }) => change((file) => removeInterface(file, iface))(), {
+    plan(params) {
+      plan('removes').plan(params);
+      reportConsequences(bridgeDependents(services.store, params.iface, services.settings.node));
+    },
+  });
   table.on(
     nodeNetworkDiscard,
     async () => {

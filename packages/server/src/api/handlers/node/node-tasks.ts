@@ -11,7 +11,7 @@ import {
 } from '@ryokan/api/methods/node/nodes.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { startInOrder, stopInOrder } from '../../../guests/startup-order.ts';
 import { detectShutdown, guestsKeptRunning } from '../../../ha/kept-running.ts';
 import { assertRecoverable, recoverGuests } from '../../../ha/manual-recovery.ts';
@@ -26,6 +26,7 @@ import {
 } from '../../../network/nat-bridge.ts';
 import { applyNetworkOnTrial, assertNetworkApplicable } from '../../../node/network-change.ts';
 import type { Services } from '../../../node/services.ts';
+import { bridgeDependents } from '../../consequences/dependents.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { authorizeGuests } from '../../policy/guest-list.ts';
 
@@ -96,8 +97,9 @@ export function nodeTaskHandlers(table: HandlerTable, services: Services): void 
   table.onTask(nodeNatBridgeRemove, {
     plan({ iface }) {
       const bridge = requireNatBridge(services, iface);
-      if (bridge)
-        skipInDryRun(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
+      if (!bridge) return;
+      skipInDryRun(`removes the bridge ${bridge.name}; guests on it lose their network connection`);
+      reportConsequences(bridgeDependents(services.store, bridge.name, services.settings.node));
     },
     run: ({ iface }, task) => withNatLock(services, () => removeNatBridge(services, iface, task)),
   });

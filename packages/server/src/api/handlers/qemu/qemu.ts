@@ -1,7 +1,7 @@
 /** VM queries and synchronous updates. See qemu-tasks.ts for long-running operations. */
 
 import { existsSync } from 'node:fs';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   qemuCommandLine,
@@ -19,10 +19,11 @@ import {
 } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuSnapshotConfig } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
+import { qemuUnusedKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { haFreezeOf } from '@ryokan/api/schema/resource.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { pendingRows, withPending } from '../../../guests/core/config/config-change.ts';
-import type { ConfigChange } from '../../../guests/core/config/config-file.ts';
+import type { ConfigChange, GuestConfigFile } from '../../../guests/core/config/config-file.ts';
 import { configResponse, pendingResponse } from '../../../guests/core/config/config-response.ts';
 import type { HotplugProblems } from '../../../guests/core/config/hotplug-result.ts';
 import { readPendingReasons } from '../../../guests/core/config/pending-reasons.ts';
@@ -119,14 +120,26 @@ function configHandlers(table: HandlerTable, services: QemuDaemonServices): void
   table.on(qemuConfigSet, (params, call) => change(params, parseVmConfigChange(params), call), {
     plan: (params, call) => plan(params, parseVmConfigChange(params), call),
   });
-  const unlinking = ({ idlist, force }: { idlist: string; force?: boolean }) => ({
-    set: {},
-    delete: splitList(idlist),
-    revert: [],
-    force: force === true,
-  });
+  const unlinking = ({ vmid, idlist, force }: ParamsOf<typeof qemuUnlink>) => {
+    const keys = splitList(idlist);
+    assertDisks(read(vmid).file, keys);
+    return { set: {}, delete: keys, revert: [], force: force === true };
+  };
   table.on(qemuUnlink, (params, call) => change(params, unlinking(params), call), {
     plan: (params, call) => plan(params, unlinking(params), call),
+  });
+}
+
+const diskKeys: readonly string[] = [...qemuVolumeKeys, ...qemuUnusedKeys];
+
+function assertDisks({ properties, pending }: GuestConfigFile, keys: readonly string[]): void {
+  const disks = diskKeys.filter(
+    (key) => properties[key] !== undefined || pending.properties[key] !== undefined,
+  );
+  const wrong = keys.length === 0 ? '' : keys.find((key) => !disks.includes(key));
+  if (wrong === undefined) return;
+  throw new ParameterError({
+    idlist: msg`[qemu.notADisk] '${wrong}' is not a disk of this VM. Its disks are: ${disks.join(', ') || '-'}`,
   });
 }
 

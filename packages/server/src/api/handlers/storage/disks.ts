@@ -29,6 +29,7 @@ import {
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
+import { reportConsequences } from '../../../config-store/dry-run.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
 import { isLabNode } from '../../../host/node-settings.ts';
 import type { Services } from '../../../node/services.ts';
@@ -70,6 +71,7 @@ import { assertNoStoredData } from '../../../storage/hardware/disks/stored-data.
 import { zfs } from '../../../storage/tools/zfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { deadline } from '../../../util/deadline.ts';
+import { storageDependents } from '../../consequences/dependents.ts';
 import { childrenOf } from '../../directory.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -280,22 +282,46 @@ interface Cleanup {
   readonly 'cleanup-disks'?: boolean;
 }
 
+type Uses = (config: StorageConfig) => boolean;
+type Named = { readonly name: string };
+
+const inDirectory =
+  ({ name }: Named): Uses =>
+  ({ type, properties }) =>
+    type === 'dir' && properties.path === `/mnt/pve/${name}`;
+const inVolumeGroup =
+  ({ name }: Named): Uses =>
+  ({ properties }) =>
+    properties.vgname === name;
+const inThinPool =
+  (pool: Named & { readonly 'volume-group': string }): Uses =>
+  ({ properties }) =>
+    properties.vgname === pool['volume-group'] && properties.thinpool === pool.name;
+const inZfsPool =
+  ({ name }: Named): Uses =>
+  ({ type, properties: { pool = '' } }) =>
+    type === 'zfspool' && (pool === name || pool.startsWith(`${name}/`));
+
 function removeHandlers(table: HandlerTable, services: Services): void {
   const checkRemoval = ({ 'cleanup-config': config }: Cleanup, call: Call) => {
     if (config) call.authorize('/storage', ['Datastore.Allocate']);
     assertOwnsDisks(services);
   };
-  const finish = async (
-    cleanup: Cleanup,
-    disks: readonly string[],
-    uses: (config: StorageConfig) => boolean,
-    task: TaskContext,
-  ) => {
+  const { store, paths, settings } = services;
+  const removeStorages = (uses: Uses, author: string) =>
+    removeFromNode(
+      { store, paths, node: settings.node, author },
+      uses,
+      Object.keys(readMembers(store)?.nodes ?? {}),
+    );
+  const plan = async (cleanup: Cleanup, uses: Uses, call: Call) => {
+    for (const { storage } of services.storage.configs().filter(uses))
+      reportConsequences(storageDependents(store, storage, settings.node));
+    if (cleanup['cleanup-config']) await removeStorages(uses, call.user);
+  };
+  const finish = async (cleanup: Cleanup, disks: readonly string[], uses: Uses, task: TaskContext) => {
     if (cleanup['cleanup-config']) {
-      const { store, paths, settings } = services;
-      const context = { store, paths, node: settings.node, author: task.user };
-      const nodes = Object.keys(readMembers(store)?.nodes ?? {});
-      for (const storage of await removeFromNode(context, uses, nodes))
+      for (const storage of await removeStorages(uses, task.user))
         task.log(msg`[disk.storageRemoved] removed storage '${storage}'`);
     }
     if (!cleanup['cleanup-disks']) return;
@@ -309,44 +335,43 @@ function removeHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksDirectoryRemove, {
     check: checkRemoval,
+    plan: (params, call) => plan(params, inDirectory(params), call),
     async run(params, task) {
       const disks = await removeDirectory(
         params.name,
         (point) => assertNoStoredData(services, point, params['cleanup-disks'] === true),
         task,
       );
-      const path = `/mnt/pve/${params.name}`;
-      await finish(params, disks, ({ type, properties }) => type === 'dir' && properties.path === path, task);
+      await finish(params, disks, inDirectory(params), task);
     },
   });
 
   table.onTask(disksLvmRemove, {
     check: checkRemoval,
+    plan: (params, call) => plan(params, inVolumeGroup(params), call),
     async run(params, task) {
       const disks = await removeVolumeGroup(params.name, task);
-      await finish(params, disks, ({ properties }) => properties.vgname === params.name, task);
+      await finish(params, disks, inVolumeGroup(params), task);
     },
   });
 
   table.onTask(disksThinRemove, {
     check: checkRemoval,
+    plan: (params, call) => plan(params, inThinPool(params), call),
     async run(params, task) {
       const { name, 'volume-group': group } = params;
       const disks = await removeThinPool(group, name, task);
-      const uses = ({ properties }: StorageConfig) =>
-        properties.vgname === group && properties.thinpool === name;
-      await finish(params, disks, uses, task);
+      await finish(params, disks, inThinPool(params), task);
     },
   });
 
   table.onTask(disksZfsRemove, {
     check: checkRemoval,
+    plan: (params, call) => plan(params, inZfsPool(params), call),
     async run(params, task) {
       const { name } = params;
       const disks = await removePool(name, (point) => assertNoStoredData(services, point, true), task);
-      const uses = ({ type, properties: { pool = '' } }: StorageConfig) =>
-        type === 'zfspool' && (pool === name || pool.startsWith(`${name}/`));
-      await finish(params, disks, uses, task);
+      await finish(params, disks, inZfsPool(params), task);
     },
   });
 }

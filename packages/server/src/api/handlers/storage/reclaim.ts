@@ -9,7 +9,7 @@ import {
 import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
 import { adopt, planAdoption } from '../../../reclaim/adoption.ts';
 import { uncoveredBackups } from '../../../reclaim/backups.ts';
@@ -20,7 +20,9 @@ import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
 import { contentOf } from '../../../storage/core/config/storage-config.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
 import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
+import { isLeftoverId } from '../../../storage/deletion/kept-leftovers.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
+import { reportVolumeDeletion } from '../../consequences/volumes.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { filterOwnBackups } from '../../policy/backup-access.ts';
 
@@ -55,6 +57,12 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
         volumeIdOf(params).volid,
         params['unknown-origin'],
       ),
+    async plan(params, call) {
+      const { volid } = volumeIdOf(params);
+      if (isLeftoverId(volid))
+        reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid }]);
+      else await reportVolumeDeletion(services, await services.storage.info(volid), call.signal);
+    },
     async run(params, task) {
       const { volid } = volumeIdOf(params);
       await removeReclaimable(services, volid, task);

@@ -74,6 +74,7 @@ import {
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
+import { reportVolumeDeletion, reportVolumeDependents } from '../../consequences/volumes.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizeBackupOwner, filterOwnBackups } from '../../policy/backup-access.ts';
 import { authorizeSnippetChange } from '../../policy/snippet-access.ts';
@@ -245,6 +246,8 @@ function removalHandlers(table: HandlerTable, services: Services): void {
         'state',
         msg`[backup.maybeNeeded] backup '${volid}' cannot be removed, because an unfinished live restore may depend on it. First correct or remove the damaged file in /etc/pve/backup-state that the health check names`,
       );
+    if (volume.content === 'images' || volume.content === 'rootdir') reportVolumeDependents(services, volid);
+    else await reportVolumeDeletion(services, volume, call.signal);
     assertVolumeUnused(services, volume);
   };
   /** A volume that is set aside has been spared once already. */

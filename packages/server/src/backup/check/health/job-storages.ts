@@ -1,6 +1,6 @@
 /** Reports backup jobs whose next run will fail because of their storage. */
-import { msg } from '@ryokan/api/text.ts';
-import { sectionValue } from '../../../config-store/documents/section-document.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
+import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { type Finding, finding } from '../../../host/health-check.ts';
 import {
@@ -10,7 +10,29 @@ import {
   parseStorageConfig,
   storageConfigPath,
 } from '../../../storage/core/config/storage-config.ts';
+import type { StorageConfig } from '../../../storage/core/driver.ts';
 import type { Protection } from '../protection/protection.ts';
+
+/** A hook script may enable the storage for each run, which is usual for removable disks. */
+const isCheckable = (job: Section): boolean => sectionValue(job, 'script') === undefined;
+
+export const storagesOfJob = (job: Section): string[] =>
+  ['storage', 'copy-to'].flatMap((key) => sectionValue(job, key) ?? []);
+
+/** Returns why the next run of the job will fail on every node, whatever the result of its last run. */
+export function jobStorageProblem(store: ConfigStore, job: Section): AnyText | undefined {
+  const document = store.get(storageConfigPath);
+  if (!document || !isCheckable(job)) return undefined;
+  const { storages } = parseStorageConfig(document.text);
+  const unusable = storagesOfJob(job).find((name) => {
+    const config = storages.find(({ storage }) => storage === name);
+    return !config || !allowsBackups(config) || isOn(config.properties.disable);
+  });
+  if (unusable === undefined) return undefined;
+  return msg`[backup.jobStorageGone] storage '${unusable}' does not exist, is disabled or does not allow backups. Select another storage`;
+}
+
+const allowsBackups = (config: StorageConfig): boolean => contentOf(config, ['backup']).includes('backup');
 
 export function jobStorageFindings(store: ConfigStore, covered: readonly Protection[]): Finding[] {
   const document = store.get(storageConfigPath);
@@ -18,7 +40,7 @@ export function jobStorageFindings(store: ConfigStore, covered: readonly Protect
   const { storages } = parseStorageConfig(document.text);
   return [...nodesByStorage(covered)].flatMap(([name, nodes]) => {
     const config = storages.find(({ storage }) => storage === name);
-    if (!config || !contentOf(config, ['backup']).includes('backup')) return unusableFinding(name);
+    if (!config || !allowsBackups(config)) return unusableFinding(name);
     if (isOn(config.properties.disable)) return disabledFinding(name);
     const excluded = [...nodes].filter((node) => !isForNode(config, node));
     return excluded.length > 0 ? restrictedFinding(name, excluded.sort()) : [];
@@ -29,10 +51,7 @@ export function jobStorageFindings(store: ConfigStore, covered: readonly Protect
 function nodesByStorage(covered: readonly Protection[]): Map<string, Set<string>> {
   const used = new Map<string, Set<string>>();
   for (const { guest, jobs } of covered) {
-    // A hook script may enable the storage for each run, which is usual for removable disks.
-    const names = jobs
-      .filter((job) => sectionValue(job, 'script') === undefined)
-      .flatMap((job) => ['storage', 'copy-to'].flatMap((key) => sectionValue(job, key) ?? []));
+    const names = jobs.filter(isCheckable).flatMap(storagesOfJob);
     for (const name of names) used.set(name, (used.get(name) ?? new Set<string>()).add(guest.node));
   }
   return used;

@@ -9,7 +9,11 @@ import { assertGuestUnlocked, salvageGuest } from '../../core/guest-store.ts';
 import { isRunning } from './process.ts';
 
 /** Throws if the VM cannot be destroyed. Runs before the task is created. */
-export function assertVmRemovable(services: GuestServices, vmid: number, { skiplock }: DestroyOptions): void {
+export function assertVmRemovable(
+  services: GuestServices,
+  vmid: number,
+  { skiplock, force }: DestroyOptions,
+): void {
   const { file } = salvageGuest(services.store, 'qemu', services.settings.node, vmid);
   if (file.properties.protection === '1') {
     throw new RyokanError(
@@ -20,7 +24,7 @@ export function assertVmRemovable(services: GuestServices, vmid: number, { skipl
   // As in Proxmox VE, a hibernated VM can be removed. Only root could unlock it, and a start may be impossible.
   if (!skiplock && file.properties.lock !== 'suspended')
     assertGuestUnlocked(withoutUnfinishedRestore(file.properties));
-  if (isRunning(services.paths, vmid))
+  if (!force && isRunning(services.paths, vmid))
     throw new RyokanError(
       'state',
       msg`[qemu.destroyRunning] VM ${vmid} is running - destroy failed: stop it first`,

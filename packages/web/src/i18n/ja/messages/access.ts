@@ -7,6 +7,8 @@ export const access = {
   'access.beyondOwnRights': '{0} には、自分では付与できない権限があります。',
   'access.bindPasswordMissing': 'レルム「{0}」: bind_dn のパスワードが設定されていません。',
   'access.builtinRealm': 'レルム「{0}」はすでに存在します。種類が pam と pve のレルムは 1 つずつです。',
+  'access.lastAdministrator':
+    "この変更を行うと最後の管理者がログインまたは管理できなくなり、root@pam にもログイン用のパスワードがありません。先に別のユーザーに '/' のロール Administrator を付与するか、ノードで root のパスワードを設定してください。",
   'access.builtinRole':
     'ロール「{0}」は組み込みのため、変更も削除もできません。代わりに新しいロールを作成してください。',
   'access.certificateUnreadable': 'レルム「{0}」: {1}「{2}」を読み取れませんでした: {3}',

@@ -7,6 +7,8 @@ export const backup = {
   'backup.attributesLost':
     '{0} 個の拡張属性をリストアできませんでした。一部の属性には、特権コンテナまたは別のストレージが必要です。最初のエラー: {1}',
   'backup.badCluster': 'ディスクの一部が重複しているか、どのディスクにも属していません。',
+  'backup.jobStorageGone':
+    "ストレージ '{0}' が存在しないか、無効になっているか、バックアップを保存できません。別のストレージを選択してください。",
   'backup.badExtent': 'セクションのヘッダが破損しています。',
   'backup.badHeader': 'ヘッダが破損しています',
   'backup.badPath': 'バックアップ内のパスではありません。',

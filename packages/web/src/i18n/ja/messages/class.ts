@@ -9,6 +9,8 @@ export const classes = {
     'プール「{0}」は、ゲスト {1} を作成中のため残しました。そのタスクの終了を待ってから再実行してください',
   'class.endBeyondPool':
     'プール「{0}」はその日時より前に終了します。終了日時は管理者が pveum quota set で変更できます。',
+  'class.exists':
+    "クラス '{0}' はすでに存在します。別の名前を選ぶか、「編集」または 'ryokan class apply' でそのクラスを変更してください。",
   'class.passwordKept': 'ゲスト {0} では、{1} の古いパスワードがまだ使える可能性があります: {2}',
   'class.passwordSet': 'ゲスト {0} に {1} の新しいパスワードを設定しました',
   'class.passwordNotManaged': 'クラスからはパスワードを設定できません。ゲスト内で変更してください。',

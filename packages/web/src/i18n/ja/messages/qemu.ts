@@ -7,6 +7,7 @@ export const qemu = {
   'qemu.alreadyRunning': 'VM {0} はすでに実行中です。',
   'qemu.armMachine': 'machine: 「virt」は ARM ゲスト用です。x86 ゲストには pc か q35 を指定してください。',
   'qemu.balloonTooLarge': '{0} MiB は memory ({1} MiB) を超えています。',
+  'qemu.notADisk': "'{0}' はこの VM のディスクではありません。この VM のディスク: {1}。",
   'qemu.burstBelowLimit': '{0}{1} のバースト上限は、通常の上限以上にしてください。',
   'qemu.cdromSize': '「{0}」は CD-ROM なので拡張できません。',
   'qemu.cdromVolume':

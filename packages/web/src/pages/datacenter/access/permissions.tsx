@@ -116,9 +116,8 @@ export function RuleTable() {
             [`${removing.type}s`]: removing.ugid,
           })}
           refresh={[aclList]}
-        >
-          <p>{t('access.removeRuleBody')}</p>
-        </ConfirmDialog>
+          preview
+        />
       ) : null}
     </>
   );
@@ -228,8 +227,6 @@ function RemoveRoleDialog({ role, onClose }: { role: string; onClose: () => void
       onClose={onClose}
       request={requestOf(roleDelete, { roleid: role })}
       refresh={[roleList, aclList]}
-    >
-      <p>{t('access.removeRoleBody')}</p>
-    </ConfirmDialog>
+    />
   );
 }

@@ -66,9 +66,7 @@ export function AcmePlugins() {
           onClose={close}
           request={requestOf(acmePluginDelete, { id: open.row.plugin })}
           refresh={[acmePluginList]}
-        >
-          <p>{t('certs.removePluginBody')}</p>
-        </ConfirmDialog>
+        />
       ) : open ? (
         <PluginDialog row={open.mode === 'edit' ? open.row : undefined} onClose={close} />
       ) : null}

@@ -7,6 +7,7 @@ import {
   backupJobs,
   guestsNotBackedUp,
 } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { textIn } from '@ryokan/api/text.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -23,6 +24,7 @@ import { type Column, DataTable } from '../../../components/tables/data-table.ts
 import type { MenuEntry } from '../../../components/tables/row-menu.tsx';
 import { Time } from '../../../components/time.tsx';
 import { useT } from '../../../i18n/index.ts';
+import { localized } from '../../../i18n/messages.ts';
 import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { useScheduleWords } from '../../../util/use-schedule-words.ts';
 import { BackupJobDialog } from './backup-job-dialog.tsx';
@@ -115,6 +117,13 @@ export default function BackupJobs() {
       width: 'min(13rem, max(14vw, 7.5rem))',
       render: (job) => {
         const [last] = runsOf(job);
+        if (job.problem)
+          return (
+            <>
+              <Badge tone="bad">{t('backupJob.cannotRun')}</Badge>
+              <div className="ry-subtle">{localized(textIn(job, 'problem') ?? '')}</div>
+            </>
+          );
         if (results.error) return <Badge tone="warn">{t('state.unknown')}</Badge>;
         if (!last) return <span className="ry-subtle">{results.data ? t('backupJob.neverRun') : '…'}</span>;
         return (

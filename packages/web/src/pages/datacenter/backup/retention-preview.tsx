@@ -1,10 +1,12 @@
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import { prunePreview } from '@ryokan/api/methods/backup/backup.ts';
 import { useQueries } from '@tanstack/react-query';
+import { guestNameOf } from '../../../api/guest-names.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { callKey } from '../../../api/query.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { api } from '../../../api/session.ts';
+import { Consequences } from '../../../components/feedback/consequences.tsx';
 import { useT } from '../../../i18n/index.ts';
 import type { StorageDefinition } from '../storage/storage-definition.ts';
 import { keepAll } from './retention-fields.tsx';
@@ -13,7 +15,7 @@ import { keepAll } from './retention-fields.tsx';
 const unsavedJob = '(new)';
 
 /**
- * Shows how many existing backups a run of the job would remove, once all of `nodes` have answered. A job prunes
+ * Lists the existing backups that the next run of the job would remove, once all of `nodes` have answered. A job prunes
  * only the backups of its own `guests`.
  */
 export function RetentionPreview(props: {
@@ -37,16 +39,23 @@ export function RetentionPreview(props: {
   );
   if (retention === keepAll) return <p className="ry-subtle">{t('backupJob.keepsAll')}</p>;
   // Nodes can see the same folder even if the storage is not marked as shared.
-  const marks = new Map(backups.map(({ volid, mark }) => [volid, mark]));
-  const isKnown = marks.size > 0 && isComplete;
-  const removed = [...marks.values()].filter((mark) => mark === 'remove').length;
-  const preview = isKnown ? t('backupJob.preview', { removed, all: marks.size }) : undefined;
-  if (retention) return preview ? <p className="ry-subtle">{preview}</p> : null;
-  // A count of 0 would prove nothing: /etc/vzdump.conf can set a retention for a storage that has none.
+  const unique = [...new Map(backups.map((backup) => [backup.volid, backup])).values()];
+  const isKnown = unique.length > 0 && isComplete;
+  const consequences = unique
+    .filter(({ mark }) => isKnown && mark === 'remove')
+    .sort((a, b) => (a.vmid ?? 0) - (b.vmid ?? 0) || a.ctime - b.ctime)
+    .map(
+      ({ volid: id, vmid = 0, ctime }) =>
+        ({ action: 'delete', kind: 'backup', id, name: guestNameOf(vmid), ctime }) as const,
+    );
+  const preview = t('backupJob.preview', { removed: consequences.length, all: unique.length });
   return (
-    <p className="ry-subtle">
-      {t('backupJob.keepsStorage')} {removed > 0 ? preview : null}
-    </p>
+    <>
+      {retention ? null : <p className="ry-subtle">{t('backupJob.keepsStorage')}</p>}
+      {/* Without a retention, 0 would prove nothing: /etc/vzdump.conf can set one. */}
+      {retention && isKnown && consequences.length === 0 ? <p className="ry-subtle">{preview}</p> : null}
+      <Consequences reports={[{ blocked: [], consequences }]} deleteTitle={preview} />
+    </>
   );
 }
 
@@ -78,6 +87,7 @@ function useMarkedBackups(
       const params = { node, storage, ...options };
       return {
         queryKey: callKey(prunePreview, params),
+        staleTime: 0,
         queryFn: ({ signal }: { signal: AbortSignal }) => api.call(prunePreview, params, { signal }),
       };
     }),

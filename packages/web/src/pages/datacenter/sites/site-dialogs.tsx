@@ -99,7 +99,7 @@ function StopWaitingDialog({ row: { site }, onClose }: Props) {
   );
 }
 
-function RemoveDialog({ row: { site, access, storages }, onClose }: Props) {
+function RemoveDialog({ row: { site, access }, onClose }: Props) {
   const t = useT();
   return (
     <ConfirmDialog
@@ -110,7 +110,6 @@ function RemoveDialog({ row: { site, access, storages }, onClose }: Props) {
       onClose={onClose}
     >
       <p>{t('sites.removeBody')}</p>
-      {storages.length > 0 ? <p>{t('sites.removeStorages', { storages: storages.join(', ') })}</p> : null}
       {access?.followed.length ? <p>{t('sites.removeFollowed')}</p> : null}
     </ConfirmDialog>
   );

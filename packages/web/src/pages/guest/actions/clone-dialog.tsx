@@ -78,6 +78,7 @@ export default function CloneDialog(props: {
       rules={rulesOf(guest.type === 'lxc' ? lxcClone : qemuClone)}
       onClose={props.onClose}
       request={[request, start && actionRequest(clone, 'start')]}
+      preview={ready && guest.type === 'lxc' && guest.status === 'running' && [request]}
       onSubmit={async () => {
         const upid = await sendRequests(request);
         trackTask(upid, `/${guest.type}/${newid}/summary`);

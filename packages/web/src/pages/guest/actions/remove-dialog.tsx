@@ -1,27 +1,21 @@
 import { useNavigate } from 'react-router';
 import { guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
-import { useGuestConfig } from '../../../api/hooks.ts';
 import { markGuestBeingRemoved } from '../../../api/live.ts';
 import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { isOwnedBy, volumesOf } from '../config/config-model.ts';
 
 /**
- * Confirms the removal of a guest. Lists the volumes that will be deleted and requires the user to type the
- * VMID or name.
+ * Confirms the removal of a guest. Requires the user to type the VMID or name.
  */
 export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; onClose: () => void }) {
   const t = useT();
   const navigate = useNavigate();
   const { node, vmid } = guest;
-  const config = useGuestConfig(guest);
   const [{ purge, unreferenced }, bind] = useFields({ purge: true, unreferenced: false });
-  const volumes = config.data ? volumesOf(config.data).filter(({ volid }) => isOwnedBy(volid, vmid)) : [];
 
   const remove = async (send: () => Promise<string>) => {
     const cancelLeave = markGuestBeingRemoved(vmid);
@@ -51,19 +45,6 @@ export default function RemoveGuestDialog({ guest, onClose }: { guest: Guest; on
       })}
       run={remove}
     >
-      <Alert isInline variant="warning" title={t('remove.warning')}>
-        {volumes.length > 0 ? (
-          <ul className="ry-id-list">
-            {volumes.map((volume) => (
-              <li key={volume.key}>
-                <span className="ry-id">{volume.volid}</span> {volume.size ?? ''}
-              </li>
-            ))}
-          </ul>
-        ) : (
-          config.data && t('remove.noVolumes')
-        )}
-      </Alert>
       <CheckField {...bind('purge')} label={t('remove.purge')} help={t('remove.purgeHelp')} />
       <CheckField
         {...bind('unreferenced')}

@@ -4,6 +4,7 @@ import { backupVerify } from '@ryokan/api/methods/backup/backup-verification.ts'
 import { volumeUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { lazy, Suspense, useEffect, useState } from 'react';
+import { useFormerGuests } from '../../../api/former-guests.ts';
 import { useOfflineNodeNames } from '../../../api/hooks.ts';
 import { onTaskEnd } from '../../../api/live.ts';
 import { canOnGuest, useCan } from '../../../api/privileges.ts';
@@ -81,7 +82,7 @@ export default function Backups({ guest, state }: GuestTabProps) {
         : (unseenStorages?.text ?? t('backup.noStorage'))
       : undefined;
   const noBackupReason = reason ?? (isOffline ? t('backup.nodeOffline') : noStorage);
-  const columns = useColumns(node, (volume) => setOpen({ dialog: 'result', volume }));
+  const columns = useColumns(guest, backups, (volume) => setOpen({ dialog: 'result', volume }));
   const format = useFormat();
   const protect = (volume: GuestBackup) =>
     run(t('config.failed'), async () => {
@@ -231,9 +232,18 @@ export default function Backups({ guest, state }: GuestTabProps) {
   );
 }
 
-function useColumns(guestNode: string, showTest: (volume: GuestBackup) => void): Column<GuestBackup>[] {
+function useColumns(
+  { node: guestNode, vmid }: GuestTabProps['guest'],
+  backups: readonly GuestBackup[],
+  showTest: (volume: GuestBackup) => void,
+): Column<GuestBackup>[] {
   const t = useT();
   const format = useFormat();
+  const formerOf = useFormerGuests(
+    backups.filter(({ node }) => node === guestNode),
+    guestNode,
+    vmid,
+  );
   return [
     {
       key: 'ctime',
@@ -258,6 +268,7 @@ function useColumns(guestNode: string, showTest: (volume: GuestBackup) => void):
       width: 'min(21rem, 30vw)',
       render: (volume) => (
         <>
+          {formerOf(volume)?.isKnown ? <Badge tone="warn">{formerOf(volume)?.name}</Badge> : null}
           {volume['boot-test'] ? (
             <>
               <BootTestBadge test={volume['boot-test']} onOpen={() => showTest(volume)} />{' '}

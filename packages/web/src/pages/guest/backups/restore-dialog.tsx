@@ -2,6 +2,7 @@ import { type GuestState, powerState } from '@ryokan/api/guest-actions.ts';
 import { backupConfig } from '@ryokan/api/methods/backup/backup.ts';
 import { isDeduplicated, isVmBackup } from '@ryokan/api/schema/volume-id.ts';
 import { useState } from 'react';
+import { useFormerGuests } from '../../../api/former-guests.ts';
 import { type GuestRef, guestDisplayName, kindOf } from '../../../api/guest-kinds.ts';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
@@ -55,14 +56,15 @@ export default function RestoreDialog(props: {
   const state = guest.type === props.guest.type ? props.state : undefined;
   const { node, vmid } = guest;
   const name = guestDisplayName(guest);
+  const former = useFormerGuests([volume], node, vmid)(volume);
   const when = volume.ctime ? format.dateTime(volume.ctime) : volume.volid;
   const { data: config = '' } = useCall(backupConfig, { node, volume: volume.volid });
   const backup = { guest, volume: volume.volid, config };
   const [chosenMode, setMode] = useState<Mode>();
   const forms = {
     new: useNewGuestForm(backup),
-    over: useOverwriteForm(backup, when),
-    changes: useDifferentialForm(backup, when, chosenMode === 'changes'),
+    over: useOverwriteForm(backup),
+    changes: useDifferentialForm(backup, chosenMode === 'changes'),
     disk: useDiskForm(backup),
     config: configForm(backup),
   };
@@ -98,7 +100,7 @@ export default function RestoreDialog(props: {
   const accepted = [String(vmid), guest.name, guest['display-name']];
   return (
     <FormDialog
-      title={t('backup.restoreTitle', { name, when })}
+      title={t('backup.restoreTitle', { name: former?.isKnown ? former.name : name, when })}
       submit={t('backup.restore')}
       ready={ready && !(replaces && obstacle)}
       confirmation={replaces ? { label: t('remove.type', { vmid }), accepted } : undefined}
@@ -107,6 +109,7 @@ export default function RestoreDialog(props: {
       }
       onClose={onClose}
       request={request}
+      preview={replaces && !obstacle}
       onSubmit={async (send) => trackTask(await send(), `/${guest.type}/${page}`)}
     >
       {state === undefined ? null : (

@@ -17,7 +17,6 @@ import { canOnGuest, useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { diskContentOf, useTargetStorages } from '../../../api/volumes.ts';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { useChoice, useShownState } from '../../../forms/core/shown-state.ts';
 import type { StepProps } from '../../../forms/core/step-dialog.tsx';
 import { useFields } from '../../../forms/core/use-fields.ts';
@@ -141,7 +140,7 @@ export function useNewGuestForm(backup: Backup): RestoreForm {
   return { ...form, ready: isFree, children };
 }
 
-export function useOverwriteForm(backup: Backup, when: string): RestoreForm {
+export function useOverwriteForm(backup: Backup): RestoreForm {
   const t = useT();
   const { node, vmid } = backup.guest;
   const [{ removesFirst }, bind] = useFields({ removesFirst: false });
@@ -150,7 +149,6 @@ export function useOverwriteForm(backup: Backup, when: string): RestoreForm {
   const form = useWholeGuest(backup, { node, vmid, force: true, ...oldDisks });
   const children = (
     <>
-      <Alert isInline variant="warning" title={t('backup.restoreLoses', { when })} />
       <CheckField
         {...bind('removesFirst', 'remove-first')}
         label={t('backup.removeFirst')}
@@ -174,7 +172,7 @@ export function useOverwriteForm(backup: Backup, when: string): RestoreForm {
   return { ...form, ready: keepDays.trim() !== '', children };
 }
 
-export function useDifferentialForm({ guest, volume }: Backup, when: string, isShown: boolean): RestoreForm {
+export function useDifferentialForm({ guest, volume }: Backup, isShown: boolean): RestoreForm {
   const t = useT();
   const { node, vmid } = guest;
   const maySnapshot = canOnGuest(useCan(), cachedGuest(vmid) ?? guest, 'VM.Snapshot');
@@ -188,7 +186,6 @@ export function useDifferentialForm({ guest, volume }: Backup, when: string, isS
     request: requestOf(backupRestoreDifferential, { node, vmid, volume, snapshot }),
     children: (
       <>
-        <Alert isInline variant="warning" title={t('backup.restoreChangesLoses', { when })} />
         <CheckField
           id="snapshot"
           label={t('backup.snapshotFirst')}

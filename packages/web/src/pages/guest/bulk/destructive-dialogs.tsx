@@ -8,7 +8,6 @@ import { useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
 import { type Guest, guestDisplayName, guestState } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { failedCheck } from '../../../forms/core/failed-check.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { stayOpen } from '../../../forms/form-dialog.tsx';
@@ -49,6 +48,7 @@ function useAction(action: 'remove' | 'rollback', selected: readonly Guest[]) {
       title: t('bulk.title', { action: name, count: eligible.length }),
       confirm: name,
       request: eligible.map(requestFor),
+      preview: true,
       checking: !query.isFetchedAfterMount,
       checks: query.isFetchedAfterMount ? [...failedCheck(query.error, t), ...skipped] : [],
       async run() {
@@ -69,19 +69,6 @@ function useAction(action: 'remove' | 'rollback', selected: readonly Guest[]) {
   };
 }
 
-function Losses({ title, lines }: { title: string; lines: readonly string[] }) {
-  if (lines.length === 0) return null;
-  return (
-    <Alert isInline variant="warning" title={title}>
-      <ul className="ry-id-list">
-        {lines.map((line) => (
-          <li key={line}>{line}</li>
-        ))}
-      </ul>
-    </Alert>
-  );
-}
-
 export function RemoveDialog(props: Props) {
   const t = useT();
   const { guests, obstacleOf, dialogProps } = useAction('remove', props.guests);
@@ -97,7 +84,6 @@ export function RemoveDialog(props: Props) {
     requestOf(kindOf(guest).destroy, { node: guest.node, vmid: guest.vmid, purge });
   return (
     <ConfirmDialog {...dialogProps(plan, remove)} disabled={!isConfirmed} onClose={props.onClose}>
-      <Losses title={t('bulk.removeLoses')} lines={plan.eligible.map(guestDisplayName)} />
       <CheckField
         id="purge"
         label={t('remove.purge')}
@@ -162,7 +148,11 @@ export function RollbackDialog(props: Props) {
         value={restarts}
         onChange={setRestarts}
       />
-      <Losses title={t('bulk.rollbackLoses')} lines={lines} />
+      <ul className="ry-id-list">
+        {lines.map((line) => (
+          <li key={line}>{line}</li>
+        ))}
+      </ul>
     </ConfirmDialog>
   );
 }

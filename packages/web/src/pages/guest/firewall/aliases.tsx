@@ -77,9 +77,7 @@ export function Aliases({ target }: { target: FirewallTarget }) {
             digest: open.alias.digest,
           })}
           run={(send) => commitFirewallChange(target, send())}
-        >
-          <p>{t('firewall.removeAliasBody')}</p>
-        </ConfirmDialog>
+        />
       ) : open ? (
         <AliasDialog
           target={target}

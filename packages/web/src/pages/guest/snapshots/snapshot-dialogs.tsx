@@ -5,12 +5,10 @@
 
 import type { GuestState } from '@ryokan/api/guest-actions.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
-import { kindOf } from '../../../api/guest-kinds.ts';
-import { useCall } from '../../../api/query.ts';
+import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
-import { Alert } from '../../../components/feedback/alert.tsx';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
@@ -18,7 +16,6 @@ import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { copyCalls, snapshotReads } from '../actions/copy-calls.ts';
-import { type Config, volumesOf } from '../config/config-model.ts';
 import { ExpiryField } from './expiry-field.tsx';
 import { useSnapshotLimits } from './snapshot-limits.ts';
 import { nameProblem, proposedName, type Snapshot } from './snapshot-tree.ts';
@@ -52,8 +49,9 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
+  const [proposed] = useState(() => proposedName(new Date()));
   const [{ name, description, expire }, bind] = useFields({
-    name: proposedName(new Date()),
+    name: proposed,
     description: '',
     expire: '',
   });
@@ -71,6 +69,13 @@ function TakeDialog({ guest, state, list, onClose }: Props) {
       submit={t('snapshot.takeSubmit')}
       ready={problem === undefined}
       checks={limits}
+      preview={
+        isRunning &&
+        !withRam &&
+        nameProblem(proposed, list) === undefined && [
+          requestOf(copyCalls(guest).take, { node, vmid, snapname: proposed }),
+        ]
+      }
       onClose={onClose}
       request={requestOf(copyCalls(guest).take, {
         node,
@@ -139,24 +144,19 @@ function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
   );
 }
 
-/** Confirms a rollback. Explains what will be lost and which state the guest will be in afterward. */
-function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps) {
+/** Confirms a rollback. Explains which state the guest will be in afterward. */
+function RollbackDialog({ guest, state, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const format = useFormat();
   const { node, vmid } = guest;
   const isRunning = powerState(state) === 'running' || powerState(state) === 'paused';
   const [{ start }, bind] = useFields({ start: isRunning });
-  const snapshotConfig = useCall(kindOf(guest).config, { node, vmid, snapshot: snapshot.name });
-  const volumes = snapshotConfig.data ? volumesOf(snapshotConfig.data as Config) : [];
-  const needsNewest = useSnapshotLimits({ vmid: String(vmid) }).some(({ kind }) => kind === 'rollback');
-  const newer = list
-    .filter(({ snaptime = 0 }) => snaptime > (snapshot.snaptime ?? 0))
-    .map(({ name }) => name);
   const when = snapshot.snaptime ? format.dateTime(snapshot.snaptime) : snapshot.name;
   return (
     <ConfirmDialog
       title={t('snapshot.rollbackTitle', { name: snapshot.name })}
       confirm={t('guest.rollback')}
+      preview
       onClose={onClose}
       request={requestOf(copyCalls(guest).rollback, {
         node,
@@ -165,21 +165,7 @@ function RollbackDialog({ guest, state, snapshot, list, onClose }: SnapshotProps
         ...(snapshot.vmstate ? {} : { start }),
       })}
     >
-      <Alert isInline variant="warning" title={t('snapshot.rollbackLoses', { when })}>
-        {volumes.length > 0 ? (
-          <ul className="ry-id-list">
-            {volumes.map((volume) => (
-              <li key={volume.key}>
-                <span className="ry-id">{volume.volid}</span> {volume.size ?? ''}
-              </li>
-            ))}
-          </ul>
-        ) : null}
-      </Alert>
-      {needsNewest && newer.length > 0 ? (
-        <Alert isInline variant="warning" title={t('snapshot.rollbackNewer', { names: newer.join(', ') })} />
-      ) : null}
-      {needsNewest ? null : <p>{t('snapshot.rollbackKeeps')}</p>}
+      <p>{t('snapshot.rollbackBody', { when })}</p>
       {snapshot.vmstate ? (
         <p>{t('snapshot.rollbackRam')}</p>
       ) : (
@@ -209,7 +195,7 @@ function DeleteDialog({ guest, snapshot, list, onClose }: SnapshotProps) {
         force: force || undefined,
       })}
     >
-      <p>{snapshot.vmstate ? t('snapshot.deleteBodyRam') : t('snapshot.deleteBody')}</p>
+      <p>{t('snapshot.deleteBody')}</p>
       {children.length > 0 ? (
         <p>{t('snapshot.deleteKeeps', { names: children.map((child) => child.name).join(', ') })}</p>
       ) : null}

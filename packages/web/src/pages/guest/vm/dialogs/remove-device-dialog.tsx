@@ -19,23 +19,22 @@ export function RemoveDeviceDialog({ target, row, onClose }: DiskDialogProps) {
   const force: ConfigChange = destroy && hasVolume(row) && target.type === 'qemu' ? { force: '1' } : {};
   const change = { delete: row.id, ...force };
   const confirm = destroy ? 'hardware.removeVolume' : hasVolume(row) ? 'hardware.detach' : 'action.remove';
-  const explanation = destroy
-    ? 'hardware.volumeGoes'
-    : hasVolume(row)
-      ? 'hardware.volumeStays'
-      : row.group === 'cloudinit'
-        ? 'cloudinit.driveGoes'
-        : 'hardware.deviceGoes';
+  const explanation = hasVolume(row)
+    ? 'hardware.volumeStays'
+    : row.group === 'cloudinit'
+      ? 'cloudinit.driveGoes'
+      : 'hardware.deviceGoes';
   return (
     <ConfirmDialog
       title={t('hardware.removeTitle', { device: deviceName(row, t) })}
       confirm={t(confirm)}
       onClose={onClose}
       request={changeRequest(target, change)}
+      preview={destroy}
       run={() => applyChange(target, change, false)}
     >
       {hasVolume(row) ? <p className="ry-id">{volumeOf(row)?.volid}</p> : null}
-      <p>{t(explanation)}</p>
+      {destroy ? null : <p>{t(explanation)}</p>}
       {hasVolume(row) && !unused && target.type === 'qemu' ? (
         <CheckField {...bind('destroy')} label={t('hardware.alsoVolume')} />
       ) : null}
