@@ -40,12 +40,9 @@ export const backups = {
     'The disk is added to this guest as an unused disk. Everything else stays as it is.',
   'backup.restoreConfig': 'Only the configuration',
   'backup.restoreConfigHelp': 'Hardware and options are those of the backup. The current disks are kept.',
-  'backup.keepReplaced': 'Keep the current disks for (days)',
   'backup.removeFirst': 'Remove the present disks first',
   'backup.removeFirstHelp':
     'For a storage that cannot hold both copies. The whole backup is verified first. Disks that it does not contain are kept.',
-  'backup.keepReplacedHelp':
-    'They stay as unused disks and are then removed. 0: remove them when the restore is complete.',
   'backup.restoreDamaged':
     'This backup is damaged or unreadable, so the restore is likely to fail. Choose another one if you can.',
   'backup.restoreNew': 'New guest',

@@ -42,12 +42,9 @@ export const backups = {
   'backup.restoreConfig': '設定のみ',
   'backup.restoreConfigHelp':
     'ハードウェアとオプションをバックアップの内容に戻します。現在のディスクは保持されます。',
-  'backup.keepReplaced': '現在のディスクを保持する日数',
   'backup.removeFirst': '現在のディスクを先に削除',
   'backup.removeFirstHelp':
     'ストレージに新旧両方のディスクを置けない場合に使用します。削除の前にバックアップ全体を検証します。バックアップに含まれないディスクは残ります。',
-  'backup.keepReplacedHelp':
-    '未使用ディスクとして残り、その後削除されます。0: リストアの完了時に削除します。',
   'backup.restoreDamaged':
     'このバックアップは破損しているか読み取れないため、リストアに失敗する可能性があります。できるだけ別のバックアップを選択してください。',
   'backup.restoreNew': '新しいゲスト',

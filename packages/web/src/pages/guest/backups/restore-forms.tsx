@@ -20,7 +20,7 @@ import { diskContentOf, useTargetStorages } from '../../../api/volumes.ts';
 import { useChoice, useShownState } from '../../../forms/core/shown-state.ts';
 import type { StepProps } from '../../../forms/core/step-dialog.tsx';
 import { useFields } from '../../../forms/core/use-fields.ts';
-import { CheckField, NumberField, SelectField } from '../../../forms/fields.tsx';
+import { CheckField, SelectField } from '../../../forms/fields.tsx';
 import { usePoolField } from '../../../forms/pool-field.tsx';
 import { useNewVmid } from '../../../forms/vmid-field.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -144,9 +144,7 @@ export function useOverwriteForm(backup: Backup): RestoreForm {
   const t = useT();
   const { node, vmid } = backup.guest;
   const [{ removesFirst }, bind] = useFields({ removesFirst: false });
-  const [keepDays, setKeepDays] = useShownState(!removesFirst, '3');
-  const oldDisks = removesFirst ? { 'remove-first': true } : { 'keep-replaced': Number(keepDays) || 0 };
-  const form = useWholeGuest(backup, { node, vmid, force: true, ...oldDisks });
+  const form = useWholeGuest(backup, { node, vmid, force: true, 'remove-first': removesFirst || undefined });
   const children = (
     <>
       <CheckField
@@ -154,22 +152,10 @@ export function useOverwriteForm(backup: Backup): RestoreForm {
         label={t('backup.removeFirst')}
         help={t('backup.removeFirstHelp')}
       />
-      {removesFirst ? null : (
-        <NumberField
-          id="keep-replaced"
-          required
-          label={t('backup.keepReplaced')}
-          help={t('backup.keepReplacedHelp')}
-          min={0}
-          max={365}
-          value={keepDays}
-          onChange={setKeepDays}
-        />
-      )}
       {form.children}
     </>
   );
-  return { ...form, ready: keepDays.trim() !== '', children };
+  return { ...form, children };
 }
 
 export function useDifferentialForm({ guest, volume }: Backup, isShown: boolean): RestoreForm {
