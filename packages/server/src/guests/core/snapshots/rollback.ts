@@ -115,7 +115,7 @@ export async function planRollback(
   reportConsequences([
     {
       ...guest,
-      name: msg`[trash.presentState] the present state of ${guest.name}`,
+      name: msg`[trash.presentState] the present state of ${guest.name ?? vmid}`,
       detail: disposal.deleted[0]?.reason,
       size: bytes || undefined,
     },
