@@ -1,8 +1,10 @@
 /** Destroys a pool that holds no data, together with the objects that exist only for it. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { cephPoolDestroy } from '@ryokan/api/methods/ceph/pools.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { emptyTrashOn, entriesBlocking } from '../../storage/trash/trash.ts';
 import type { CephServices, CephTask } from '../ceph-services.ts';
 import { cephChange } from '../command.ts';
 import { requireCeph } from '../config/local-files.ts';
@@ -19,6 +21,9 @@ export type PoolRemoval = Omit<ParamsOf<typeof cephPoolDestroy>, 'node' | 'force
 export const storagesOf = (services: CephServices, pool: string) =>
   managedStorages(services, 'rbd').filter(({ properties }) => poolsOf(properties).includes(pool));
 
+const storageIdsOf = (services: CephServices, pool: string): string[] =>
+  storagesOf(services, pool).map(({ storage }) => storage);
+
 /** Throws if the pool must not be destroyed. Returns all pools. */
 export async function checkPoolRemoval(
   services: CephServices,
@@ -32,10 +37,12 @@ export async function checkPoolRemoval(
   const related = new Set(storagesOf(services, name).map(({ properties }) => properties.pool ?? 'rbd'));
   if (name.endsWith('-data')) related.add(name.replace(/-data$/, '-metadata'));
   const candidates = [...new Set([name, ...related])];
+  // The task empties the trash and then checks again.
+  const hasOnlyTrash = !task && (await entriesBlocking(services, storageIdsOf(services, name))).length > 0;
   const [pools, filesystems, ...objections] = await Promise.all([
     readPools(options),
     readFilesystems(options),
-    ...candidates.map((pool) => dataObjection([pool], options)),
+    ...(hasOnlyTrash ? [] : candidates).map((pool) => dataObjection([pool], options)),
   ]);
   const pool = requirePool(pools, name);
   const owner = filesystems.find(({ metadata_pool, data_pools }) =>
@@ -64,6 +71,7 @@ export function destroyPool(services: CephServices, task: CephTask, removal: Poo
   authorizeOverride(task.user, removal.override);
   const { name, remove_storages, remove_ecprofile = true } = removal;
   return withCephLock(services, task.signal, async (assertHeld) => {
+    await emptyTrashOn(services, storageIdsOf(services, name), task);
     const pools = await checkPoolRemoval(services, removal, task);
     task.signal.throwIfAborted();
     assertHeld();

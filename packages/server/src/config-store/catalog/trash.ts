@@ -77,6 +77,8 @@ export const trashDocuments = {
       config: Optional(Type.String()),
       firewall: Optional(Type.String()),
       backupState: Optional(Type.String()),
+      /** Keeps a standby, or an original that has been failed over, from starting. */
+      standbyMark: Optional(Type.String()),
       links: Optional(Links),
     }),
     onDamage: 'refuse',

@@ -56,6 +56,10 @@ export async function spareVmid(services: Services, entry: TrashEntry): Promise<
 export const defaultVmid = async (services: Services, entry: TrashEntry, { vmid }: Guest): Promise<number> =>
   guestOwner(services.store, vmid) ? spareVmid(services, entry) : vmid;
 
+/** The user has asked for this data, so a standby job must not overwrite it unasked. */
+const withoutOrders = (mark: string | undefined): string | undefined =>
+  mark && catalog.standbyMark.pendingDeletions?.reduce((text, { cancel }) => cancel(text), mark);
+
 export async function restoreRemovedGuest(
   services: Services,
   entry: TrashEntry,
@@ -97,6 +101,7 @@ export async function restoreRemovedGuest(
       task.warn(msg`[trash.damagedLine] line ${line} of the configuration was left out: ${problem}`);
     const documents = [
       { path: catalog.guestFirewall.path(vmid), text: entry.firewall },
+      { path: catalog.standbyMark.path(vmid), text: withoutOrders(entry.standbyMark) },
       // The records about backups describe those of one guest with one VMID.
       {
         path: catalog.backupState.path(vmid),

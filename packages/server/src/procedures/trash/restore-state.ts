@@ -1,4 +1,5 @@
 /** Gives an existing guest back a disk, or its state from before a restore or rollback. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -21,6 +22,7 @@ import {
 import { withUidOf } from '../../guests/core/identity.ts';
 import { attachedVolumesIn, volumesIn } from '../../guests/core/owned-volumes.ts';
 import { recordVolumeSize, reserveConfig, reserveDiskSpace } from '../../guests/core/quota/reserve.ts';
+import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { unsharedVolumes } from '../../guests/core/removal.ts';
 import { keepUnreferencedAsUnused } from '../../guests/core/snapshots/kept-volumes.ts';
 import { guestContent } from '../../guests/core/trash/guest.ts';
@@ -29,6 +31,7 @@ import { copyPresentState, planPresentState } from '../../guests/core/trash/pres
 import { renameTrashed } from '../../guests/core/trash/rename.ts';
 import { guestDriver } from '../../guests/drivers.ts';
 import { type LockedGuest, withLockedGuest } from '../../guests/guest.ts';
+import { startThroughHa } from '../../ha/request-outcome.ts';
 import type { Services } from '../../node/services.ts';
 import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
 import { ownerOf } from '../../storage/images/volume-ids.ts';
@@ -93,13 +96,16 @@ export async function restoreDisk(services: Services, entry: TrashEntry, task: T
 }
 
 export async function restoreState(services: Services, entry: TrashEntry, task: TaskContext): Promise<void> {
-  await withLockedGuest(services, requireRecipient(services, entry) ?? 0, task, async (guest) => {
+  const vmid = requireRecipient(services, entry) ?? 0;
+  const wasRunning = guestDriver(services, vmid).lifecycle.isRunning(services.paths, vmid);
+  if (wasRunning) holdRunningShare(services, vmid, { wasRunning });
+  await withLockedGuest(services, vmid, task, async (guest) => {
     requireRecipient(services, entry);
-    const wasRunning = guest.isRunning();
     await replaceState(services, entry, guest, task);
-    task.log(msg`[trash.stateRestored] restored from the trash: ${describeEntry(entry)}`);
-    if (wasRunning) await guest.start();
   });
+  task.log(msg`[trash.stateRestored] restored from the trash: ${describeEntry(entry)}`);
+  if (!wasRunning || (await startThroughHa(services.store, vmid, task))) return;
+  await withLockedGuest(services, vmid, task, (guest) => guest.start());
 }
 
 /** The disks of the entry take the place of the present ones, so the switch is one change of the config. */

@@ -93,11 +93,11 @@ export function deleteEntry(services: TrashServices, id: string, author: string)
 export async function emptyTrashOn(
   services: TrashServices & { readonly storage: Pick<StorageManager, 'list'> },
   storages: readonly string[],
-  { user, log }: { readonly user: string; readonly log: TrashLog },
+  task: { readonly user: string; readonly log: TrashLog },
 ): Promise<void> {
   for (const entry of await entriesBlocking(services, storages))
-    if (await deleteEntry(services, entry.id, user))
-      log(msg`[trash.deleted] deleted from the trash: ${describeEntry(entry)}`);
+    if (await deleteEntry(services, entry.id, task.user))
+      task.log(msg`[trash.deleted] deleted from the trash: ${describeEntry(entry)}`);
 }
 
 /** Returns the entries on these storages, unless one of the storages also has disks outside the trash. */

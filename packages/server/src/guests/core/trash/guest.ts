@@ -49,7 +49,14 @@ export async function trashGuest(
 ): Promise<void> {
   const { store, settings } = services;
   const backupState = store.get(catalog.backupState.path(vmid))?.text;
-  const content = { ...guestContent(services, type, vmid), backupState, links, volumes: [...disposal.kept] };
+  const standbyMark = store.get(catalog.standbyMark.path(vmid))?.text;
+  const content = {
+    ...guestContent(services, type, vmid),
+    backupState,
+    standbyMark,
+    links,
+    volumes: [...disposal.kept],
+  };
   const entry = newEntry(services, { kind: 'guest', ...content }, task);
   task.undo(settleEntryUndo, { id: entry.id });
   await moveToTrash(services, {
