@@ -40,7 +40,7 @@ export function startTrashCleanup(services: Services): () => Promise<void> {
   return async () => void (await Promise.all(timers.map(({ stop }) => stop())));
 }
 
-async function expireEntries(services: Services): Promise<void> {
+export async function expireEntries(services: Services): Promise<void> {
   const { store, settings, tasks, log } = services;
   const entries = trashEntries(store, settings.node);
   const isAbandoned = ({ unfinished }: TrashEntry) =>
