@@ -2,6 +2,7 @@
  * Tests containers on real LXC through the API and the CLI, with a busybox template and raw images on a
  * directory storage.
  */
+import { emptyTrash } from '../../support/storage/trash.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -54,6 +55,7 @@ test('creates a container from a template, starts it, runs commands in it, shuts
   expect((await lab.status(100)).status).toBe('stopped');
   await expectNothingLeft(100);
   await lab.admin.run('DELETE', lab.path(100));
+  await emptyTrash(lab.admin);
   expect(existsSync(join(node.dataDir, 'storage/images/100'))).toBe(false);
 });
 

@@ -264,7 +264,7 @@ describe('VM replication', () => {
     test('live-migrates the VM, rolls it back on the target and replicates it back', async () => {
       await first.cli('qm', 'migrate', '200', 'pve2', '--online', '1');
       expect(await config(second)).toContain('scsi0: local:200/vm-200-disk-0.qcow2');
-      await second.cli('qm', 'rollback', '200', 'two');
+      await second.cli('qm', 'rollback', '200', 'two', '--permanent', '1');
       expect(await second.cli('qm', 'status', '200')).toBe('status: running\n');
       for (const state of ['one', 'two']) expect(await checksum(second, state)).toBe(sums[state]);
       expect(await checksum(second)).toBe(sums.two);

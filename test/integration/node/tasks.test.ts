@@ -17,7 +17,7 @@ let slow: Server;
 let slowUrl: string;
 
 beforeAll(async () => {
-  node = await startNode();
+  node = await startNode({ withoutTrash: true });
   admin = await node.admin();
   // Serve a download that never finishes, so a test can keep a task running as long as it needs.
   slow = createServer((_request, response) => {
