@@ -2,7 +2,7 @@
  * Tests containers on real LXC through the API and the CLI, with a busybox template and raw images on a
  * directory storage.
  */
-import { emptyTrash } from '../../support/storage/trash.ts';
+
 import { existsSync, readFileSync } from 'node:fs';
 import { chmod, mkdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,6 +16,7 @@ import {
 import { makeImage } from '../../support/images/oci-image.ts';
 import type { TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
+import { emptyTrash } from '../../support/storage/trash.ts';
 
 let lab: ContainerLab;
 let node: TestNode;

@@ -1,5 +1,7 @@
 /** Renames the volumes of the trash, and settles an entry whose task has ended in between. */
+
 import { dirname, resolve } from 'node:path';
+import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageName, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { findVolumeUsers } from '../../../storage/deletion/volume-users.ts';
 import { readImageHeader } from '../../../storage/images/image-header.ts';
@@ -31,8 +33,14 @@ export async function renameTrashed(
   from: string,
   to: string,
 ): Promise<string> {
-  const { vmid, file } = imageOf(to);
-  const renamed = await services.storage.rename(from, vmid, { name: file, withSnapshots: true });
+  const { vmid, file, folder } = imageOf(to);
+  const rename = (withSnapshots: boolean) =>
+    services.storage.rename(from, vmid, { name: file, withSnapshots });
+  // A rename with snapshots costs four commits, and a folder tells at no cost that an image has some.
+  const renamed = await rename(!folder).catch((error: unknown) => {
+    if (folder && error instanceof RyokanError && error.code === 'state') return rename(true);
+    throw error;
+  });
   await relinkClones(services, volume, to);
   return renamed;
 }
