@@ -26,8 +26,10 @@ export const maxConfigFileBytes = 512 * 1024;
 /** Read-only documents that describe the cluster itself. Only cluster operations may change them. */
 const isReadOnly = (path: string): boolean => identifyDocument(path).kind?.file === 'read-only';
 
-const hiddenNames = documentKinds.flatMap(({ file, prefix }) =>
-  file === 'hidden' ? prefix.replace(/\/$/, '') : [],
+/** The folder of one node stands for those of all nodes. */
+const forAnyNode = (path: string): string => path.replace(/^nodes\/[^/]+\//, 'nodes/*/');
+const hiddenNames = documentKinds.flatMap(({ file, template }) =>
+  file === 'hidden' ? forAnyNode(template).replace(/\/?\{.*$/, '') : [],
 );
 /** Guides and scripts for Proxmox VE copy files into these directories without creating them. */
 const standardFolders = [
@@ -347,7 +349,7 @@ export class ConfigTree {
  * other hidden documents are confirmations, or only used for coordination between cluster members.
  */
 const isHidden = (path: string): boolean =>
-  isConfirmation(path) || hiddenNames.some((name) => path === name || path.startsWith(`${name}/`));
+  isConfirmation(path) || hiddenNames.some((name) => `${forAnyNode(path)}/`.startsWith(`${name}/`));
 
 function owner(path: string): Write {
   const guest = parseGuestPath(path);

@@ -212,7 +212,7 @@ describe('a volume whose fence is due', () => {
   test('is destroyed with its guest on Ceph if the fence fails', async () => {
     denyFences();
     await destroy();
-    expect(events).toEqual(['remove']);
+    expect(events).toEqual(['rename']);
   });
 
   test('keeps its space on a LUN after a failed lockout, unless it no longer exists', async () => {

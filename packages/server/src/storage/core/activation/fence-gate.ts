@@ -1,6 +1,7 @@
 /** Passes every use of a volume through a hook that carries out its due storage fence. See guests/due-fences.ts. */
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
-import type { StorageConfig, StorageDriver } from '../driver.ts';
+import { hasSetAsideName } from '../../deletion/set-aside-records.ts';
+import type { RenameOptions, StorageConfig, StorageDriver } from '../driver.ts';
 
 /** `data` hands the content of the volume to a new user. `space` only changes which space the volume occupies. */
 export type VolumeUse = 'data' | 'space';
@@ -29,7 +30,10 @@ export function withFenceGate(
       const work = driver[operation] as ((name: string, ...rest: unknown[]) => Promise<unknown>) | undefined;
       if (!work) continue;
       const gated = async (name: string, ...rest: unknown[]) => {
-        await gate(formatVolumeId(storage, name), use);
+        // Setting a volume aside hands it to nobody.
+        const isSetAside =
+          operation === 'rename' && hasSetAsideName((rest[1] as RenameOptions | undefined)?.name ?? '');
+        await gate(formatVolumeId(storage, name), isSetAside ? 'space' : use);
         return work.call(driver, name, ...rest);
       };
       Object.assign(driver, { [operation]: gated });
