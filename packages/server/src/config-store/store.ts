@@ -61,11 +61,21 @@ export interface HistoryIndex {
   times(path: string): (readonly [revision: number, time: number])[];
   /** Returns the last two versions up to this revision, newest first. */
   upTo(path: string, revision: number): HistoryEntry[];
+  /** Returns the retained versions that belong to an action, newest first. */
+  actionWrites(): ActionWrite[];
+}
+
+export interface ActionWrite extends Omit<HistoryEntry, 'text'> {
+  readonly path: string;
+  /** See action.ts. */
+  readonly action: string;
 }
 
 export interface CommitOptions {
   /** The user ID or subsystem name to record in the history. */
   readonly author?: string;
+  /** Recorded in the history. Only `withActionRecording` sets it. */
+  readonly action?: string | undefined;
   /** The writes describe what has already happened on the host, so a transaction hook must not refuse them. */
   readonly recordsFact?: boolean;
 }

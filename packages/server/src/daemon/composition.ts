@@ -36,6 +36,7 @@ import { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
 import { quorumLoss } from '../cluster/quorum.ts';
 import { rejectInvalidChanges } from '../config-files/change-validation.ts';
+import { withActionRecording } from '../config-store/action.ts';
 import { reportUndeclared } from '../config-store/catalog/undeclared.ts';
 import { openConfigStore } from '../config-store/config-store.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
@@ -126,7 +127,9 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     refusal: () => quorumLoss(paths),
   });
   const store = withDryRunSupport(engine, (handle) =>
-    withTransactionHooks(withGuestHooks(handle), [rejectInvalidChanges, keepLastAdministrator()]),
+    withActionRecording(
+      withTransactionHooks(withGuestHooks(handle), [rejectInvalidChanges, keepLastAdministrator()]),
+    ),
   );
   setDatacenterProxy(() => datacenterOption(store, 'http_proxy'));
   const membership = new Membership({ store: engine, paths, settings, log: log.child({ part: 'store' }) });

@@ -3,7 +3,9 @@
  * connects in advance, so that a task starts within milliseconds. It survives a daemon restart and reconnects
  * afterward. After a successful task, the daemon may give the worker another task instead of letting it exit.
  */
+
 import { connect, type Socket } from 'node:net';
+import { withAction } from '../config-store/action.ts';
 import { warmUpVmStart } from '../guests/qemu/lifecycle/warm-up.ts';
 import { compactHeapWhenIdle } from '../host/process/heap-tuning.ts';
 import { processStat } from '../host/process/procfs.ts';
@@ -122,7 +124,8 @@ class TaskWorker {
         const entry = table.get(current.method);
         if (entry?.kind !== 'task') throw new Error(`'${current.method}' is not a task`);
         this.running = task;
-        await entry.handler.run(current.params as never, task);
+        const action = current.action && { ...current.action, upid: current.upid };
+        await withAction(current.user, action, () => entry.handler.run(current.params as never, task));
       },
       {
         db,

@@ -1,11 +1,14 @@
 /** Messages between the daemon and its workers, sent over run/worker.sock as one JSON object per line. */
 import type { TextsByProperty } from '@ryokan/api/text.ts';
+import type { Action } from '../config-store/action.ts';
 
 export interface Job {
   readonly upid: string;
   readonly method: string;
   readonly params: Readonly<Record<string, unknown>>;
   readonly user: string;
+  /** The action of the request that has started the task. */
+  readonly action?: Action | undefined;
 }
 
 /** A task log line as sent to clients. `n` starts at 1. */

@@ -9,6 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf } from '@ryokan/api/method.ts';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
 import { type AnyText, msg, type WireText } from '@ryokan/api/text.ts';
+import { currentAction } from '../config-store/action.ts';
 import { assertNotDryRun, skipInDryRun } from '../config-store/dry-run.ts';
 import { type LinePage, readLines } from '../host/line-file.ts';
 import type { Logger } from '../host/log.ts';
@@ -135,7 +136,10 @@ export class TaskManager implements Tasks {
     const type = when && values[when.param] ? when.type : declared.type;
     const { worker, row } = await this.prepare(type, id, user, method.id, undo);
     this.running.set(row.upid, { row, worker, waiters: [] });
-    worker.send({ type: 'job', job: { upid: row.upid, method: method.id, params: values, user } });
+    worker.send({
+      type: 'job',
+      job: { upid: row.upid, method: method.id, params: values, user, action: currentAction() },
+    });
     this.options.onTask(row);
     return row.upid;
   }

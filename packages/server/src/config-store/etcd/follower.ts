@@ -340,8 +340,8 @@ function transactionsOf(events: Events, prefix: string): RemoteTransaction[] {
       const { path, text } = documentOf(kv, prefix);
       transaction.writes.push({ path, text: type === 'DELETE' ? null : text });
     } else if (key.startsWith(`${prefix}/history/`) && type !== 'DELETE') {
-      const { time, author } = decodeEntry(kv);
-      Object.assign(transaction, { time, author });
+      const { time, author, action } = decodeEntry(kv);
+      Object.assign(transaction, { time, author, action });
     }
   }
   return [...found].map(([revision, transaction]) => ({ revision, ...transaction }));

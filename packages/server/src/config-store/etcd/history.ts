@@ -15,6 +15,7 @@ interface StoredEntry {
   readonly id: string;
   readonly time: number;
   readonly author: string;
+  readonly action?: string | undefined;
   readonly text: string | null;
 }
 
@@ -72,9 +73,9 @@ export function encodeEntry(entry: StoredEntry): string {
   return encode(JSON.stringify(entry));
 }
 
-export function decodeEntry(kv: KeyValue): HistoryEntry & { readonly id: string } {
-  const { id, time, author, text } = parseEntry(decode(kv.value));
-  return { id, time, author, text, revision: toNumber(kv.mod_revision) };
+export function decodeEntry(kv: KeyValue): HistoryEntry & StoredEntry {
+  const { id, time, author, action, text } = parseEntry(decode(kv.value));
+  return { id, time, author, action, text, revision: toNumber(kv.mod_revision) };
 }
 
 function parseEntry(text: string): StoredEntry {

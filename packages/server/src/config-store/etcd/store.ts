@@ -92,9 +92,7 @@ export class EtcdStore {
     // Serialize this process's commits to the same document. Running them concurrently would only cause
     // retries.
     const paths = writes.map(({ path }) => path);
-    const commit = this.#queue.run(paths, () =>
-      this.#commit(conditions, writes, options.author ?? '', deadline),
-    );
+    const commit = this.#queue.run(paths, () => this.#commit(conditions, writes, options, deadline));
     this.#commits.add(commit);
     try {
       return await commit;
@@ -178,7 +176,7 @@ export class EtcdStore {
   async #commit(
     conditions: readonly Condition[],
     writes: readonly Write[],
-    author: string,
+    { author = '', action }: CommitOptions,
     deadline: number,
   ): Promise<number> {
     const id = randomBytes(9).toString('base64url');
@@ -192,7 +190,7 @@ export class EtcdStore {
         const past = expected.find(({ revision }) => revision < 0);
         if (past) throw new ConflictError(past.path);
         const plan = await this.#plan(
-          { id, author, time: Date.now(), conditions: expected, generation },
+          { id, author, action, time: Date.now(), conditions: expected, generation },
           writes,
           deadline,
         );

@@ -30,6 +30,7 @@ export interface PlannedWrite extends Write {
 export interface Plan {
   readonly id: string;
   readonly author: string;
+  readonly action?: string | undefined;
   readonly time: number;
   /** Value of the generation key that the replica belongs to. */
   readonly generation: string;
@@ -170,8 +171,8 @@ function notNewer(slot: string, end: number): Compare {
   return { key: slot, target: 'MOD', result: 'LESS', mod_revision: `${end + 1}` };
 }
 
-function entryOf({ id, time, author }: Plan, { text }: Write): string {
-  return encodeEntry({ id, time, author, text });
+function entryOf({ id, time, author, action }: Plan, { text }: Write): string {
+  return encodeEntry({ id, time, author, action, text });
 }
 
 /** Estimates the size of an operation in etcd's wire encoding, erring on the high side. */

@@ -9,6 +9,10 @@ function prepareStatements(database: SqliteDatabase) {
     upTo: database.prepare<[string, number], [number, number, string, string | null]>(
       'SELECT revision, time, author, text FROM history WHERE path = ? AND revision <= ? ORDER BY revision DESC LIMIT 2',
     ),
+    actionWrites: database.prepare<[], [number, string, number, string, string]>(
+      `SELECT revision, path, time, author, action FROM history INDEXED BY history_of_actions
+       WHERE action IS NOT NULL ORDER BY revision DESC`,
+    ),
   };
 }
 
@@ -25,5 +29,9 @@ export function historyIndexOf(database: SqliteDatabase): HistoryIndex {
       statements()
         .upTo.all(path, last)
         .map(([revision, time, author, text]) => ({ revision, time, author, text })),
+    actionWrites: () =>
+      statements()
+        .actionWrites.all()
+        .map(([revision, path, time, author, action]) => ({ revision, path, time, author, action })),
   };
 }

@@ -41,10 +41,15 @@ export interface Connection {
 }
 
 /** A transaction as reported by the etcd watch. `revision` is an etcd revision. */
-export interface RemoteTransaction {
-  readonly revision: number;
+/** When a transaction was made, and by whom. */
+export interface Origin {
   readonly time: number;
   readonly author: string;
+  readonly action?: string | undefined;
+}
+
+export interface RemoteTransaction extends Origin {
+  readonly revision: number;
   readonly writes: readonly Write[];
 }
 
@@ -67,13 +72,7 @@ export const idOf = (generation: string): string => (JSON.parse(generation) as {
 export const withBase = (generation: string, base: number): string => generationText(idOf(generation), base);
 
 type Set = (path: string, text: string, revision: number) => void;
-type RecordHistory = (
-  revision: number,
-  path: string,
-  time: number,
-  author: string,
-  text: string | null,
-) => void;
+type RecordHistory = (revision: number, path: string, origin: Origin, text: string | null) => void;
 
 export interface ReplicaTables {
   readonly set: Set;
@@ -144,14 +143,14 @@ export class Replica {
     const state = this.state();
     if (state?.generation !== generation || this.isFrozen) return false;
     let { applied } = state;
-    for (const { revision, time, author, writes } of transactions) {
+    for (const { revision, writes, ...origin } of transactions) {
       if (revision <= applied) continue;
       const members = writes.find(({ path }) => path === membersPath)?.text;
       if (this.#node && leavesWithGuests(members, this.#node)) {
         this.#markRemoved();
         break;
       }
-      for (const { path, text } of writes) this.#write(state.base + revision, time, author, path, text);
+      for (const { path, text } of writes) this.#write(state.base + revision, origin, path, text);
       applied = revision;
     }
     if (applied > state.applied) this.#save({ ...state, applied });
@@ -188,11 +187,11 @@ export class Replica {
     for (const { path, text, revision } of documents) {
       const known = before.get(path);
       if (known?.revision !== base + revision || known.text !== text)
-        this.#write(base + revision, time, '', path, text);
+        this.#write(base + revision, { time, author: '' }, path, text);
       before.delete(path);
     }
     // The actual revision of these deletions is unknown.
-    for (const path of before.keys()) this.#write(base + applied, time, '', path, null);
+    for (const path of before.keys()) this.#write(base + applied, { time, author: '' }, path, null);
     this.#save({ generation, base, applied });
     this.freeze(false);
     return true;
@@ -218,16 +217,17 @@ export class Replica {
     const documents = this.#tables.list();
     const revision = documents.reduce((highest, doc) => Math.max(highest, doc.revision), 0);
     const last = Math.max(revision, (this.state()?.base ?? 0) + (this.state()?.applied ?? 0)) + 1;
-    for (const { path } of documents) if (!keeps(path)) this.#write(last, Date.now(), '', path, null);
-    for (const { path, text } of writes) this.#write(last, Date.now(), '', path, text);
+    const origin = { time: Date.now(), author: '' };
+    for (const { path } of documents) if (!keeps(path)) this.#write(last, origin, path, null);
+    for (const { path, text } of writes) this.#write(last, origin, path, text);
     this.#meta.remove.run('replica');
     this.#meta.remove.run('connection');
   }
 
-  #write(revision: number, time: number, author: string, path: string, text: string | null): void {
+  #write(revision: number, origin: Origin, path: string, text: string | null): void {
     if (text === null) this.#tables.remove(path);
     else this.#tables.set(path, text, revision);
-    this.#tables.remember(revision, path, time, author, text);
+    this.#tables.remember(revision, path, origin, text);
   }
 
   #save(state: ReplicaState): void {

@@ -48,6 +48,21 @@ export function prepareSchema(database: SqliteDatabase): void {
       msg`[config.newerFormat] '${database.file}' was written by a newer version of Ryokan (format ${version}, this version knows up to ${schemaVersion}). Install that version again`,
       { context: { file: database.file, version } },
     );
+  addActionColumn(database);
+}
+
+/** The column is optional, so a program that does not know it can still use the file. */
+function addActionColumn(database: SqliteDatabase): void {
+  const query = "SELECT 1 FROM sqlite_schema WHERE name = 'history_of_actions'";
+  const exists = () => database.prepare<[], [number]>(query).get() !== undefined;
+  if (exists()) return;
+  database.transaction(() => {
+    if (exists()) return;
+    database.exec(`
+      ALTER TABLE history ADD COLUMN action TEXT;
+      CREATE INDEX history_of_actions ON history (revision, path, time, author, action) WHERE action IS NOT NULL;
+    `);
+  });
 }
 
 function foreignDatabase(file: string): RyokanError {

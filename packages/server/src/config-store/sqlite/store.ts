@@ -97,8 +97,8 @@ export class SqliteStore implements ConfigStore {
       {
         set: (path, text, revision) => set.run(path, text, revision),
         remove: (path) => remove.run(path),
-        remember: (revision, path, time, author, text) => {
-          remember.run(revision, path, time, author, text);
+        remember: (revision, path, { time, author, action }, text) => {
+          remember.run(revision, path, time, author, text, action ?? null);
           forget.run(path, Date.now() - watchGraceMs);
         },
         list: () => from.all('').map(([path, text, revision]) => ({ path, text, revision })),
@@ -125,8 +125,7 @@ export class SqliteStore implements ConfigStore {
     options: CommitOptions = {},
   ): Promise<number> {
     checkTransaction(conditions, writes);
-    const author = options.author ?? '';
-    const { revision, changed } = await this.exclusively(() => this.#write(conditions, writes, author));
+    const { revision, changed } = await this.exclusively(() => this.#write(conditions, writes, options));
     if (changed) this.announce();
     return revision;
   }
@@ -220,7 +219,7 @@ export class SqliteStore implements ConfigStore {
   #write(
     conditions: readonly Condition[],
     writes: readonly Write[],
-    author: string,
+    { author = '', action }: CommitOptions,
   ): { revision: number; changed: boolean } {
     this.replica.assertLocalWritable();
     const { get, set, remove, remember, forget } = this.#statements;
@@ -234,7 +233,7 @@ export class SqliteStore implements ConfigStore {
     for (const { path, text } of writes) {
       if (text !== null) set.run(path, text, revision);
       else if (remove.run(path) === 0) continue;
-      remember.run(revision, path, time, author, text);
+      remember.run(revision, path, time, author, text, action ?? null);
       forget.run(path, time - watchGraceMs);
       changed = true;
     }
@@ -315,9 +314,18 @@ function prepareStatements(database: SqliteDatabase) {
     ),
     remove: prepare<[path: string]>('DELETE FROM documents WHERE path = ?'),
     revision: prepare<[], [revision: number | null]>('SELECT max(revision) FROM history'),
-    remember: prepare<[revision: number, path: string, time: number, author: string, text: string | null]>(
+    remember: prepare<
+      [
+        revision: number,
+        path: string,
+        time: number,
+        author: string,
+        text: string | null,
+        action: string | null,
+      ]
+    >(
       // A replica can load the same revision twice, when it reloads a generation.
-      'INSERT OR REPLACE INTO history (revision, path, time, author, text) VALUES (?, ?, ?, ?, ?)',
+      'INSERT OR REPLACE INTO history (revision, path, time, author, text, action) VALUES (?, ?, ?, ?, ?, ?)',
     ),
     forget: prepare<[path: string, olderThan: number]>(
       `DELETE FROM history WHERE path = ?1 AND time < ?2 AND revision <
