@@ -58,6 +58,8 @@ test('lists a changed password without its values', () => {
 test('omits locks and the content of snapshots, and names the section of other lines', () => {
   const after = 'lock: backup\nmemory: 1\nparent: s\n\n[PENDING]\ncores: 2\n\n[s]\nmemory: 1\n';
   expect(shownChanges(vm, 'memory: 1\n', after)).toEqual(['+[PENDING] cores: 2', '+[s]']);
+  const pending = shownChanges('nodes/a/lxc/101.conf', 'swap: 1\n', 'swap: 1\n[pve:pending]\nswap: 2\n');
+  expect(pending).toEqual(['+[pve:pending] swap: 2']);
   expect(shownChanges('storage.cfg', 'dir: a\n\tpath /a\n', 'dir: a\n\tpath /a\n\tdisable\n')).toEqual([
     '+[dir: a] disable',
   ]);

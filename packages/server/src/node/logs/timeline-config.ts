@@ -150,10 +150,10 @@ function linesInSections(path: string, text: string): (readonly [section: string
     if (line.trim() === '') return [];
     if (line.startsWith('[')) {
       section = `${shownLine(path, line)} `;
-      return /^\[(?:pending|special:.*)\]/i.test(line) ? [] : [['', line] as const];
+      return /^\[(?:(?:pve:)?pending|special:.*)\]/i.test(line) ? [] : [['', line] as const];
     }
     if (isGuest) {
-      const isSnapshot = section !== '' && !/^\[pending\]/i.test(section);
+      const isSnapshot = section !== '' && !/^\[(?:pve:)?pending\]/i.test(section);
       return isSnapshot || /^(?:lock|parent):/.test(line) ? [] : [[section, line] as const];
     }
     if (path.endsWith('.fw') || /^\s/.test(line)) return [[section, line] as const];
