@@ -34,6 +34,7 @@ export const serverModules: readonly string[] = [
   'daemon',
   'gateway',
   'api',
+  'undo',
   'upgrade',
   'procedures',
   'node',

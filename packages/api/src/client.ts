@@ -67,6 +67,8 @@ export interface ClientOptions {
   readonly onWarnings?: (warnings: readonly AnyText[]) => void;
   /** Called if a successful response has notes on settings that were saved but cannot work. */
   readonly onNotes?: (notes: readonly AnyText[]) => void;
+  /** Called with the ID of an action that the response offers to undo. */
+  readonly onUndoable?: (id: string) => void;
   readonly fetch?: typeof fetch;
 }
 
@@ -136,7 +138,8 @@ async function sendRequest<T>(
     throw await errorOf(response);
   }
   const body = (await response.json()) as Envelope<T> &
-    Partial<Record<'warnings' | 'notes', readonly string[]>>;
+    Partial<Record<'warnings' | 'notes', readonly string[]>> & { undo?: string };
+  if (body.undo !== undefined) options.onUndoable?.(body.undo);
   if (body.warnings?.length) options.onWarnings?.(textsIn({ ...body, warnings: body.warnings }, 'warnings'));
   if (body.notes?.length) options.onNotes?.(textsIn({ ...body, notes: body.notes }, 'notes'));
   return body;

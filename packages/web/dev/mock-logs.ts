@@ -1,4 +1,4 @@
-/** Mock routes for the logs, the system report and the timeline. */
+/** Mock routes for the logs, the system report, the timeline, undo and the trash. */
 import { ok, type Route } from './mock-reply.ts';
 
 const messages = [
@@ -23,6 +23,7 @@ const timeline = [
     user: 'admin@pve',
     text: 'VM 100 was changed',
     changes: ['-memory: 2048', '+memory: 512'],
+    undo: 'k3vq7d2mxa',
   },
 ];
 
@@ -66,4 +67,57 @@ export const logRoutes: readonly Route[] = [
       return ok({ entries, missing: ['pve3'] });
     },
   ],
+];
+
+const secondsAgo = (seconds: number) => Math.floor(Date.now() / 1000) - seconds;
+const keptSeconds = 3 * 86_400;
+
+const trash = [
+  {
+    id: '1f0c9a42',
+    kind: 'guest',
+    vmid: 140,
+    type: 'lxc',
+    name: 'wiki',
+    text: 'Removed CT 140 (wiki)',
+    age: 600,
+  },
+  {
+    id: '7b3d5e10',
+    kind: 'rollback',
+    vmid: 100,
+    type: 'qemu',
+    name: 'web-1',
+    text: 'VM 100 (web-1) before a rollback',
+    age: 90_000,
+  },
+];
+
+export const trashRoutes: readonly Route[] = [
+  [
+    'GET /cluster/trash',
+    () =>
+      ok(
+        trash.map(({ age, ...entry }) => ({
+          ...entry,
+          node: 'pve1',
+          user: 'admin@pve',
+          time: secondsAgo(age),
+          expires: secondsAgo(age) + keptSeconds,
+          size: 3 * 2 ** 30,
+          volumes: [`local:${entry.vmid}/vm-${entry.vmid}-disk-0.raw`],
+          'restore-vmid': entry.vmid,
+        })),
+      ),
+  ],
+  [
+    'GET /cluster/undo',
+    (_data, _match, { id }) => {
+      const changes = ['-memory: 2048', '+memory: 512'];
+      const action = { id, node: 'pve1', time: secondsAgo(180), text: 'change of VM 100 (web-1)', changes };
+      return ok(id === 'k3vq7d2mxa' ? [action] : []);
+    },
+  ],
+  ['GET /nodes/[^/]+/storage/[^/]+/set-aside', () => ok([])],
+  ['POST /nodes/[^/]+/undo', () => ok({})],
 ];

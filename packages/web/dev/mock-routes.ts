@@ -11,7 +11,7 @@ import { deviceRoutes } from './mock-devices.ts';
 import { guestRoutes } from './mock-guests.ts';
 import { haRoutes } from './mock-ha.ts';
 import { healthRoutes } from './mock-health.ts';
-import { logRoutes } from './mock-logs.ts';
+import { logRoutes, trashRoutes } from './mock-logs.ts';
 import { metricRoutes } from './mock-metrics.ts';
 import { nodeRoutes } from './mock-nodes.ts';
 import { notificationRoutes } from './mock-notifications.ts';
@@ -34,6 +34,7 @@ const routes = [
   ...clusterRoutes,
   ...haRoutes,
   ...logRoutes,
+  ...trashRoutes,
   ...updateRoutes,
   ...healthRoutes,
   ...storageRoutes,

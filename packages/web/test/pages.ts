@@ -17,6 +17,7 @@ export const pages: readonly PageScenario[] = [
   ...cephPages,
   ...vmPages,
   { name: 'datacenter-timeline', path: '/datacenter/timeline' },
+  { name: 'datacenter-trash', path: '/datacenter/trash' },
   { name: 'node-logs', path: '/node/pve1/logs' },
   { name: 'node-logs-access', path: '/node/pve1/logs?part=access' },
   { name: 'node-logs-report', path: '/node/pve1/logs?part=report' },

@@ -59,6 +59,7 @@ export const methodSamples: Readonly<Record<string, Readonly<Record<string, stri
   'nodes.sdn.trial.step': { run: '0123456789abcdef' },
   'cluster.sdn.ipams.status': { ipam: 'pve' },
   'qemu.unlink': { idlist: 'scsi0' },
+  'undo.run': { id: 'k3vq7d2mxa' },
 };
 
 const checkedInHandler = 'whom it is about stands in the parameters: the handler asks for the rights';
@@ -106,6 +107,7 @@ export const unprivilegedStatusExceptions: Readonly<Record<string, Exception>> =
   'tasks.index': { status: 403, reason: checkedInHandler },
   'tasks.log': { status: 403, reason: checkedInHandler },
   'tasks.status': { status: 403, reason: checkedInHandler },
+  'undo.run': { status: 500, reason: 'an action that the caller may not see counts as missing' },
 };
 
 const pool: Grant = { path: '/pool/p1', privs: ['VM.Allocate'] };

@@ -54,6 +54,17 @@ describe('client connected to one cluster node', () => {
     await admin.run('POST', '/nodes/pve2/qemu/200/status/stop');
   });
 
+  test('undoes the change and the removal of a guest on another node', async () => {
+    await admin.run('POST', '/nodes/pve2/qemu', { vmid: 210, memory: 32, scsi0: 'local:1' });
+    await remoteNode.cli('qm', 'set', '210', '--memory', '48');
+    await remoteNode.cli('qm', 'destroy', '210');
+    for (const memory of ['48', '32']) {
+      await entryNode.cli('ryokan', 'undo', '--yes');
+      expect(await admin.get('/nodes/pve2/qemu/210/config')).toMatchObject({ memory });
+    }
+    await admin.run('DELETE', '/nodes/pve2/qemu/210', { permanent: 1 });
+  });
+
   test('uploads a file to a storage on another node and downloads the task log', async () => {
     const content = Buffer.alloc(3_000_000, 'iso');
     const checksum = createHash('sha256').update(content).digest('hex');

@@ -58,6 +58,7 @@ export * from './lxc/lxc-switches.ts';
 export * from './lxc/lxc-volumes.ts';
 export * from './node/logs.ts';
 export * from './node/timeline.ts';
+export * from './node/undo.ts';
 export * from './node/metrics.ts';
 export * from './node/certificates.ts';
 export * from './node/node-capabilities.ts';

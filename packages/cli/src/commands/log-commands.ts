@@ -117,10 +117,10 @@ const logCommand: LocalCommand = {
   },
 };
 
-function timelineLines({ time, kind, node, user, text, changes }: Record<string, unknown>): string[] {
+function timelineLines({ time, kind, node, user, text, changes, undo }: Record<string, unknown>): string[] {
   const origin = [user, node].filter((part) => part !== undefined).join(', ');
   return [
-    `${localTime(Number(time))}  ${String(kind).padEnd(7)}  ${text}${origin === '' ? '' : ` (${origin})`}`,
+    `${localTime(Number(time))}  ${String(kind).padEnd(7)}  ${text}${origin === '' ? '' : ` (${origin})`}${undo ? `  [ryokan undo ${undo}]` : ''}`,
     ...(Array.isArray(changes) ? changes.map((line) => `${' '.repeat(32)}${line}`) : []),
   ];
 }

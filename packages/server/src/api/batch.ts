@@ -1,8 +1,11 @@
-/** Runs the commands of `POST /nodes/{node}/execute` as separate API requests of the same caller. */
+/** Runs the commands of `POST /nodes/{node}/execute`, and the requests of an undo, as API requests of the same caller. */
+import { apiError, fillPath, type Params } from '@ryokan/api/client.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { nodeExecute } from '@ryokan/api/methods/node/system.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg, textsIn, withTexts } from '@ryokan/api/text.ts';
+import { type Action, newActionId } from '../config-store/action.ts';
+import { type NestedRequests, Reply } from './handler-table.ts';
 import { failure, type HttpReply, jsonType } from './reply.ts';
 import { nestsDeeperThan, type RequestHead } from './request.ts';
 
@@ -79,6 +82,36 @@ export async function runBatch(
     results.push(status === 200 ? { status, data } : { status, ...error });
   }
   return results;
+}
+
+/** Runs the requests of a handler as one action. Their warnings and notes become the warnings of the response. */
+export async function runNested(
+  nested: NestedRequests,
+  { remote, connectedAt, host, agent, confirms }: RequestHead,
+  dispatch: (head: RequestHead, body: Buffer, action: Action) => Promise<HttpReply>,
+): Promise<Reply> {
+  const id = newActionId();
+  const warnings: AnyText[] = [];
+  const data = await nested.run(async ({ method, params }, undo) => {
+    const { path, rest } = fillPath(method.path, params as Params);
+    const client = { remote, connectedAt, host, agent, confirms };
+    const head = { method: method.verb, url: `/api2/json${path}`, contentType: jsonType, ...client };
+    const reply = await dispatch(head, Buffer.from(JSON.stringify(rest)), {
+      id,
+      operation: method.id,
+      ...undo,
+    });
+    if (reply.forward) throw new Error(`${method.id} is addressed to another node`);
+    const text = reply.body.toString('utf8');
+    if (reply.status !== 200) {
+      const error = apiError(reply.status, reply.reason, text);
+      throw Object.keys(error.texts).length > 0 ? new ParameterError(error.texts) : error;
+    }
+    const envelope = { warnings: [], notes: [], ...(JSON.parse(text) as { data: unknown }) };
+    warnings.push(...textsIn(envelope, 'warnings'), ...textsIn(envelope, 'notes'));
+    return envelope.data;
+  });
+  return new Reply(data, warnings.length > 0 ? withTexts({ warnings }) : {});
 }
 
 function refusal({ fragments }: BatchCommand): HttpReply {

@@ -12,14 +12,22 @@ import { assertRecentLogin } from '../access/sessions/recent-login.ts';
 import { rootUser } from '../access/user-config.ts';
 import { withElectionWait } from '../ceph/change-request.ts';
 import type { ForwardingTokens } from '../cluster/rpc/forwarding-token.ts';
+import {
+  type Action,
+  currentAction,
+  hasActionWritten,
+  newActionId,
+  withAction,
+} from '../config-store/action.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
 import type { StreamSource } from '../host/ipc/stream-source.ts';
 import type { Services } from '../node/services.ts';
 import { authenticateSite } from '../sites/partners.ts';
+import { isReversibleOperation } from '../undo/actions.ts';
 import { AnonymousRateLimiter } from './anonymous-rate-limit.ts';
 import type { AuditTrail, CallAuditInfo } from './audit-trail.ts';
 import { authorize } from './authorize.ts';
-import { BatchReply, runBatch } from './batch.ts';
+import { BatchReply, runBatch, runNested } from './batch.ts';
 import { createCall } from './call.ts';
 import { dryRun, takeDryRun } from './dry-run.ts';
 import type { Forwarder } from './forward.ts';
@@ -30,6 +38,7 @@ import {
   type Call,
   type Entry,
   type HandlerTable,
+  NestedRequests,
   Reply,
 } from './handler-table.ts';
 import type { IdempotentCalls } from './idempotency.ts';
@@ -84,6 +93,8 @@ export interface DispatchOptions {
   readonly user?: string | undefined;
   /** The authenticated caller of the batch that this request is part of. */
   readonly batchCaller?: Caller;
+  /** The action of the undo that this request is part of. */
+  readonly action?: Action;
   /**
    * Aborted when the client disconnects. Read it only when needed, because it may be created lazily on first
    * access.
@@ -216,7 +227,10 @@ export class Dispatcher {
           return { ...success(null, format), socket: await forwarder.open(forward, head) };
         return await forwarder.call(forward, head, body, options.signal);
       }
-      return await this.perform(route.method, raw, call, { head, format, trail });
+      const perform = () => this.perform(route.method, raw, call, { head, format, trail });
+      if (head.method === 'GET' || world) return await perform();
+      const { action = { id: newActionId(), operation: route.method.id } } = options;
+      return await withAction(user, action, perform);
     } catch (error) {
       trail.error = error instanceof Unauthenticated ? error.error : error;
       if (error instanceof Unauthenticated) return this.unauthenticated(error, head, format);
@@ -345,7 +359,8 @@ export class Dispatcher {
     assertRecentLogin(method, params, call.session);
     const redirection = this.parts.redirect?.(method, params);
     if (redirection) return this.startRedirectedTask(redirection, call, { head, format, trail }, extra);
-    const reply = (value: unknown) => success(this.parts.withNotes?.(method, params, value) ?? value, format);
+    const reply = (value: unknown) =>
+      success(withUndoId(call, this.parts.withNotes?.(method, params, value) ?? value), format);
     if (entry.kind === 'task') {
       const undo = (await entry.handler.check?.(params, call)) ?? [];
       if (head.upload?.phase === 'begin') return success(null, format);
@@ -358,6 +373,11 @@ export class Dispatcher {
     }
     const result = await entry.handle(params, call);
     if (result instanceof BatchReply) return success(await this.runBatch(result, head, call), format);
+    if (result instanceof NestedRequests) {
+      const dispatch = (nested: RequestHead, body: Buffer, action: Action) =>
+        this.dispatch(nested, body, { ...onBehalfOf(call), action });
+      return success(await runNested(result, head, dispatch), format);
+    }
     if (result instanceof StreamReply) return { ...success(null, format), stream: result.source };
     if (result instanceof RelayReply) return { ...success(null, format), relay: result.token };
     if (result instanceof TextReply) {
@@ -381,8 +401,7 @@ export class Dispatcher {
   }
 
   private runBatch(batch: BatchReply, head: RequestHead, call: Call): Promise<object[]> {
-    const { user, session, isStillValid, remote, signal } = call;
-    const options = { batchCaller: { user, session, isStillValid, remote }, signal };
+    const options = onBehalfOf(call);
     return runBatch(batch, head, {
       methodOf: ({ method, fragments }) => this.router.find(method, fragments)?.method,
       dispatch: (commandHead, body) => this.dispatch(commandHead, body, options),
@@ -399,6 +418,20 @@ export class Dispatcher {
     trail.upid = upid;
     return success(new Reply(upid, extra), format);
   }
+}
+
+const onBehalfOf = ({ user, session, isStillValid, remote, signal }: Call): DispatchOptions => ({
+  batchCaller: { user, session, isStillValid, remote },
+  signal,
+});
+
+/** Tells the Web UI how to undo a change. Other clients get the response of the public API. */
+function withUndoId(call: Call, result: unknown): unknown {
+  const action = currentAction();
+  if (!call.confirms || !action || !hasActionWritten() || !isReversibleOperation(action.operation))
+    return result;
+  const { data, extra, headers } = result instanceof Reply ? result : new Reply(result);
+  return new Reply(data, { ...extra, undo: action.id }, headers);
 }
 
 let openApi: Promise<HttpReply> | undefined;

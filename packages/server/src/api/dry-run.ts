@@ -154,7 +154,11 @@ function allConsequences({ store }: Services, { consequences, changes }: StoreDr
   return [...consequences, ...derived];
 }
 
-async function dryRunEntry(entry: Entry, params: Record<string, unknown>, caller: Call): Promise<void> {
+export async function dryRunEntry(
+  entry: Entry,
+  params: Record<string, unknown>,
+  caller: Call,
+): Promise<void> {
   if (entry.kind === 'task') await entry.handler.check?.(params, caller);
   else if (entry.method.dryRun === 'documents') await entry.handle(params, caller);
   await planOf(entry)?.(params, caller);

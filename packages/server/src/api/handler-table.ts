@@ -6,6 +6,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Method, ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
+import type { Action } from '../config-store/action.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import type { UndoRecord } from '../tasks/undo.ts';
 
@@ -83,7 +84,24 @@ export class BytesReply {
   constructor(readonly bytes: Buffer) {}
 }
 
-type HandlerResult<M extends Method> = ResultOf<M> | Reply | BytesReply | SerializedReply | PictureReply;
+/** Sends a request as the caller, as part of the caller's action. Rejects with the error of the response. */
+export type SendNested = (
+  request: { readonly method: Method; readonly params: Readonly<Record<string, unknown>> },
+  undo: Pick<Action, 'reverts' | 'isPartial'>,
+) => Promise<unknown>;
+
+/** Returned by a handler that does its work with further requests. The result of `run` is the response. */
+export class NestedRequests {
+  constructor(readonly run: (send: SendNested) => Promise<unknown>) {}
+}
+
+type HandlerResult<M extends Method> =
+  | ResultOf<M>
+  | NestedRequests
+  | Reply
+  | BytesReply
+  | SerializedReply
+  | PictureReply;
 
 export type CallHandler<M extends Method> = (
   params: ParamsOf<M>,

@@ -18,6 +18,7 @@ import { onStreamOpen, onTaskEnd, tasksKey } from './live.ts';
 import { queryClient } from './query.ts';
 import { outcome, type Task } from './rows.ts';
 import { api, onApiWarnings } from './session.ts';
+import { undoOfferOfTask } from './undo.ts';
 
 /**
  * Tasks started by this tab, by UPID. If a task creates a guest, the value is the path of that guest's page.
@@ -65,13 +66,12 @@ function announceIfTracked(task: Task): void {
   if (isHaRequest(task.type)) {
     if (result === 'ok' || result === 'warning') void announceHaRequest(task.type, task);
   } else if (result === 'ok') {
-    toast({
-      variant: 'success',
-      title: describeTask(task.type, task.id, true),
-      ...(path === undefined
+    const title = describeTask(task.type, task.id, true);
+    const open =
+      path === undefined
         ? {}
-        : { link: { text: translate('task.openGuest'), onClick: () => showPage(path) } }),
-    });
+        : { link: { text: translate('task.openGuest'), onClick: () => showPage(path) } };
+    void undoOfferOfTask(task).then((offer) => toast({ variant: 'success', title, ...open, ...offer }));
   }
 }
 
@@ -163,12 +163,23 @@ export function trackTask(upid: unknown, path?: string): void {
  */
 export async function waitForTaskSuccess(upid: string, signal?: AbortSignal): Promise<'ok' | 'warning'> {
   const exit = await waitForTaskExit(upid, signal);
-  if (exit === 'OK') return 'ok';
   const parts = parseUpid(upid);
+  if (exit === 'OK') {
+    if (parts) void announceIfUndoable({ upid, type: parts.type, id: parts.id });
+    return 'ok';
+  }
   if (taskOutcome(exit) === 'failed') throw new RyokanError('failed', exit);
   announcedTasks.add(upid);
   if (parts) await showTaskProblem({ upid, type: parts.type, id: parts.id }, exit);
   return 'warning';
+}
+
+/** The dialog that has waited for the task shows its success, but cannot offer Undo once it is closed. */
+async function announceIfUndoable(task: Pick<Task, 'upid' | 'type' | 'id'>): Promise<void> {
+  const offer = await undoOfferOfTask(task);
+  if (!offer.link || trackedTasks.has(task.upid) || announcedTasks.has(task.upid)) return;
+  announcedTasks.add(task.upid);
+  toast({ variant: 'success', title: describeTask(task.type, task.id, true), ...offer });
 }
 
 /** Waits for a task to finish and returns its exit status: `OK`, `WARNINGS: 1` or an error message. */

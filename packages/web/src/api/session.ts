@@ -74,6 +74,14 @@ export function onApiWarnings(listener: WarningListener): () => void {
   return () => warningListeners.delete(listener);
 }
 
+const undoListeners = new Set<(id: string) => void>();
+
+/** Subscribes to the changes that the server offers to undo. Returns a function that unsubscribes. */
+export function onUndoable(listener: (id: string) => void): () => void {
+  undoListeners.add(listener);
+  return () => undoListeners.delete(listener);
+}
+
 /**
  * A 401 response ends the session, and the app shell then shows the login
  * page. The server delays 401 responses, so a late 401 for a previous session can arrive. Such a response is
@@ -85,6 +93,9 @@ const client = createClient({
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
   onWarnings(warnings) {
     for (const listener of warningListeners) listener(warnings, 'warnings');
+  },
+  onUndoable(id) {
+    for (const listener of undoListeners) listener(id);
   },
   onNotes(notes) {
     for (const listener of warningListeners) listener(notes, 'notes');

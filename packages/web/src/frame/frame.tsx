@@ -4,6 +4,7 @@ import { startLiveUpdates } from '../api/live.ts';
 import { queryClient } from '../api/query.ts';
 import { announceTaskEnds, announceWarnings, setOpeners } from '../api/run.ts';
 import { didSessionExpire, useSession } from '../api/session.ts';
+import { announceUndoable, useOpenUndo } from '../api/undo.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { clearToasts, Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
@@ -24,6 +25,7 @@ import { useTaskLink } from './task-link.ts';
 import { ResourceTree } from './tree.tsx';
 
 const Palette = lazyPage('palette', () => import('./palette/palette.tsx'));
+const UndoDialog = lazyPage('logs', () => import('../pages/logs/undo-dialog.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
 const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
 
@@ -63,6 +65,8 @@ function Workspace() {
   useEffect(startLiveUpdates, []);
   useEffect(announceTaskEnds, []);
   useEffect(announceWarnings, []);
+  useEffect(announceUndoable, []);
+  const undoIds = useOpenUndo();
   useEffect(
     () => setOpeners({ task: task.open, page: (path) => void navigate(path) }),
     [task.open, navigate],
@@ -119,6 +123,7 @@ function Workspace() {
       <Suspense fallback={null}>
         {palette ? <Palette onClose={() => setPalette(false)} onGo={(path) => navigate(path)} /> : null}
         {question ? <GuestDialogs question={question} /> : null}
+        {undoIds ? <UndoDialog key={undoIds.join()} ids={undoIds} /> : null}
         {task.upid ? <TaskViewer upid={task.upid} onClose={task.close} /> : null}
       </Suspense>
     </div>

@@ -15,6 +15,7 @@ export const manualTopics: Readonly<Record<string, string>> = {
   'datacenter/acme': 'certificates#order-a-certificate-with-acme',
   'datacenter/audit': 'security#the-audit-log',
   'datacenter/images': 'launch',
+  'datacenter/trash': 'undo#restore-from-the-trash',
   'datacenter/protection': 'many-guests#protect-guests',
   'datacenter/backups': 'backup#jobs',
   'datacenter/ceph': 'ceph',

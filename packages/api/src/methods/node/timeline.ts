@@ -20,6 +20,7 @@ const Entry = Type.Object({
   changes: Optional(
     Type.Array(Type.String(), { description: 'Removed (-) and added (+) lines, without secrets and notes.' }),
   ),
+  undo: Optional(Type.String({ description: 'ID for undoing the action, if it may be reversible.' })),
   texts: Texts(),
 });
 export type TimelineEntry = Static<typeof Entry>;

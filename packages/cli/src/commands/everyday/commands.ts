@@ -9,14 +9,17 @@ import { protectCommands } from './protect.ts';
 import { removeCommand } from './remove.ts';
 import { restoreCommand } from './restore.ts';
 import { sshCommand } from './ssh.ts';
+import { withTrashList, withTrashRemoval, withTrashRestore } from './trash.ts';
+import { undoCommands } from './undo.ts';
 
 export const everydayCommands: readonly LocalCommand[] = [
-  listCommand,
+  withTrashList(listCommand),
   ...powerCommands,
   sshCommand,
   consoleCommand,
   ...applicationCommands,
   ...protectCommands,
-  restoreCommand,
-  removeCommand,
+  withTrashRestore(restoreCommand),
+  withTrashRemoval(removeCommand),
+  ...undoCommands,
 ];

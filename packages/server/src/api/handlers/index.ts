@@ -54,6 +54,7 @@ import { packageHandlers } from './node/packages.ts';
 import { placeholderHandlers } from './node/placeholders.ts';
 import { sensorHandlers } from './node/sensors.ts';
 import { taskHandlers } from './node/tasks.ts';
+import { undoHandlers } from './node/undo.ts';
 import { agentHandlers } from './qemu/agent.ts';
 import { capabilityHandlers } from './qemu/capabilities.ts';
 import { clusterQemuHandlers } from './qemu/cluster-qemu.ts';
@@ -103,6 +104,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   sensorHandlers(table, services);
   taskHandlers(table, services);
   logHandlers(table, services);
+  undoHandlers(table, services);
   cephStatusHandlers(table, services);
   qemuHandlers(table, services);
   agentHandlers(table, services);

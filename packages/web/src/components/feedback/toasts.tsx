@@ -13,6 +13,8 @@ export interface Toast {
   readonly title: string;
   readonly body?: string | undefined;
   readonly link?: { readonly text: string; readonly onClick: () => void };
+  /** Overrides the time for which the variant is shown. */
+  readonly durationMs?: number;
 }
 
 /** A failure that is not associated with a task. */
@@ -66,7 +68,7 @@ export function clearToasts(): void {
 export function toast(message: Omit<Toast, 'id'>): number {
   const id = nextId++;
   set([{ ...message, id }, ...toasts].slice(0, maxToasts));
-  setTimeout(() => dismissToast(id), durationMs[message.variant]);
+  setTimeout(() => dismissToast(id), message.durationMs ?? durationMs[message.variant]);
   return id;
 }
 

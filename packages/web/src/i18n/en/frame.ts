@@ -313,4 +313,6 @@ export const frame = {
   'task.vzcopy': 'Copy backups',
   'task.vzunpack': 'Unpack a disk of a backup',
   'task.vzverify': 'Verify a backup',
+  'undo.action': 'Undo',
+  'undo.saved': 'Change saved',
 } as const;

@@ -311,4 +311,6 @@ export const frame = {
   'task.vzcopy': 'バックアップをコピー',
   'task.vzunpack': 'バックアップのディスクを展開',
   'task.vzverify': 'バックアップを検証',
+  'undo.action': '元に戻す',
+  'undo.saved': '変更を保存しました',
 } as const;

@@ -29,6 +29,7 @@ const tabs: Readonly<Record<string, ComponentType>> = {
   snapshots: lazyPage('guests', () => import('./snapshots/snapshot-jobs.tsx')),
   replication: lazyPage('guests', () => import('./replication/replication.tsx')),
   standby: lazyPage(['guests', 'standby'], () => import('../standby/standby-page.tsx')),
+  trash: lazy(() => import('../protection/trash.tsx')),
   options: lazyPage('options', () => import('./options/options-page.tsx')),
   notifications: lazyPage(['notifications', 'health'], () => import('./notifications/notifications.tsx')),
   metrics: lazyPage('metrics', () => import('./metrics/metrics-page.tsx')),

@@ -38,6 +38,7 @@ export function datacenterTabs(t: Translate): PageTab[] {
       audits && { key: 'snapshots', title: t('tab.snapshots') },
       audits && { key: 'replication', title: t('tab.replication') },
       audits && { key: 'standby', title: t('tab.standby') },
+      (audits || hasAreaPrivilege('vms', 'VM.Allocate')) && { key: 'trash', title: t('trash.title') },
     ]),
     ...tabGroup(t('tab.cluster'), [
       audits && { key: 'cluster', title: t('tab.cluster') },

@@ -8,6 +8,7 @@ import { useEffect, useState } from 'react';
 import { onTaskEnd } from '../../api/live.ts';
 import { callKey, invalidate } from '../../api/query.ts';
 import { api } from '../../api/session.ts';
+import { openUndo } from '../../api/undo.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
@@ -105,7 +106,7 @@ function Entry({ entry }: { entry: TimelineEntry }) {
   const t = useT();
   const format = useFormat();
   const { open } = useTaskLink();
-  const { time, kind, severity, task, changes = [], user, node } = entry;
+  const { time, kind, severity, task, changes = [], user, node, undo } = entry;
   const lines = <pre lang="en">{changes.join('\n')}</pre>;
   return (
     <li>
@@ -128,6 +129,11 @@ function Entry({ entry }: { entry: TimelineEntry }) {
               {severity === 'error' ? <Badge tone="bad">{t('word.error')}</Badge> : null}
               <span lang={entry.texts ? undefined : 'en'}>{localized(textIn(entry, 'text') ?? '')}</span>
             </>
+          )}
+          {undo === undefined ? null : (
+            <button type="button" className="ry-link" onClick={() => openUndo([undo])}>
+              {t('undo.action')}
+            </button>
           )}
         </div>
         {changes.length > maxOpenChanges ? (

@@ -17,7 +17,7 @@ import { contentTypes, storageTabs } from './tabs.ts';
 
 const ObjectPermissions = lazyPage('rights', () => import('../permissions/object-permissions.tsx'));
 
-const SetAsideVolumes = lazy(() => import('./set-aside.tsx'));
+const Trash = lazy(() => import('../protection/trash.tsx'));
 
 const StorageActions = lazy(() => import('../datacenter/storage/storage-actions.tsx'));
 
@@ -69,7 +69,7 @@ export default function StoragePage() {
           <ObjectPermissions path={`/storage/${storage}`} />
         ) : tab === 'set-aside' ? (
           <Suspense fallback={<Loading />}>
-            <SetAsideVolumes node={node} storage={storage} />
+            <Trash place={{ node, storage }} />
           </Suspense>
         ) : content ? (
           <StorageContent key={content.type} node={node} storage={storage} content={content.type} />

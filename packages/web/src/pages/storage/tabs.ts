@@ -24,7 +24,7 @@ export function storageTabs(t: Translate, content: string): PageTab[] {
   const setsAside = disks.length > 0 && hasAreaPrivilege('storage', 'Datastore.Allocate');
   return [
     { key: 'summary', title: t('tab.summary') },
-    ...tabGroup(t('tab.disks'), [...disks, setsAside && { key: 'set-aside', title: t('setAside.title') }]),
+    ...tabGroup(t('tab.disks'), [...disks, setsAside && { key: 'set-aside', title: t('trash.title') }]),
     ...views.filter((view) => !disks.includes(view)),
     { key: 'permissions', title: t('tab.permissions') },
   ];

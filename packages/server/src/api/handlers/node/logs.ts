@@ -13,6 +13,7 @@ import { apiVersion } from '../../../host/version.ts';
 import type { ReportItem } from '../../../node/logs/report.ts';
 import type { TimelineQuery } from '../../../node/logs/timeline-query.ts';
 import { rowVisibleTo } from '../../../status/resources.ts';
+import { withUndoIds } from '../../../undo/timeline.ts';
 import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
@@ -64,7 +65,8 @@ export function logHandlers(table: HandlerTable, services: DaemonServices): void
       (node) => node !== settings.node,
     );
     const peers = new Map(others.map((node) => [node, () => readPeer(services, node, query, call)]));
-    return clusterEntries(services, call, query, peers);
+    const page = await clusterEntries(services, call, query, peers);
+    return { ...page, entries: withUndoIds(services, call, page.entries) };
   });
 }
 

@@ -1,4 +1,4 @@
-/** Japanese messages about logs and the timeline. */
+/** Japanese messages about logs, the timeline and undo. */
 export const logs = {
   'logs.badCursor': 'このログのカーソルではありません。',
   'logs.badRange': '「until」より後の時刻は指定できません。',
@@ -13,4 +13,48 @@ export const logs = {
   'timeline.deleted': '{0} が削除されました',
   'timeline.moved': '{0} がノード「{1}」からノード「{2}」に移動しました',
   'timeline.resolved': '解消: {0}',
+  'undo.alias': 'エイリアス「{0}」',
+  'undo.alreadyUndone': 'この操作はすでに元に戻されています。',
+  'undo.changed': '{0}の変更',
+  'undo.changedSince':
+    '{0}がその後に変更されているため、元に戻しませんでした。先に後の変更を元に戻すか、直接変更してください。',
+  'undo.created': '{0}の追加',
+  'undo.datacenterFirewall': 'データセンターのファイアウォール',
+  'undo.field': '{1}の「{0}」',
+  'undo.firewallOf': '{0} のファイアウォール',
+  'undo.group': 'グループ「{0}」',
+  'undo.guestMember': 'ゲスト {0} のプールへの所属',
+  'undo.hiddenValue':
+    '元に戻すと、タイムラインで非表示の値が復活します。変更した本人か管理者だけが元に戻せます。',
+  'undo.ipSet': 'IP セット「{0}」',
+  'undo.ipSetMember': 'IP セット「{1}」のエントリ {0}',
+  'undo.job': 'ジョブ「{0}」',
+  'undo.member': '「{0}」のプール「{1}」への所属',
+  'undo.missing': '「{0}」は元に戻せる操作ではありません。元に戻せる操作はタイムラインで確認できます。',
+  'undo.otherNode':
+    'この操作はノード「{0}」で元に戻す必要があります。そのノードにリクエストを送ってください。',
+  'undo.otherVmid': 'VMID {0} は使用中のため、ゲストの VMID は {1} になります。',
+  'undo.permission': '「{2}」に対する「{1}」のロール「{0}」',
+  'undo.pool': 'プール「{0}」',
+  'undo.portForward': 'ゲスト {1} へのポート {0} の転送',
+  'undo.portRange': 'ポート範囲 {0}',
+  'undo.quota': 'プール「{0}」のクォータ',
+  'undo.removed': '{0}の削除',
+  'undo.renamed': '{0}の名前の変更',
+  'undo.restore': '{0} のリストア',
+  'undo.rollback': '{0} のロールバック',
+  'undo.role': 'ロール「{0}」',
+  'undo.securityGroup': 'セキュリティグループ「{0}」',
+  'undo.snapshotJob': 'これまでに取得したスナップショットは、このジョブでは削除されなくなります。',
+  'undo.stateToTrash':
+    'ゲストの現在の状態はごみ箱に移ります。実行中のゲストはシャットダウンしてから再び起動します。',
+  'undo.superseded':
+    'その後にゲストの変更、ロールバック、またはリストアが行われたため、元に戻しませんでした。先にその操作を元に戻すか、ごみ箱から項目を復元してください。',
+  'undo.token': 'API トークン「{0}」',
+  'undo.tokenGone':
+    '削除した API トークンは、シークレットが消去されているため元に戻せません。新しいトークンを作成してください。',
+  'undo.user': 'ユーザー「{0}」',
+  'undo.userDisabled':
+    'ユーザーは無効の状態で戻ります。パスワード、二要素認証、SSH 鍵、API トークンは戻りません。',
+  'undo.userWithoutSecrets': 'ユーザーは戻りますが、パスワード、SSH 鍵、API トークンは戻りません。',
 };

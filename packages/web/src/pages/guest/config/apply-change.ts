@@ -9,6 +9,7 @@ import { invalidate } from '../../../api/query.ts';
 import { type ApiRequest, sendRequests } from '../../../api/request.ts';
 import { trackTask, waitForTaskSuccess } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { takeUndoOffer } from '../../../api/undo.ts';
 import { toast } from '../../../components/feedback/toasts.tsx';
 import { translate } from '../../../i18n/index.ts';
 import type { DialogTarget } from './dialog-target.ts';
@@ -72,11 +73,13 @@ async function notifyAppliedOrPending(target: DialogTarget, change: ConfigChange
   const { node, vmid } = target;
   const rows = await api.call(kindOf(target).pending, { node, vmid }).catch(() => []);
   const pendingRows = rows.filter((row) => keys.has(row.key) && (row.pending !== undefined || row.delete));
-  if (pendingRows.length === 0) toast({ variant: 'success', title: translate('config.applied') });
+  const offer = takeUndoOffer();
+  if (pendingRows.length === 0) toast({ variant: 'success', title: translate('config.applied'), ...offer });
   else
     toast({
       variant: 'info',
       title: translate('config.waits', { keys: pendingRows.map((row) => row.key).join(', ') }),
       body: pendingRows.flatMap(({ reason }) => reason ?? []).join('\n'),
+      ...offer,
     });
 }
