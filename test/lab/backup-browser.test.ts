@@ -116,7 +116,7 @@ test('unpacks a disk from an archive to browse its files', async () => {
   await page.reload();
 });
 
-test('restores over the guest after confirmation and keeps the old disk as unused', async () => {
+test('restores over the guest after confirmation and keeps the old disk in the trash', async () => {
   await admin.call('PUT', `${node.path}/qemu/${vmid}/config`, { memory: 256 });
   await choose('Restore');
   const dialog = page.getByRole('dialog');
@@ -127,7 +127,8 @@ test('restores over the guest after confirmation and keeps the old disk as unuse
   await screenshot(page, 'backup/4-restore');
   await pressInDialog(page, 'Restore');
   expect(await waitForTaskStatus('qmrestore')).toBe('OK');
-  expect(await config()).toMatchObject({ memory: '128', unused0: expect.any(String) });
+  expect(await config()).toMatchObject({ memory: '128' });
+  expect(await admin.get('/cluster/trash')).toMatchObject([{ kind: 'restore', vmid }]);
   await page.goto(`${node.url}/qemu/${vmid}/backups`);
   await choose('Verify');
   expect(await waitForTaskStatus('vzverify')).toBe('OK');

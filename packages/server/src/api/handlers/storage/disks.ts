@@ -69,6 +69,8 @@ import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage
 import { readSmart, type SmartState } from '../../../storage/hardware/disks/smart.ts';
 import { assertNoStoredData } from '../../../storage/hardware/disks/stored-data.ts';
 import { zfs } from '../../../storage/tools/zfs.ts';
+import { describeEntry } from '../../../storage/trash/entries.ts';
+import { emptyTrashOn, entriesBlocking } from '../../../storage/trash/trash.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { deadline } from '../../../util/deadline.ts';
 import { storageDependents } from '../../consequences/dependents.ts';
@@ -314,11 +316,19 @@ function removeHandlers(table: HandlerTable, services: Services): void {
       uses,
       Object.keys(readMembers(store)?.nodes ?? {}),
     );
+  const storageIds = (uses: Uses) =>
+    services.storage
+      .configs()
+      .filter(uses)
+      .map(({ storage }) => storage);
   const plan = async (cleanup: Cleanup, uses: Uses, call: Call) => {
+    for (const entry of await entriesBlocking(services, storageIds(uses)))
+      reportConsequences([{ action: 'delete', kind: 'volume', id: entry.id, name: describeEntry(entry) }]);
     for (const { storage } of services.storage.configs().filter(uses))
       reportConsequences(storageDependents(store, storage, settings.node));
     if (cleanup['cleanup-config']) await removeStorages(uses, call.user);
   };
+  const emptyTrash = (uses: Uses, task: TaskContext) => emptyTrashOn(services, storageIds(uses), task);
   const finish = async (cleanup: Cleanup, disks: readonly string[], uses: Uses, task: TaskContext) => {
     if (cleanup['cleanup-config']) {
       for (const storage of await removeStorages(uses, task.user))
@@ -337,6 +347,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     check: checkRemoval,
     plan: (params, call) => plan(params, inDirectory(params), call),
     async run(params, task) {
+      await emptyTrash(inDirectory(params), task);
       const disks = await removeDirectory(
         params.name,
         (point) => assertNoStoredData(services, point, params['cleanup-disks'] === true),
@@ -350,6 +361,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     check: checkRemoval,
     plan: (params, call) => plan(params, inVolumeGroup(params), call),
     async run(params, task) {
+      await emptyTrash(inVolumeGroup(params), task);
       const disks = await removeVolumeGroup(params.name, task);
       await finish(params, disks, inVolumeGroup(params), task);
     },
@@ -359,6 +371,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     check: checkRemoval,
     plan: (params, call) => plan(params, inThinPool(params), call),
     async run(params, task) {
+      await emptyTrash(inThinPool(params), task);
       const { name, 'volume-group': group } = params;
       const disks = await removeThinPool(group, name, task);
       await finish(params, disks, inThinPool(params), task);
@@ -369,6 +382,7 @@ function removeHandlers(table: HandlerTable, services: Services): void {
     check: checkRemoval,
     plan: (params, call) => plan(params, inZfsPool(params), call),
     async run(params, task) {
+      await emptyTrash(inZfsPool(params), task);
       const { name } = params;
       const disks = await removePool(name, (point) => assertNoStoredData(services, point, true), task);
       await finish(params, disks, inZfsPool(params), task);
