@@ -46,7 +46,8 @@ beforeAll(async () => {
   };
   const disk = { lv_name: 'vm-100-disk-0', lv_attr: 'Vwi-a-tz--', lv_size: String(GiB), pool_lv: 'pool' };
   const full = { lv_name: 'vm-200-disk-0', lv_attr: '-wi-------', lv_size: String(GiB), pool_lv: '' };
-  const lv = [pool, disk, full].map((volume) => ({ ...row, data_percent: '10', ...volume }));
+  const usage = { data_percent: '10', seg_pe_ranges: '/dev/sda:0-255' };
+  const lv = [pool, disk, full].map((volume) => ({ ...row, ...usage, ...volume }));
   await installFakeProgram('lvs', JSON.stringify({ report: [{ lv }] }));
   for (const name of ['lvcreate', 'lvremove', 'lvextend', 'lvrename', 'lvchange'])
     await installFakeProgram(name);
@@ -92,7 +93,9 @@ it('modifies a shared volume group only while holding the cluster lock', async (
   await driver.rename('vm-200-disk-0', 300, { name: 'vm-300-disk-7' });
   expect(steps).toEqual([
     expect.stringMatching(/^lvm-san: lvremove/),
-    expect.stringMatching(/^lvm-san: lvextend/),
+    // The added extents are zeroed in a temporary volume, outside the lock.
+    expect.stringMatching(/^lvm-san: lvcreate/),
+    expect.stringMatching(/^lvm-san: lvremove.*, lvextend/),
     expect.stringMatching(/^lvm-san: lvrename.*, lvchange/),
   ]);
   // No modifying command ran outside the lock.
