@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import { QueryClient, QueryClientProvider } from '@tanstack/react-query';
 import { createElement, type ReactElement } from 'react';
 import { renderToString } from 'react-dom/server';
 import { afterEach, expect, it, vi } from 'vitest';
@@ -25,7 +26,9 @@ it.each([false, true])('calls onClose once (closed by the user during the call: 
   const onClose = vi.fn();
   const onSubmit = vi.fn(async () => {});
   const props = { title: '', submit: 'Save', ready: true, onSubmit, onClose, children: null };
-  renderToString(createElement(FormDialog, props));
+  renderToString(
+    createElement(QueryClientProvider, { client: new QueryClient() }, createElement(FormDialog, props)),
+  );
   const shown = dialog.mock.lastCall?.[0];
   (shown?.buttons as Buttons | undefined)?.props.children[0]?.props.onClick();
   if (isClosed) shown?.onClose?.();
