@@ -37,6 +37,8 @@ export async function assertSpaceForNewDisks(
     const request = newVolumeRequest(parseDrive(key, text));
     if (!request) continue;
     services.storage.assertContentAllowed(request.storage, 'images');
+    // For these two, the size is only a placeholder.
+    if (key === 'efidisk0' || key === 'tpmstate0') continue;
     const available = await services.storage.availableBytes(request.storage);
     const wanted = request.gib * 1024 ** 3;
     if (wanted > available)
