@@ -1,6 +1,17 @@
 /** An operation on the node, together with the changes that it is allowed and required to make. */
+import type { Verb } from '../../support/node/api-session.ts';
+import type { Parameters } from '../../support/node/http-client.ts';
 import type { FaultKind } from './faults/injector.ts';
-import type { Backup, BackupData, BackupStorage, Guest, GuestData, Retention } from './model.ts';
+import type {
+  Backup,
+  BackupData,
+  BackupStorage,
+  Content,
+  Guest,
+  GuestData,
+  Retention,
+  TrashEntry,
+} from './model.ts';
 import type { Outcome } from './node-client.ts';
 
 export interface GuestChange {
@@ -18,6 +29,23 @@ export interface GuestChange {
   readonly leavesToSnapshots?: boolean;
   /** Detached volumes may be attached again. */
   readonly reattaches?: boolean;
+  /** The guest is replaced as a whole, with its snapshots. */
+  readonly overwrites?: boolean;
+  /** Describes the settings that are wrong if the action has taken effect. */
+  settings?(found: Guest): string[];
+  /** Returns the unused disks that the guest gains, with the content that they must have. */
+  detaches?(found: Guest): (readonly [volid: string, content: Content])[];
+}
+
+export interface TrashChange {
+  /** The kind of entry that the action adds for its guest. */
+  readonly adds?: TrashEntry['kind'];
+  /** The action may have nothing to keep. */
+  readonly isOptional?: boolean;
+  /** ID of the entry that the action restores. */
+  readonly restores?: string;
+  /** ID of the entry that the action deletes. */
+  readonly deletes?: string;
 }
 
 export interface BackupChange {
@@ -40,6 +68,8 @@ export interface Action {
   readonly kind: string;
   readonly description: string;
   run(): Promise<Outcome>;
+  /** The request whose dry run must name what `run` deletes or moves to the trash. */
+  readonly request?: readonly [verb: Verb, path: string, parameters: Parameters];
   /** The faults that may be injected. Without a fault, the action must succeed. */
   readonly faults?: readonly FaultKind[];
   /** Set if the step has filled the backup file system and the action needs space there. It may then fail. */
@@ -48,4 +78,5 @@ export interface Action {
   retry?(): Promise<unknown>;
   readonly guest?: GuestChange;
   readonly backups?: BackupChange;
+  readonly trash?: TrashChange;
 }

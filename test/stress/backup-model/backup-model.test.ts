@@ -1,7 +1,9 @@
 /**
  * Runs random sequences of storage and backup operations on real VMs and containers while injecting faults. After
  * each step, an oracle that shares no code with the product reads every volume and every backup and compares them
- * with a model. "OK" must mean that the data is there, and a failed step must lose nothing.
+ * with a model. "OK" must mean that the data is there, and a failed step must lose nothing. The dry run
+ * of each request must name exactly what the request then deletes or moves to the trash, and whatever is restored
+ * from the trash must have its former data and settings.
  *
  * The short form takes 45 s of random steps, and `./ryokan test exploration` runs six seeds of ten minutes. Set
  * RYOKAN_MODEL_SECONDS to set the duration and RYOKAN_SEED to repeat the same random decisions. A repeated run can
@@ -15,8 +17,10 @@ import { findWeed } from '../../support/storage/object-store.ts';
 import { type Environment, openEnvironment } from './environment.ts';
 import { faultKinds } from './faults/injector.ts';
 import { Simulation } from './simulation.ts';
+import { backupJob } from './steps/backup-jobs.ts';
 import { actionKinds, chooseStep } from './steps/choose.ts';
 import { loseObjects, loseObjectsOfEachType } from './steps/loss.ts';
+import { undoEachMistake } from './steps/mistakes.ts';
 import { restart, restartWithEachWriter } from './steps/restart.ts';
 import { snapshotJob } from './steps/snapshot-jobs.ts';
 import { runOutOfSpace } from './steps/space.ts';
@@ -69,6 +73,8 @@ test.skipIf(!weed)(
       }
       await snapshotJob(simulation);
       simulation.faultProbability = 0;
+      for (const type of ['qemu', 'lxc'] as const) await undoEachMistake(simulation, type);
+      await backupJob(simulation);
       await runOutOfSpace(simulation);
       await restartWithEachWriter(simulation);
       await loseObjectsOfEachType(simulation);
@@ -81,5 +87,5 @@ test.skipIf(!weed)(
     }
     if (seconds >= longRunSeconds) expect(uncovered()).toEqual([]);
   },
-  (seconds + extraSeconds + 300) * 1000,
+  (seconds + extraSeconds + 420) * 1000,
 );

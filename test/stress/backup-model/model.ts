@@ -1,4 +1,4 @@
-/** The data that the node must hold: the volumes of each guest, detached volumes and backups. */
+/** The data that the node must hold: the volumes of each guest, detached volumes, backups and the trash. */
 
 /** Describes a disk block by block, or a file tree path by path. Never changed in place. */
 export type Content = ReadonlyMap<string, string>;
@@ -40,8 +40,26 @@ export interface Guest extends GuestData {
   /** The attached volumes, by config key. */
   readonly volids: Readonly<Record<string, string>>;
   readonly config: Readonly<Record<string, string>>;
+  readonly firewallRules: readonly unknown[];
   /** PID of QEMU or of the container's init, if the guest is running. */
   readonly pid: number | undefined;
+}
+
+/** Returns the config key and the volume ID of each unused disk. */
+export const unusedDisks = ({ config }: Guest): [key: string, volid: string][] =>
+  Object.entries(config).filter(([key]) => /^unused\d+$/.test(key));
+
+export interface TrashEntry {
+  readonly id: string;
+  readonly kind: 'guest' | 'disk' | 'restore' | 'rollback';
+  readonly vmid: number;
+  /** The IDs that its volumes had. */
+  readonly volumes: readonly string[];
+  /** The IDs that its volumes have on the storages now. */
+  readonly setAside: readonly string[];
+  /** The guest and the detached volumes as they were before the action that added the entry. */
+  readonly guest: Guest;
+  readonly detached: ReadonlyMap<string, { readonly content: Content }>;
 }
 
 export interface BackupData {
@@ -69,6 +87,8 @@ export class Model {
   /** Volumes that are no longer attached, but that no step has asked to delete. By volume ID. */
   readonly detached = new Map<string, { readonly type: GuestType; readonly content: Content }>();
   readonly backups = new Map<string, Backup>();
+  /** By ID, oldest first. */
+  readonly trash = new Map<string, TrashEntry>();
   /** Volume IDs of the backups whose verification has ever failed. Retention and copies do not count them. */
   readonly failedVerifications = new Set<string>();
   /** Volume IDs of the backups that needed an object which the storage has lost. They may have been repaired since. */

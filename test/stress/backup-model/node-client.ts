@@ -52,7 +52,8 @@ export class NodeClient {
   async run(verb: Verb, path: string, parameters?: Parameters): Promise<Outcome> {
     let upid: unknown;
     try {
-      upid = await this.call(verb, path, parameters);
+      // A job responds with one task per node.
+      [upid] = [await this.call(verb, path, parameters)].flat();
     } catch (error) {
       return { status: String(error) };
     }

@@ -5,7 +5,9 @@ import type { Environment } from './environment.ts';
 import { Model } from './model.ts';
 import type { Outcome } from './node-client.ts';
 import { BackupChecker } from './oracle/check-backups.ts';
+import { checkDryRun, type DryRunReport } from './oracle/check-dry-run.ts';
 import { GuestChecker } from './oracle/check-guests.ts';
+import { checkTrash, type Inventory, inventoryOf, listTrash } from './oracle/check-trash.ts';
 import { Volumes } from './oracle/volumes.ts';
 import { Statistics } from './statistics.ts';
 
@@ -35,6 +37,8 @@ export class Simulation {
     const { client, injector } = this.environment;
     const line = history.push(`${history.length + 1}. ${action.kind}: ${action.description}`) - 1;
     const start = performance.now();
+    const before = inventoryOf(this.model, this.volumes);
+    const report = await this.dryRun(action);
     const kind =
       action.faults && random.chance(this.faultProbability) ? random.pick(action.faults) : undefined;
     const disarm = kind && (await injector.arm(kind, random));
@@ -57,10 +61,7 @@ export class Simulation {
       if (fault) await client.waitUntilIdle();
       else if (!hasSucceeded) throw new Error('the step failed although no fault was injected');
       if (!hasSucceeded) await action.retry?.();
-      const problems = [
-        ...(await this.guestChecker.check(action.guest, hasSucceeded)),
-        ...(await this.backupChecker.check(action.backups, hasSucceeded, fault !== undefined)),
-      ];
+      const problems = await this.check(action, before, report, hasSucceeded, fault !== undefined);
       if (problems.length > 0) throw new Error(problems.join('\n'));
     } catch (error) {
       const log = outcome.upid ? await client.taskLog(outcome.upid).catch(() => []) : [];
@@ -69,5 +70,32 @@ export class Simulation {
     }
     this.statistics.record(action.kind, hasSucceeded, fault, performance.now() - start);
     return hasSucceeded;
+  }
+
+  private async dryRun({ request }: Action): Promise<DryRunReport | undefined> {
+    if (!request) return undefined;
+    const [verb, path, parameters] = request;
+    return this.environment.client.call(verb, path, { ...parameters, 'dry-run': 1 });
+  }
+
+  private async check(
+    action: Action,
+    before: Inventory,
+    report: DryRunReport | undefined,
+    hasSucceeded: boolean,
+    hadFault: boolean,
+  ): Promise<string[]> {
+    const { model, volumes } = this;
+    const entries = await listTrash(this.environment.client);
+    // An entry may leave the trash only once its content is back, even if the task fails afterward.
+    const restored = action.trash?.restores;
+    const tookEffect = hasSucceeded || (restored !== undefined && !entries.some(({ id }) => id === restored));
+    const problems = [
+      ...(await this.guestChecker.check(action.guest, tookEffect)),
+      ...(await this.backupChecker.check(action.backups, hasSucceeded, hadFault)),
+      ...checkTrash(model, action, before, { entries, volids: volumes.list() }, tookEffect),
+    ];
+    if (problems.length > 0 || !report) return problems;
+    return checkDryRun(report, action, { before, after: inventoryOf(model, volumes) }, hadFault);
   }
 }

@@ -45,7 +45,10 @@ export class GuestChecker {
   ): string[] {
     const { guests, detached, usedUids, usedVmids } = this.model;
     const before = guests.get(vmid);
-    const unmet = change && differences(vmid, change.expected(found), found);
+    const unmet = change && [
+      ...differences(vmid, change.expected(found), found),
+      ...((found && change.settings?.(found)) ?? []),
+    ];
     const applied = unmet?.length === 0 ? change : undefined;
     if (!applied) {
       if (unmet && hasSucceeded) return unmet;
@@ -72,6 +75,8 @@ export class GuestChecker {
     }
     for (const volid of applied?.deletes ?? []) detached.delete(volid);
     if (found) {
+      for (const [volid, content] of applied?.detaches?.(found) ?? [])
+        detached.set(volid, { type: found.type, content });
       const { snapshots } = (applied?.expected(found) ?? before) as GuestData;
       guests.set(vmid, { ...found, snapshots });
       usedUids.add(found.uid);
@@ -92,9 +97,10 @@ export class GuestChecker {
   /** The contents of snapshots are not read. They are checked by rolling back. */
   private async readGuest(type: GuestType, vmid: number): Promise<Guest> {
     const path = `${type}/${vmid}`;
-    const [config, listed, { pid }] = await Promise.all([
+    const [config, listed, firewallRules, { pid }] = await Promise.all([
       this.client.get<Record<string, string>>(`${path}/config`),
       this.client.get<{ name: string }[]>(`${path}/snapshot`),
+      this.client.get<unknown[]>(`${path}/firewall/rules`),
       // The status in the list of guests can lag behind.
       this.client.get<{ pid?: number }>(`${path}/status/current`),
     ]);
@@ -104,7 +110,7 @@ export class GuestChecker {
     for (const key of keys) contents[key] = await this.volumes.readAttached({ type, volids, pid }, key);
     const snapshots = new Map(listed.filter(({ name }) => name !== 'current').map(({ name }) => [name, {}]));
     const uid = /(?:^|,)uid=(\w+)/.exec(config.meta ?? '')?.[1] ?? '';
-    return { vmid, type, uid, volids, config, pid, contents, snapshots };
+    return { vmid, type, uid, volids, config, firewallRules, pid, contents, snapshots };
   }
 }
 

@@ -1,10 +1,10 @@
 /** Reads the volumes of guests directly from the storages. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Environment } from '../environment.ts';
-import { type Content, type Guest, type GuestType, mountPaths } from '../model.ts';
+import { type Content, type Guest, type GuestType, mountPaths, volumeStorages } from '../model.ts';
 import { diskContent } from './disk-content.ts';
 import { cachedByFile, runTool } from './tools.ts';
 import { readTree } from './tree-content.ts';
@@ -14,6 +14,8 @@ const mountScript = 'mount -o loop "$1" "$2" && echo mounted && cat && umount "$
 
 type Attachment = Pick<Guest, 'type' | 'volids' | 'pid'>;
 
+export const isSetAside = (volid: string): boolean => volid.includes('-aside-');
+
 export class Volumes {
   constructor(private readonly paths: Pick<Environment['paths'], 'files' | 'pool' | 'scratch'>) {}
 
@@ -21,6 +23,20 @@ export class Volumes {
     const [storage, name = ''] = volid.split(':');
     if (storage === 'pool') return join(this.paths.pool, 'images', name.replace(/\.raw$/, '/disk.raw'));
     return join(this.paths.files, 'images', name);
+  }
+
+  /** Returns the IDs of the volumes on both storages, without their snapshots. */
+  list(): string[] {
+    const namesIn = (folder: string) => (existsSync(folder) ? readdirSync(folder) : []);
+    return volumeStorages.flatMap((storage) => {
+      const images = join(this.paths[storage], 'images');
+      return namesIn(images).flatMap((vmid) =>
+        namesIn(join(images, vmid))
+          .filter((name) => /^(?:vm|subvol)-\d+-(?:disk|aside)-\w+(?:\.(?:raw|qcow2|subvol))?$/.test(name))
+          // On btrfs, a raw image is a subvolume without the extension.
+          .map((name) => `${storage}:${vmid}/${name}${name.includes('.') ? '' : '.raw'}`),
+      );
+    });
   }
 
   /** Reads a volume that no running container has mounted. */

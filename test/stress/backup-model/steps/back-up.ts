@@ -20,7 +20,7 @@ import { apiCall, faultsFor, pickAny, pickGuest, type Step } from './step.ts';
 
 const otherDatastore = (storage: BackupStorage): BackupStorage => (storage === 'store' ? 'bucket' : 'store');
 
-function backupChange(
+export function backupChange(
   guest: Guest,
   storage: BackupStorage,
   keepLast?: number,

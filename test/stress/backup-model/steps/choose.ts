@@ -2,7 +2,8 @@
 import { backupStorages } from '../model.ts';
 import type { Simulation } from '../simulation.ts';
 import { backUp, copy, repairChunk } from './back-up.ts';
-import { create, destroy, move, resize, start } from './guests.ts';
+import { backupJob } from './backup-jobs.ts';
+import { configure, create, destroy, move, resize, start } from './guests.ts';
 import { loseObjects } from './loss.ts';
 import { changeKey, collect, protect, prune, removeBackup, renameArchive, verify } from './maintenance.ts';
 import { bootTest, restore } from './restore.ts';
@@ -10,6 +11,7 @@ import { snapshotJob } from './snapshot-jobs.ts';
 import { deleteSnapshot, rollBack, snapshot } from './snapshots.ts';
 import { runOutOfSpace } from './space.ts';
 import type { Step } from './step.ts';
+import { deleteEntry, removeDisk, undo } from './trash.ts';
 import { shareDatastores } from './two-sites.ts';
 import { write } from './write.ts';
 
@@ -23,7 +25,12 @@ const steps: readonly (readonly [step: Step, weight: number, ...actionKinds: str
   [deleteSnapshot, 1, 'delete snapshot'],
   [resize, 2, 'resize'],
   [move, 3, 'move'],
-  [destroy, 3, 'destroy'],
+  [configure, 3, 'configure'],
+  [destroy, 4, 'destroy'],
+  [removeDisk, 2, 'remove disk'],
+  [undo, 9, ...['guest', 'disk', 'restore', 'rollback'].map((kind) => `undo (${kind})`)],
+  [deleteEntry, 2, 'delete entry'],
+  [backupJob, 1, 'backup job'],
   [backUp, 14, ...backupStorages.map((storage) => `back up (${storage})`)],
   [copy, 4, 'copy'],
   [repairChunk, 1, 'repair chunk'],
@@ -48,10 +55,13 @@ export const actionKinds = steps.flatMap(([, , ...kinds]) => kinds);
 
 /** Limits the time that the checks after each step take. */
 const maxBackups = 30;
+/** Keeps the storages so empty that no entry has to give up its space. */
+const maxTrashEntries = 10;
 
 /** Half of the choices aim at `wantedKinds`. The others create what those steps need, such as a snapshot to delete. */
 export function chooseStep({ model, random }: Simulation, wantedKinds: readonly string[]): Step {
   if (model.guests.size < 2) return random.pick([create, create, restore]);
+  if (model.trash.size > maxTrashEntries) return deleteEntry;
   const wanted = steps.filter(([, , ...kinds]) => kinds.some((kind) => wantedKinds.includes(kind)));
   if (wanted.length > 0 && random.chance(0.5)) return random.pick(wanted)[0];
   return model.backups.size > maxBackups ? removeBackup : random.pick(weighted);

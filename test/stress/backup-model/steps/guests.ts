@@ -1,7 +1,15 @@
-/** Steps that create, start, stop, resize, move and destroy guests. */
+/** Steps that create, configure, start, stop, resize, move and destroy guests. */
 import { busyboxTemplate } from '../../../support/containers/containers.ts';
 import { taskFaults } from '../faults/injector.ts';
-import { type Content, diskKeys, type Guest, mountPaths, volumeStorages } from '../model.ts';
+import {
+  type Content,
+  diskKeys,
+  type Guest,
+  type GuestType,
+  mountPaths,
+  unusedDisks,
+  volumeStorages,
+} from '../model.ts';
 import { emptyDisk, resized, sizeOf } from '../oracle/disk-content.ts';
 import type { Simulation } from '../simulation.ts';
 import { backUpGuest } from './back-up.ts';
@@ -13,11 +21,17 @@ const mib = 1024 ** 2;
 const diskMib = 8;
 const maxDiskMib = 14;
 
-function newVm({ random }: Simulation) {
-  const keys = diskKeys.filter((key) => key === 'scsi0' || random.chance(0.5));
+interface Layout {
+  /** The guest gets every disk, on the folder storage and in a format that supports snapshots. */
+  readonly isFull?: boolean;
+}
+
+function newVm({ random }: Simulation, { isFull }: Layout) {
+  const keys = diskKeys.filter((key) => key === 'scsi0' || isFull || random.chance(0.5));
   const iothread = random.chance(0.3) ? ',iothread=1' : '';
   const disks = keys.map((key) => {
-    const [storage, format] = random.pick(['files qcow2', 'files qcow2', 'files raw', 'pool raw']).split(' ');
+    const places = isFull ? ['files qcow2'] : ['files qcow2', 'files qcow2', 'files raw', 'pool raw'];
+    const [storage, format] = random.pick(places).split(' ');
     return [
       key,
       `${storage}:${diskMib / 1024},format=${format}${iothread}${key === 'scsi2' ? ',backup=0' : ''}`,
@@ -29,19 +43,16 @@ function newVm({ random }: Simulation) {
   };
 }
 
-function newContainer({ random, environment }: Simulation) {
-  const storage = random.pick(volumeStorages);
+function newContainer({ random, environment }: Simulation, { isFull }: Layout) {
+  const storage = isFull ? 'files' : random.pick(volumeStorages);
   const volume = `${storage}:${32 / 1024}`;
   const parameters = {
     ostemplate: busyboxTemplate,
     unprivileged: random.below(2),
     rootfs: volume,
-    ...(random.chance(0.6) ? { mp0: `${volume},mp=${mountPaths.mp0}` } : {}),
-    ...(random.chance(0.7) ? { mp1: `${volume},mp=${mountPaths.mp1},backup=0` } : {}),
-    // A bind mount rules out snapshots, so it is rarer on the storage that supports them.
-    ...(random.chance(storage === 'files' ? 0.7 : 0.25)
-      ? { mp2: `${environment.paths.shared},mp=/shared` }
-      : {}),
+    ...(isFull || random.chance(0.6) ? { mp0: `${volume},mp=${mountPaths.mp0}` } : {}),
+    ...(isFull || random.chance(0.7) ? { mp1: `${volume},mp=${mountPaths.mp1},backup=0` } : {}),
+    ...(isFull || random.chance(0.5) ? { mp2: `${environment.paths.shared},mp=/shared` } : {}),
   };
   const keys = Object.keys(mountPaths).filter((key) => key in parameters);
   return { parameters, contents: Object.fromEntries(keys.map((key) => [key, new Map()])) };
@@ -52,8 +63,17 @@ export const create: Step = async (simulation) => {
   const type = random.pick(['qemu', 'lxc'] as const);
   const free = vmids[type].filter((candidate) => !model.guests.has(candidate));
   const vmid = pickAny(simulation, free);
-  if (vmid === undefined) return;
-  const { parameters, contents } = (type === 'qemu' ? newVm : newContainer)(simulation);
+  if (vmid !== undefined) await createGuest(simulation, type, vmid);
+};
+
+export async function createGuest(
+  simulation: Simulation,
+  type: GuestType,
+  vmid: number,
+  layout: Layout = {},
+): Promise<void> {
+  const { model } = simulation;
+  const { parameters, contents } = (type === 'qemu' ? newVm : newContainer)(simulation, layout);
   await simulation.perform({
     kind: model.usedVmids.has(vmid) ? 'reuse VMID' : 'create',
     ...apiCall(simulation, 'POST', type, { vmid, ...parameters }),
@@ -69,7 +89,26 @@ export const create: Step = async (simulation) => {
     [...model.backups.values()].filter((backup) => backup.vmid === vmid),
   );
   if (earlier) await backUpGuest(simulation, model.guests.get(vmid) as Guest, earlier.storage, 1);
+}
+
+export const configure: Step = async (simulation) => {
+  const guest = pickGuest(simulation);
+  if (guest) await configureGuest(simulation, guest);
 };
+
+/** Makes the config and the firewall differ from every earlier state, so that an undo has settings to bring back. */
+export async function configureGuest(simulation: Simulation, guest: Guest): Promise<void> {
+  const number = simulation.history.length;
+  const rule = { type: 'in', action: 'ACCEPT', proto: 'tcp', dport: number };
+  await simulation.environment.client.call('POST', `${guestPath(guest)}/firewall/rules`, rule);
+  await simulation.perform({
+    kind: 'configure',
+    ...apiCall(simulation, 'PUT', `${guestPath(guest)}/config`, {
+      startup: `order=${number}`,
+      description: `step ${number}`,
+    }),
+  });
+}
 
 /** Stops the guest if it is running. Returns its new state. */
 export async function stopped(simulation: Simulation, guest: Guest): Promise<Guest> {
@@ -83,12 +122,11 @@ export async function stopped(simulation: Simulation, guest: Guest): Promise<Gue
 
 export const start: Step = async (simulation) => {
   const guest = pickGuest(simulation, ({ pid }) => pid === undefined);
-  if (guest)
-    await simulation.perform({
-      kind: 'start',
-      ...apiCall(simulation, 'POST', `${guestPath(guest)}/status/start`),
-    });
+  if (guest) await startGuest(simulation, guest);
 };
+
+export const startGuest = (simulation: Simulation, guest: Guest): Promise<boolean> =>
+  simulation.perform({ kind: 'start', ...apiCall(simulation, 'POST', `${guestPath(guest)}/status/start`) });
 
 export const resize: Step = async (simulation) => {
   const picked = pickGuest(simulation);
@@ -129,17 +167,24 @@ export const move: Step = async (simulation) => {
 };
 
 export const destroy: Step = async (simulation) => {
-  const picked = pickGuest(simulation);
-  if (!picked) return;
+  const guest = pickGuest(simulation);
+  if (guest) await destroyGuest(simulation, guest, { isPermanent: simulation.random.chance(0.15) });
+};
+
+export async function destroyGuest(
+  simulation: Simulation,
+  picked: Guest,
+  { isPermanent = false } = {},
+): Promise<void> {
   const guest = await stopped(simulation, picked);
-  const unused = Object.entries(guest.config).filter(([key]) => /^unused\d+$/.test(key));
-  const deletes = [...Object.values(guest.volids), ...unused.map(([, volid]) => volid)];
-  const call = apiCall(simulation, 'DELETE', guestPath(guest));
+  const deletes = [...Object.values(guest.volids), ...unusedDisks(guest).map(([, volid]) => volid)];
+  const call = apiCall(simulation, 'DELETE', guestPath(guest), isPermanent ? { permanent: 1 } : {});
   await simulation.perform({
     kind: 'destroy',
     ...call,
     faults: taskFaults,
     retry: call.run,
     guest: { vmid: guest.vmid, expected: () => undefined, deletes },
+    trash: isPermanent ? {} : { adds: 'guest' },
   });
-};
+}

@@ -8,6 +8,7 @@ import {
   isBackedUp,
   volumeStorages,
 } from '../model.ts';
+import type { Simulation } from '../simulation.ts';
 import { stopped } from './guests.ts';
 import { apiCall, faultsFor, pickAny, type Step, vmids } from './step.ts';
 import { writeTo } from './write.ts';
@@ -27,11 +28,23 @@ export const restore: Step = async (simulation) => {
   const { model, random } = simulation;
   const backup = pickAny(simulation, model.backups.values());
   if (!backup) return;
+  const vmid = random.chance(0.6) ? backup.vmid : random.pick(vmids[backup.type]);
+  // A guest that has returned from the trash may have a VMID that a guest of the other type had.
+  if ((model.guests.get(vmid) ?? backup).type === backup.type) await restoreTo(simulation, backup, vmid);
+};
+
+/** A plain restore uses none of the options that change what happens to the present disks. */
+export async function restoreTo(
+  simulation: Simulation,
+  backup: Backup,
+  vmid: number,
+  { isPlain = false } = {},
+): Promise<void> {
+  const { model, random } = simulation;
   const { type, volid } = backup;
-  const vmid = random.chance(0.6) ? backup.vmid : random.pick(vmids[type]);
   const present = model.guests.get(vmid);
   const before = present && (await stopped(simulation, present));
-  const keepsReplaced = before !== undefined && random.chance(0.2);
+  const keepsReplaced = before !== undefined && !isPlain && random.chance(0.2);
   const isOtherGuest = before !== undefined && before.uid !== backup.uid;
   const allowsMismatch = isOtherGuest && random.chance(0.4);
   // A failed live restore leaves a VM that depends on its backup, which the model does not describe.
@@ -54,12 +67,14 @@ export const restore: Step = async (simulation) => {
       uid: before?.uid === backup.uid || allowsMismatch ? undefined : 'any',
       expected: (found) => restoredData(backup, before, found),
       deletes: keepsReplaced || (isOtherGuest && !allowsMismatch) ? [] : replaced,
+      overwrites: before !== undefined,
     },
+    trash: before ? { adds: 'restore', isOptional: !isPlain } : {},
   });
   // The loss of an empty volume would go unnoticed.
   const guest = model.guests.get(vmid);
   if (guest?.contents.mp1?.size === 0) await writeTo(simulation, guest, ['mp1']);
-};
+}
 
 export const bootTest: Step = async (simulation) => {
   const backup = pickAny(simulation, simulation.model.backups.values());

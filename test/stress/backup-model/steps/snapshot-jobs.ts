@@ -23,6 +23,8 @@ export const snapshotJob: Step = async (simulation) => {
       schedule: '2099-01-01',
       retention: `keep-last=${keepLast}`,
     });
+  // A guest that returns from the trash under another VMID joins the job of its former one.
+  await environment.client.call('PUT', `${jobsPath}/${id}`, { vmid });
   for (let runs = 1 + random.below(3); runs > 0; runs--)
     await runJob(simulation, id, model.guests.get(vmid) as Guest);
 };
@@ -41,6 +43,7 @@ async function runJob(simulation: Simulation, id: string, guest: Guest): Promise
   await simulation.perform({
     kind: 'snapshot job',
     ...call,
+    request: ['POST', `${jobsPath}/${id}/run`, {}],
     faults: taskFaults,
     async retry() {
       const { status } = await call.run();
@@ -54,5 +57,6 @@ async function runJob(simulation: Simulation, id: string, guest: Guest): Promise
       },
     },
   });
-  jobSnapshots.set(vmid, retained(guests.get(vmid)));
+  // The snapshots of a guest in the trash still belong to the job.
+  jobSnapshots.set(vmid, [...new Set([...(jobSnapshots.get(vmid) ?? []), ...retained(guests.get(vmid))])]);
 }

@@ -1,13 +1,14 @@
 /** Steps that take, roll back and delete snapshots. */
 import { taskFaults } from '../faults/injector.ts';
 import type { Guest } from '../model.ts';
+import type { Simulation } from '../simulation.ts';
 import { apiCall, guestPath, pickGuest, type Step } from './step.ts';
 
 const maxSnapshots = 3;
 
-/** A directory storage supports snapshots only for qcow2, and btrfs for everything else. */
-export const supportsSnapshots = ({ volids, config }: Guest): boolean =>
-  config.mp2 === undefined &&
+/** For the disks of a VM, a directory storage supports snapshots only with qcow2, and btrfs only without. */
+export const supportsSnapshots = ({ type, volids }: Guest): boolean =>
+  type === 'lxc' ||
   Object.values(volids).every((volid) => volid.startsWith('pool:') !== volid.endsWith('.qcow2'));
 
 const canTakeSnapshot = (guest: Guest): boolean =>
@@ -17,7 +18,10 @@ const hasSnapshot = ({ snapshots }: Guest): boolean => snapshots.size > 0;
 
 export const snapshot: Step = async (simulation) => {
   const guest = pickGuest(simulation, canTakeSnapshot);
-  if (!guest) return;
+  if (guest) await snapshotGuest(simulation, guest);
+};
+
+export async function snapshotGuest(simulation: Simulation, guest: Guest): Promise<void> {
   // The name looks like that of an old snapshot of the guest's job.
   const snapname = `auto-job${guest.vmid}-20200101-${String(simulation.history.length + 1).padStart(6, '0')}`;
   const snapshots = new Map([...guest.snapshots, [snapname, guest.contents]]);
@@ -27,11 +31,14 @@ export const snapshot: Step = async (simulation) => {
     faults: taskFaults,
     guest: { vmid: guest.vmid, expected: () => ({ ...guest, snapshots }) },
   });
-};
+}
 
 export const rollBack: Step = async (simulation) => {
   const guest = pickGuest(simulation, hasSnapshot);
-  if (!guest) return;
+  if (guest) await rollBackGuest(simulation, guest);
+};
+
+export async function rollBackGuest(simulation: Simulation, guest: Guest): Promise<void> {
   const [name, contents] = simulation.random.pick([...guest.snapshots]);
   await simulation.perform({
     kind: 'roll back',
@@ -43,8 +50,9 @@ export const rollBack: Step = async (simulation) => {
       reattaches: true,
       leavesToSnapshots: true,
     },
+    trash: { adds: 'rollback' },
   });
-};
+}
 
 export const deleteSnapshot: Step = async (simulation) => {
   const guest = pickGuest(simulation, hasSnapshot);

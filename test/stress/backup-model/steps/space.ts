@@ -43,7 +43,7 @@ export const runOutOfSpace: Step = async (simulation) => {
   assertOnlyNeededSpace(join(paths.store, 'dump'), backupChecker.readers.store);
   await simulation.perform({
     kind: 'destroy',
-    ...apiCall(simulation, 'DELETE', `qemu/${vmid}`),
+    ...apiCall(simulation, 'DELETE', `qemu/${vmid}`, { permanent: 1 }),
     guest: { vmid, expected: () => undefined, deletes: Object.values(guest().volids) },
   });
 };

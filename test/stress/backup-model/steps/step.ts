@@ -26,8 +26,9 @@ export const apiCall = (
   verb: Verb,
   path: string,
   parameters: Parameters = {},
-): Pick<Action, 'description' | 'run'> => ({
+): Pick<Action, 'description' | 'request' | 'run'> => ({
   description: [verb, path, ...Object.entries(parameters).map(([key, value]) => `${key}=${value}`)].join(' '),
+  request: [verb, path, parameters],
   run: () => environment.client.run(verb, path, parameters),
 });
 

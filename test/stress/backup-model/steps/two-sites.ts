@@ -62,7 +62,7 @@ export const shareDatastores: Step = async (simulation) => {
   await assertOk(other.run('DELETE', `qemu/${vmid}`));
   await simulation.perform({
     kind: 'destroy',
-    ...apiCall(simulation, 'DELETE', `qemu/${vmid}`),
+    ...apiCall(simulation, 'DELETE', `qemu/${vmid}`, { permanent: 1 }),
     guest: { vmid, expected: () => undefined, deletes: Object.values(ownVm(simulation).volids) },
   });
 };
