@@ -83,11 +83,23 @@ export function retentionOf(job: Section): Retention {
   });
 }
 
-/** Returns the snapshots that the job has to remove: its incomplete ones, then the outdated ones, oldest first. */
+/** Returns the snapshots that a run removes if it starts now and takes its new one. */
+export function surplusAfterRun(job: Section, guest: SnapshotGuest): string[] {
+  if (guest.file.properties.lock === 'suspended') return [];
+  const nowMs = Date.now();
+  // A run waits for the next second if the newest snapshot is from this one.
+  return surplusSnapshots(job, guest, nowMs, Math.floor(nowMs / 1000) + 1);
+}
+
+/**
+ * Returns the snapshots that the job has to remove: its incomplete ones, then the outdated ones, oldest first.
+ * The retention also counts an assumed snapshot of `upcomingTime`, in seconds since the epoch.
+ */
 export function surplusSnapshots(
   job: Section,
   { type, vmid, file }: SnapshotGuest,
   nowMs = Date.now(),
+  upcomingTime?: number,
 ): string[] {
   const own = ownSnapshots(job, file);
   const incomplete = own.filter((name) => file.snapshots[name]?.snapstate !== undefined);
@@ -97,7 +109,8 @@ export function surplusSnapshots(
     // After the clock was set back, snapshots from the future would displace every new one.
     .filter(({ ctime }) => ctime * 1000 <= nowMs)
     .sort((a, b) => a.ctime - b.ctime);
-  const marks = markBackups(counted, retentionOf(job));
+  const upcoming = upcomingTime === undefined ? [] : [{ volid: '', type, vmid, ctime: upcomingTime }];
+  const marks = markBackups([...counted, ...upcoming], retentionOf(job));
   return [
     ...incomplete,
     ...counted.filter((_, index) => marks[index] === 'remove').map(({ volid }) => volid),

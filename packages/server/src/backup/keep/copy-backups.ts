@@ -2,46 +2,31 @@
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
-import { formatVolumeId, isDeduplicated, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { isSameGuest } from '../../guests/core/identity.ts';
 import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { driverHost, prepareBackupKeys } from '../../storage/core/driver-host.ts';
-import type { Volume } from '../../storage/core/manager.ts';
 import { copyBackup } from '../../storage/datastore/copy.ts';
 import { type DataKey, keysOf } from '../../storage/datastore/data-key.ts';
-import { type Datastore, encryptionKeyOf, type StoredBackup } from '../../storage/datastore/datastore.ts';
+import { type Datastore, encryptionKeyOf } from '../../storage/datastore/datastore.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../storage/datastore/free-space.ts';
 import { checkAfterLoss, checkBackupStorage } from '../../storage/datastore/integrity/report.ts';
 import { NodeFolder } from '../../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../../storage/datastore/s3/bucket-datastore.ts';
-import { parseSnapshotName, type SnapshotInfo } from '../../storage/datastore/snapshots.ts';
+import { parseSnapshotName } from '../../storage/datastore/snapshots.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
-import { ownershipOf, pruneRecords } from '../core/ownership.ts';
+import { pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
-import { identityIn, readBackupIdentity } from './backup-identity.ts';
+import { backupsToCopy, type CopySource, guestOf, type ListedBackup, localSource } from './copy-selection.ts';
 import { FallbackKeys } from './encryption.ts';
 import { knownDamage } from './known-damage.ts';
-import { latestWithLostChunks } from './lost-chunks.ts';
 import { storeNodeCopy } from './node-config/node-copy.ts';
 import { pruneBackups } from './prune.ts';
 import { type BackupCopyRequest, otherNodeOf, sendBackups } from './send-backups.ts';
-
-type ListedBackup = Pick<SnapshotInfo, 'name' | 'type' | 'vmid' | 'time'>;
-
-const guestOf = ({ type, vmid }: ListedBackup) => `${type}/${vmid}`;
-
-/** A local or remote source of backups to copy. */
-export interface CopySource {
-  list(): Promise<readonly ListedBackup[]>;
-  open(name: string): Promise<StoredBackup>;
-  /** Returns the complete notes of a backup. The list of a backup server has only their first line. */
-  info(name: string): Promise<{ readonly notes?: string } | undefined>;
-}
 
 /** Throws unless source and target are different storages that both support deduplicated backups. */
 export async function assertBackupsCopyable(
@@ -85,16 +70,7 @@ export async function copyBackups(
     );
   const node = otherNodeOf(services, request.to);
   if (node) return sendBackups(services, request, node, task);
-  await copyFrom(
-    services,
-    {
-      list: async () => (await storage.list(request.from, { content: 'backup' })).flatMap(snapshotInfoOf),
-      open: (name) => datastore.open(name),
-      info: (name) => storage.info(formatVolumeId(request.from, `backup/${name}`)),
-    },
-    request,
-    task,
-  );
+  await copyFrom(services, localSource(storage, request.from, datastore), request, task);
 }
 
 /**
@@ -110,48 +86,7 @@ async function copyFrom(
   const { storage: storages } = services;
   const target = await requireTargetDatastore(storages, to);
   await prepareBackupKeys(services.store, storages.config(to));
-  const isSelected = ({ vmid }: ListedBackup) => !vmids || vmids.has(vmid);
-  const existing = (await storages.list(to, { content: 'backup' }))
-    .flatMap(snapshotInfoOf)
-    .filter(isSelected);
-  for (const { volid, unreadable } of existing)
-    if (unreadable)
-      task.warn(
-        msg`[backup.copyUnreadable] '${volid}' does not count as a copy, because it cannot be read: ${unreadable}. Repair the storage or remove that backup`,
-      );
-  const copies = existing.filter(({ unreadable, verified }) => !unreadable && verified !== 'failed');
-  const newest = newestPerGuest(copies);
-  const offered = (await source.list()).filter(isSelected);
-  if (vmids && offered.length === 0)
-    task.warn(
-      msg`[backup.nothingToCopy] storage '${from}' has no deduplicated backup of the selected guests`,
-    );
-  const overtaken = await overtakenByOtherSite(services, source, offered, copies, task.signal);
-  // The time 0 stands for a directory that cannot be listed. Its copy fails, which reports it.
-  const missing = offered
-    .filter((backup) => backup.time === 0 || backup.time > (newest.get(guestOf(backup))?.time ?? 0))
-    .concat(overtaken)
-    .sort((a, b) => a.time - b.time);
-  const latest = [...newest.values()].map(({ volid, vmid, time }) => ({ volid, vmid, ctime: time }));
-  const damaged = await latestWithLostChunks(storages, to, latest);
-  for (const [guest, backup] of newestPerGuest(offered)) {
-    const later = newest.get(guest);
-    if (!later || missing.includes(backup)) continue;
-    // Copying the backup again stores the lost chunks, which also repairs the earlier copies that share them.
-    if (damaged.has(later.volid) && hasTimeOf(backup, later)) {
-      missing.push(backup);
-      continue;
-    }
-    // The time does not identify a copy, because another cluster may back up the same VMID on the same schedule.
-    const candidates = copies.filter(
-      (copy) =>
-        guestOf(copy) === guest && copy.time >= backup.time && (copy === later || hasTimeOf(backup, copy)),
-    );
-    if (await isCoveredBy(storages, source, backup, candidates, task.signal)) continue;
-    task.warn(
-      msg`[backup.copyHidden] '${formatVolumeId(from, `backup/${backup.name}`)}' was not copied, because '${later.volid}' has a later date. That backup is dated in the future or belongs to another guest. Remove it, or copy to another storage`,
-    );
-  }
+  const missing = await backupsToCopy(services, source, { from, to, vmids }, task);
   await collectBeforeBackup(storages, to, task);
   const problems: string[] = [];
   const volids: string[] = [];
@@ -208,72 +143,6 @@ async function copyFrom(
     'failed',
     msg`[backup.copyFailed] ${problems.length} backups could not be copied to '${to}'; the log says why`,
   );
-}
-
-/** A backup's time moves ahead if its name is taken. */
-const timeMarginSeconds = 60;
-
-const newestPerGuest = <Backup extends ListedBackup>(backups: readonly Backup[]): Map<string, Backup> =>
-  new Map(backups.toSorted((a, b) => a.time - b.time).map((backup) => [guestOf(backup), backup]));
-
-const hasTimeOf = (backup: ListedBackup, copy: { readonly time: number }): boolean =>
-  copy.time <= backup.time + timeMarginSeconds;
-
-const identityAtSource = (source: CopySource, { name }: ListedBackup, signal: AbortSignal) =>
-  source.open(name).then((stored) => identityIn(stored, signal).finally(() => stored.close()));
-
-/** Returns this cluster's backups whose only later copies are from another site that has the same guest, as in a drill. */
-async function overtakenByOtherSite(
-  services: GuestServices,
-  source: CopySource,
-  offered: readonly ListedBackup[],
-  copies: readonly (ListedBackup & { readonly volid: string })[],
-  signal: AbortSignal,
-): Promise<ListedBackup[]> {
-  const overtaken: ListedBackup[] = [];
-  for (const [guest, newest] of newestPerGuest(copies)) {
-    const earlier = offered.filter((backup) => guestOf(backup) === guest && backup.time <= newest.time);
-    if (earlier.length === 0) continue;
-    const ownership = await ownershipOf(services, newest.vmid);
-    let copiedUntil = 0;
-    for (const copy of copies.filter((other) => guestOf(other) === guest).sort((a, b) => b.time - a.time)) {
-      const identity = await readBackupIdentity(services.storage, copy.volid, signal).catch(() => undefined);
-      if (identity && ownership.isOfOtherSite(identity, copy.time)) continue;
-      copiedUntil = copy.time;
-      break;
-    }
-    for (const backup of earlier.filter(({ time }) => time > copiedUntil)) {
-      const identity = await identityAtSource(source, backup, signal).catch(() => undefined);
-      if (identity && ownership.isOwn(identity, backup.time)) overtaken.push(backup);
-    }
-  }
-  return overtaken;
-}
-
-/** Returns false if each of the `later` backups has a wrong date, or is known to belong to another guest. */
-async function isCoveredBy(
-  storages: GuestServices['storage'],
-  source: CopySource,
-  backup: ListedBackup,
-  later: readonly { readonly volid: string; readonly time: number }[],
-  signal: AbortSignal,
-): Promise<boolean> {
-  for (const copy of later) {
-    if (!hasTimeOf(backup, copy) && copy.time > Date.now() / 1000 + timeMarginSeconds) continue;
-    const [own, other] = await Promise.all([
-      identityAtSource(source, backup, signal),
-      readBackupIdentity(storages, copy.volid, signal),
-    ]).catch(() => []);
-    if (!own || !other || isSameGuest(own, other)) return true;
-  }
-  return false;
-}
-
-function snapshotInfoOf({ volid, unreadable, verified }: Volume) {
-  const { name } = parseVolumeId(volid);
-  const own = isDeduplicated(name) ? name.slice('backup/'.length) : '';
-  const parts = parseSnapshotName(own);
-  return parts ? [{ ...parts, name: own, volid, unreadable, verified }] : [];
 }
 
 /**

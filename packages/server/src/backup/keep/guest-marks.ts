@@ -6,10 +6,21 @@ import type { GuestIdentity } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/core/manager.ts';
 import type { Adoption } from '../core/guest-state.ts';
 import type { JobRules } from '../core/job-rules.ts';
+import type { BackupOrigin } from '../core/origin.ts';
 import { instanceOf, type Ownership } from '../core/ownership.ts';
 import { ownerKey } from './backup-identity.ts';
 import { expiredBackups, noJobs, type PruneCause } from './expiry.ts';
 import type { DamageCheck, Inspection } from './inspection.ts';
+
+/** A backup that a preview assumes. */
+export interface UpcomingBackup {
+  readonly type: GuestType;
+  readonly vmid: number;
+  readonly identity: GuestIdentity;
+  readonly origin: BackupOrigin | undefined;
+  /** Seconds since the epoch. By default, the backup is made now. */
+  readonly ctime?: number;
+}
 
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
@@ -24,10 +35,8 @@ export interface PruneFilter {
   readonly mayBeInUse?: (backup: RetentionCandidate) => boolean;
   /** By default, a request to prune. */
   readonly cause?: PruneCause;
-  /** For a preview of `cause`: returns the guest that has the VMID, as if it had just been backed up. */
-  readonly upcoming?:
-    | ((vmid: number) => { type: GuestType; identity: GuestIdentity } | undefined)
-    | undefined;
+  /** For a preview of `cause`: returns the backups that the VMID is about to get, oldest first. */
+  readonly upcoming?: ((vmid: number) => readonly UpcomingBackup[]) | undefined;
   readonly jobRulesOf?: (storage: string, vmid: number) => JobRules;
   readonly adoptionOf?: (vmid: number) => Adoption | undefined;
   readonly ownershipOf?: (vmid: number) => Promise<Ownership>;

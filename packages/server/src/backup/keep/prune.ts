@@ -12,7 +12,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
-import { type MarkedBackup, markPerGuest, type PruneFilter } from './guest-marks.ts';
+import { type MarkedBackup, markPerGuest, type PruneFilter, type UpcomingBackup } from './guest-marks.ts';
 import { inspectBackups, maxConcurrentBackups } from './inspection.ts';
 
 export type { PruneFilter };
@@ -70,27 +70,31 @@ async function listAndMark(
   const isDamaged = expiring.size > 0 ? await filter.knownDamage?.(storage, listed, signal) : undefined;
   const candidates = marked.filter((backup) => expiring.has(backup.vmid) && backup.mark !== 'renamed');
   const toRead = candidates.filter(
-    ({ volid, mark }) => volid !== upcomingId && (mark !== 'protected' || volid === filter.sameGuestAs),
+    ({ volid, mark }) => !upcoming.has(volid) && (mark !== 'protected' || volid === filter.sameGuestAs),
   );
   const inspection = await inspectBackups(storages, storage, toRead, isDamaged, signal);
+  for (const [volid, { identity, origin }] of upcoming) {
+    inspection.identities.set(volid, identity);
+    inspection.origins.set(volid, origin);
+  }
   const revised = new Map<string, MarkedBackup>();
   for (const id of expiring) {
     const group = candidates.filter((backup) => backup.vmid === id);
     const ownership = id === undefined ? undefined : await filter.ownershipOf?.(id);
     const rules = id === undefined ? undefined : filter.jobRulesOf?.(storage, id);
-    if (filter.upcoming) {
-      inspection.identities.set(upcomingId, upcoming.get(id)?.identity);
-      inspection.origins.set(upcomingId, {
-        job: filter.cause?.kind === 'backup' ? filter.cause.job : undefined,
-      });
-    }
-    const ofGuest = filter.upcoming ? { ...filter, sameGuestAs: upcomingId } : filter;
+    const ofGuest = afterUpcoming(
+      filter,
+      group
+        .map(({ volid }) => volid)
+        .filter((volid) => upcoming.has(volid))
+        .reverse(),
+    );
     for (const backup of markPerGuest(group, retention, ofGuest, inspection, { ownership, rules }))
       revised.set(backup.volid, backup);
   }
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
   return marked
-    .filter(({ volid }) => volid !== upcomingId)
+    .filter(({ volid }) => !upcoming.has(volid))
     .map((backup) => revised.get(backup.volid) ?? backup)
     .map((backup): MarkedBackup => {
       if (backup.mark !== 'remove') return backup;
@@ -101,23 +105,34 @@ async function listAndMark(
 
 type ListedBackup = Omit<MarkedBackup, 'mark'>;
 
-/** Takes the place of the volume ID of a backup that a preview assumes. */
-const upcomingId = 'upcoming';
-
-/** Returns the backup that a run would add for each VMID. */
+/** Returns the backups that a preview assumes, by a stand-in for their volume ID. */
 function upcomingBackups(listed: readonly ListedBackup[], { upcoming }: PruneFilter) {
+  const assumed = new Map<string, ListedBackup & UpcomingBackup>();
   const newest = new Map(
     listed.toSorted((a, b) => a.ctime - b.ctime).map(({ vmid, ctime }) => [vmid, ctime]),
   );
-  return new Map(
-    [...newest].flatMap(([vmid, last]) => {
-      const guest = vmid === undefined ? undefined : upcoming?.(vmid);
-      if (!guest) return [];
-      const ctime = Math.max(Math.floor(Date.now() / 1000), last + 1);
-      const backup: ListedBackup & typeof guest = { ...guest, volid: upcomingId, vmid, ctime };
-      return [[vmid, backup] as const];
-    }),
-  );
+  for (const [vmid, newestTime] of newest) {
+    let last = newestTime;
+    for (const backup of (vmid !== undefined && upcoming?.(vmid)) || []) {
+      const volid = `upcoming-${assumed.size}`;
+      const ctime = backup.ctime ?? Math.max(Math.floor(Date.now() / 1000), last + 1);
+      assumed.set(volid, { ...backup, volid, ctime });
+      last = Math.max(last, ctime);
+    }
+  }
+  return assumed;
+}
+
+/** Returns the filter that the prune would have after these backups of one VMID had been added. */
+function afterUpcoming(filter: PruneFilter, volids: readonly string[]): PruneFilter {
+  if (!filter.upcoming) return filter;
+  // Without a new backup, the stand-in matches no guest, and so nothing is pruned.
+  const sameGuestAs = volids.at(-1) ?? 'none';
+  return {
+    ...filter,
+    sameGuestAs,
+    ...(filter.cause?.kind === 'copy' && { cause: { kind: 'copy', volids } }),
+  };
 }
 
 /**

@@ -36,7 +36,7 @@ import { shownConfigText } from '../../policy/guest-secrets.ts';
 import { authorizeBootTest, checkRestore } from '../../policy/restore-access.ts';
 import { checkBackup, effectiveDefaults } from './backup-request.ts';
 import { differentialRestoreHandlers } from './differential-restore.ts';
-import { pruneHandlers, reportRunPrune } from './prune.ts';
+import { pruneHandlers, reportCopyPrune, reportRunPrune } from './prune.ts';
 
 export function backupHandlers(table: HandlerTable, services: Services): void {
   const { storage } = services;
@@ -129,7 +129,14 @@ export function backupHandlers(table: HandlerTable, services: Services): void {
       call.authorize(`/storage/${target}`, ['Datastore.Allocate']);
       await assertBackupsCopyable(services, { from, to: target });
     },
-    plan: ({ storage: from, target }) => void skipInDryRun(`copies backups from '${from}' to '${target}'`),
+    async plan({ storage: from, target: to, vmid }, call) {
+      skipInDryRun(`copies backups from '${from}' to '${to}'`);
+      await reportCopyPrune(
+        services,
+        { from, to, vmids: vmid === undefined ? undefined : new Set([vmid]) },
+        call,
+      );
+    },
     run: ({ storage: from, target, vmid, decrypt }, task) =>
       copyBackups(
         services,

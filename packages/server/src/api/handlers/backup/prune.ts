@@ -1,4 +1,5 @@
 /** Handlers for pruning the backups of a storage, for its preview, and for the guests that its backups belong to. */
+import { messageOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   backupFormerGuests,
@@ -11,12 +12,16 @@ import { withTexts } from '@ryokan/api/text.ts';
 import { withGuestJob } from '../../../backup/core/guest-job.ts';
 import { hasSelection, jobSectionType, selectionIn } from '../../../backup/core/job-selection.ts';
 import { retentionOf } from '../../../backup/core/options.ts';
+import type { BackupOrigin } from '../../../backup/core/origin.ts';
 import { pruneRecords } from '../../../backup/core/ownership.ts';
 import { defaultStorage, planRun } from '../../../backup/core/run-plan.ts';
 import type { OwnedBackup } from '../../../backup/keep/backup-owner.ts';
+import { expiredByCopy } from '../../../backup/keep/copy-preview.ts';
 import { deletedBackups, formerGuests } from '../../../backup/keep/former-guests.ts';
+import type { UpcomingBackup } from '../../../backup/keep/guest-marks.ts';
 import { knownDamage } from '../../../backup/keep/known-damage.ts';
 import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/keep/prune.ts';
+import type { BackupCopyRequest } from '../../../backup/keep/send-backups.ts';
 import { permittedGuests, selectedGuests } from '../../../backup/take/selection.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
@@ -90,21 +95,55 @@ async function reportExpired(services: Services, expired: readonly OwnedBackup[]
   reportConsequences(deleted.map((item) => (own.has(item.id) ? item : { ...item, ...ofOthers })));
 }
 
-/** Reports the backups that a run removes from its storage once it has made the new ones. */
+/** Returns the backup that a run would make of the guest with this VMID, if there is one. */
+function nextBackup({ store }: Services, vmid: number, origin: BackupOrigin): UpcomingBackup[] {
+  const [owner, identity] = [guestOwner(store, vmid), currentIdentity(store, vmid)];
+  return owner && identity ? [{ type: owner.type, vmid, identity, origin }] : [];
+}
+
+/** Reports the backups that the target of a copy removes. */
+export async function reportCopyPrune(services: Services, request: BackupCopyRequest, call: Call) {
+  await reportExpired(services, await expiredByCopy(services, request, call.signal), call);
+}
+
+/** Reports what a run of local guests removes from the storage of its copies. `expired` is what it removes from its own. */
+async function reportCopiesOfRun(
+  services: Services,
+  {
+    to,
+    vmids,
+    ...origin
+  }: { to: string | undefined; vmids: Set<number>; storage: string; job: string | undefined },
+  expired: readonly OwnedBackup[],
+  call: Call,
+): Promise<void> {
+  if (to === undefined) return;
+  const run = {
+    added: [...vmids].flatMap((vmid) => nextBackup(services, vmid, origin)),
+    removed: expired.map(({ volid }) => volid),
+  };
+  // The run makes its backups even if the second storage is unavailable, so the dry run must not fail either.
+  const copies = await expiredByCopy(services, { from: origin.storage, to, vmids }, call.signal, run).catch(
+    (error: unknown) => void skipInDryRun(`prunes '${to}', which cannot be read now: ${messageOf(error)}`),
+  );
+  await reportExpired(services, copies ?? [], call);
+}
+
+/** Reports the backups that a run removes from its storages once it has made the new ones. */
 export async function reportRunPrune(services: Services, params: ParamsOf<typeof backupRun>, call: Call) {
   const plan = planRun(withGuestJob(services, params, call.user));
   // A hook script may define the storage.
   if (plan.storage === undefined || plan.options.script !== undefined || params['test-only']) return;
   const { remove, retention, origin } = plan.settings(services.storage);
-  if (!remove) return;
   const { filter } = planPrune(services, { storage: plan.storage, job: origin.job, 'after-backup': true });
   const vmids = new Set(permittedGuests(services, params, call.user).map(({ vmid }) => vmid));
-  const marked = await markedBackups(services.storage, plan.storage, retention, filter, call.signal);
-  await reportExpired(
-    services,
-    marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0)),
-    call,
-  );
+  const marked = remove
+    ? await markedBackups(services.storage, plan.storage, retention, filter, call.signal)
+    : [];
+  const expired = marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0));
+  await reportExpired(services, expired, call);
+  const run = { to: plan.options['copy-to'], vmids, storage: plan.storage, job: origin.job };
+  await reportCopiesOfRun(services, run, expired, call);
 }
 
 /** Like `reportRunPrune`, for a job. Each node previews its own guests, because the storage may be local. */
@@ -124,11 +163,10 @@ export async function reportJobPrune(services: Services, job: Section, only: str
         ? await markedBackups(services.storage, storage, retention, filter, call.signal)
         : await client.send(node, prunePreview, params);
     const vmids = new Set(own.map(({ vmid }) => vmid));
-    await reportExpired(
-      services,
-      marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0)),
-      call,
-    );
+    const expired = marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0));
+    await reportExpired(services, expired, call);
+    const run = { to: sectionValue(job, 'copy-to'), vmids, storage, job: job.id };
+    if (node === services.settings.node) await reportCopiesOfRun(services, run, expired, call);
   }
 }
 
@@ -142,10 +180,7 @@ function planPrune(services: Services, params: Omit<ParamsOf<typeof prunePreview
   const isKept =
     section && sectionValue(section, 'remove') === '0' && (isAfterBackup || requested === undefined);
   const fallback = isAfterBackup ? planRun({}).options.fallbackRetention : undefined;
-  const upcoming = (id: number) => {
-    const [owner, identity] = [guestOwner(store, id), currentIdentity(store, id)];
-    return owner && identity && { type: owner.type, identity };
-  };
+  const upcoming = (id: number) => nextBackup(services, id, { job });
   const filter: PruneFilter = {
     type,
     vmid,

@@ -22,7 +22,7 @@ import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { configDigest } from '../../../config-store/digest.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
 import { expireSnapshot } from '../../../snapshot-jobs/expiry.ts';
@@ -31,6 +31,7 @@ import {
   guestsOfJob,
   retentionOf,
   snapshotGuests,
+  surplusAfterRun,
   snapshotJobSection as type,
 } from '../../../snapshot-jobs/jobs.ts';
 import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
@@ -38,6 +39,7 @@ import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
 import { startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { randomId } from '../../../util/random-id.ts';
+import { deletedSnapshot } from '../../consequences/snapshots.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
@@ -124,7 +126,14 @@ function changeHandlers(table: HandlerTable, services: Services): void {
     return null;
   });
   table.on(snapshotJobStart, ({ id }, call) => startSnapshotJob(services, authorized(id, call)), {
-    plan: ({ id }, call) => void skipInDryRun(`runs the snapshot job '${authorized(id, call).id}'`),
+    plan({ id }, call) {
+      const job = authorized(id, call);
+      skipInDryRun(`runs the snapshot job '${id}'`);
+      for (const guest of guestsOfJob(store, job))
+        reportConsequences(
+          surplusAfterRun(job, guest).map((name) => deletedSnapshot(store, guest.vmid, guest.file, name)),
+        );
+    },
   });
 }
 

@@ -19,7 +19,6 @@ import {
   qemuSnapshots,
   qemuSnapshotUpdateConfig,
 } from '@ryokan/api/methods/qemu/qemu-snapshots.ts';
-import { msg } from '@ryokan/api/text.ts';
 import { reportConsequences } from '../../../config-store/dry-run.ts';
 import type { GuestDriver } from '../../../guests/core/driver.ts';
 import { assertGuestUnlocked, readGuest } from '../../../guests/core/guest-store.ts';
@@ -35,9 +34,9 @@ import {
 } from '../../../guests/core/snapshots/snapshot.ts';
 import { guestDrivers } from '../../../guests/drivers.ts';
 import { withLockedGuest } from '../../../guests/guest.ts';
-import { guestName } from '../../../guests/guest-name.ts';
 import { requestHaStart, startThroughHa } from '../../../ha/request-outcome.ts';
 import type { Services } from '../../../node/services.ts';
+import { deletedSnapshot } from '../../consequences/snapshots.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 import { authorizeRestoredMounts } from '../../policy/host-mounts.ts';
@@ -98,12 +97,8 @@ function handlersOf(table: HandlerTable, services: Services, driver: GuestDriver
       assertGuestUnlocked(file.properties, type);
       sectionOf(file, snapname);
     },
-    plan({ vmid, snapname: id }) {
-      const { snaptime, vmstate } = sectionOf(read(vmid).file, id);
-      const name = msg`[consequence.snapshot] snapshot '${id}' of ${guestName(services.store, vmid)}`;
-      const detail = vmstate ? msg`[consequence.withMemory] with its saved memory` : undefined;
-      const ctime = Number(snaptime) || undefined;
-      reportConsequences([{ action: 'delete', kind: 'snapshot', id, vmid, name, detail, ctime }]);
+    plan({ vmid, snapname }) {
+      reportConsequences([deletedSnapshot(services.store, vmid, read(vmid).file, snapname)]);
     },
     run: ({ vmid, snapname, force }, task) =>
       removeSnapshot(services, driver, vmid, { name: snapname, force: force === true }, task),

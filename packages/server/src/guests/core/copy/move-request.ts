@@ -4,9 +4,12 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../../access/caller.ts';
+import { isInDryRun, reportConsequences } from '../../../config-store/dry-run.ts';
 import { authorizeForeignVolume } from '../../../storage/deletion/foreign-volumes.ts';
+import { mayBelongToOriginal } from '../../../storage/deletion/guest-volumes.ts';
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
+import { withoutForeignReferences } from '../owned-volumes.ts';
 import type { CopyPlan } from './copy-plan.ts';
 import type { MoveRequest } from './move.ts';
 import { planReassign, type ReassignRequest } from './reassign.ts';
@@ -69,6 +72,19 @@ export async function checkMove(
   } else {
     caller.authorize(`/storage/${moveRequest.storage}`, ['Datastore.AllocateSpace']);
     const { source } = await planMove(moveRequest);
-    if (moveRequest.delete) authorizeForeignVolume(caller, source.volid, moveRequest.vmid);
+    if (!moveRequest.delete) return;
+    authorizeForeignVolume(caller, source.volid, moveRequest.vmid);
+    if (isInDryRun()) await reportDeletedSource(services, moveRequest.vmid, source);
   }
+}
+
+/** The source skips the trash, because the guest keeps its data in the copy. */
+async function reportDeletedSource(
+  services: GuestServices,
+  vmid: number,
+  { volid, size }: CopyPlan['source'],
+): Promise<void> {
+  const isShared = withoutForeignReferences(services, vmid, [volid], { warn() {} }).length === 0;
+  if (isShared || (await mayBelongToOriginal(services, volid))) return;
+  reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid, vmid, size }]);
 }
