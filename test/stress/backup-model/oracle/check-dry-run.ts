@@ -31,9 +31,13 @@ function observed({ guest: change, trash }: Action, before: Inventory, after: In
     if (!isState) facts.push(...volumes.map((volid) => `trash volume ${volid}`));
   }
   const trashed = added.flatMap(({ volumes }) => volumes);
-  for (const volid of before.volids)
-    if (!after.volids.includes(volid) && !isSetAside(volid) && !trashed.includes(volid))
-      facts.push(`delete volume ${volid}`);
+  for (const gone of before.volids.filter((id) => !after.volids.includes(id) && !isSetAside(id))) {
+    const [volid = '', snapshot] = gone.split('@');
+    if (snapshot === undefined && !trashed.includes(volid)) facts.push(`delete volume ${volid}`);
+    // The snapshots of a volume that an overwritten guest keeps do not go to the trash.
+    if (snapshot !== undefined && change?.overwrites && after.volids.includes(volid))
+      facts.push(`delete snapshot ${change.vmid}@${snapshot}`);
+  }
   for (const volid of before.backups)
     if (!after.backups.includes(volid)) facts.push(`delete backup ${volid}`);
   for (const id of before.trash.keys())

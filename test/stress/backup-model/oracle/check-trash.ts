@@ -53,11 +53,23 @@ export function checkTrash(
 
   const added = found.entries.filter(({ id }) => !before.trash.has(id));
   const former = guest && before.guests.get(guest.vmid);
-  const setAside = found.volids.filter((volid) => isSetAside(volid) && !before.volids.includes(volid));
+  const setAside = found.volids.filter(
+    (volid) => isSetAside(volid) && !volid.includes('@') && !before.volids.includes(volid),
+  );
+  const lostSnapshots = before.volids.filter(
+    (id) => !found.volids.includes(id) && found.volids.includes(id.split('@')[0] ?? ''),
+  );
   for (const entry of added) {
     if (!former || entry.kind !== change.adds || added.length > 1)
       problems.push(`the trash should not have the entry ${JSON.stringify(entry)}`);
-    else model.trash.set(entry.id, { ...entry, setAside, guest: former, detached: before.detached });
+    else
+      model.trash.set(entry.id, {
+        ...entry,
+        setAside,
+        lostSnapshots,
+        guest: former,
+        detached: before.detached,
+      });
   }
   const isGone = former && !model.guests.has(former.vmid);
   if (change.adds && !change.isOptional && added.length === 0 && (tookEffect || isGone))

@@ -25,16 +25,18 @@ export class Volumes {
     return join(this.paths.files, 'images', name);
   }
 
-  /** Returns the IDs of the volumes on both storages, without their snapshots. */
+  /** Returns the IDs of the volumes on both storages, and their snapshots outside of qcow2 as `VOLID@NAME`. */
   list(): string[] {
     const namesIn = (folder: string) => (existsSync(folder) ? readdirSync(folder) : []);
     return volumeStorages.flatMap((storage) => {
       const images = join(this.paths[storage], 'images');
       return namesIn(images).flatMap((vmid) =>
         namesIn(join(images, vmid))
-          .filter((name) => /^(?:vm|subvol)-\d+-(?:disk|aside)-\w+(?:\.(?:raw|qcow2|subvol))?$/.test(name))
+          .filter((name) =>
+            /^(?:vm|subvol)-\d+-(?:disk|aside)-\w+(?:\.(?:raw|qcow2|subvol))?(?:@[\w-]+)?$/.test(name),
+          )
           // On btrfs, a raw image is a subvolume without the extension.
-          .map((name) => `${storage}:${vmid}/${name}${name.includes('.') ? '' : '.raw'}`),
+          .map((name) => `${storage}:${vmid}/${name.replace(/^[^.@]+(?=@|$)/, '$&.raw')}`),
       );
     });
   }

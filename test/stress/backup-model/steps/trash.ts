@@ -97,9 +97,14 @@ function stateReturns(model: Model, entry: TrashEntry, present: Guest): GuestCha
   // A rollback changes neither the snapshots nor the firewall. The snapshot in `parent` may have been deleted since.
   const isRollback = kind === 'rollback';
   const ignored = isRollback ? /^(?:unused\d+|parent|firewall rules)$/ : /^unused/;
+  const returning = [...guest.snapshots].map(([name, saved]) => {
+    const isKept = ([key]: [string, Content]) =>
+      !entry.lostSnapshots.includes(`${guest.volids[key]}@${name}`);
+    return [name, Object.fromEntries(Object.entries(saved).filter(isKept))] as const;
+  });
   return {
     vmid: present.vmid,
-    expected: () => ({ contents, snapshots: (isRollback ? present : guest).snapshots }),
+    expected: () => ({ contents, snapshots: isRollback ? present.snapshots : new Map(returning) }),
     settings: (found) => settingDifferences(guest, found, ignored),
     deletes: Object.values(present.volids),
     reattaches: true,

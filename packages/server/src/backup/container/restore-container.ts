@@ -51,6 +51,7 @@ export const containerRestorer: BackupRestorer = {
   disksWithData: (saved) =>
     volumesInBackup(saved).included.map(({ key, value }) => ({ key, volid: value.volume })),
   restoreVolumes,
+  retainedVolumes: (present, saved) => retainedMounts(present, saved, {}),
   replacesVolume(key, current, saved) {
     if (key === 'rootfs') return true;
     const [present, backedUp] = [salvageVolume(key, current), salvageVolume(key, saved)];

@@ -126,6 +126,8 @@ export interface BackupRestorer {
    * `current` are the two config values.
    */
   replacesVolume(key: string, current: string, saved: string): boolean;
+  /** Returns the config entries of the present volumes that stay attached, because the backup has excluded them. */
+  retainedVolumes?(present: ConfigProperties, saved: ConfigProperties): ConfigProperties;
   /** Recreates the lost volumes whose content the node generates, and returns their config entries. */
   recreateLostDrives?(
     services: GuestServices,

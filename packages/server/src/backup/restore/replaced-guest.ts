@@ -9,7 +9,6 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, updateGuestConfigFile, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
 import { withoutForeignReferences } from '../../guests/core/owned-volumes.ts';
-import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import {
   discardVolumes,
   type EntryContent,
@@ -20,15 +19,10 @@ import {
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
-import { keepsSnapshots } from '../../storage/core/volumes.ts';
-import {
-  checkRemovals,
-  mayBelongToOriginal,
-  removeGuestVolume,
-} from '../../storage/deletion/guest-volumes.ts';
+import { checkRemovals, removeGuestVolume } from '../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
-import { classifyOldVolumes, isOwnedBy, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
+import { classifyOldVolumes, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { BackupStrategy, RestoreOptions } from '../core/strategy.ts';
 import { warnIfDisksPileUp } from './leftover-warnings.ts';
@@ -252,32 +246,4 @@ export async function removeOldVolumes(
       );
     }
   }
-}
-
-/**
- * Removes the replaced guest's snapshots from the volumes that stay attached. They would otherwise block new snapshots
- * of the same name. Volumes that become unused disks keep theirs, as do those that the original node may use.
- */
-export async function removeOldSnapshots(
-  services: GuestServices,
-  { driver }: BackupStrategy,
-  vmid: number,
-  { before, restored }: Replacement,
-  task: Pick<TaskContext, 'warn'>,
-): Promise<void> {
-  const attached = new Set(
-    volumesIn(driver, restored.properties).flatMap(({ volid }) => (isOwnedBy(volid, vmid) ? volid : [])),
-  );
-  for (const [snapshot, section] of Object.entries(before.snapshots))
-    for (const { volid } of volumesIn(driver, section).filter((disk) => attached.has(disk.volid))) {
-      try {
-        if (await mayBelongToOriginal(services, volid)) continue;
-        const { driver: storageDriver, name } = await driverOf(services, volid);
-        const { format } = await storageDriver.info(name);
-        if (!keepsSnapshots(storageDriver.capabilities, format)) continue;
-        if (await hasSnapshot(services, volid, snapshot)) await storageDriver.snapshotDelete(name, snapshot);
-      } catch (error) {
-        task.warn(msg`[snapshot.kept] failed to remove the snapshot of '${volid}': ${textOf(error)}`);
-      }
-    }
 }

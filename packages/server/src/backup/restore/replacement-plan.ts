@@ -1,5 +1,6 @@
 /** Reports in a dry run what a forced restore would do to the disks of the present guest. */
-import { isInDryRun } from '../../config-store/dry-run.ts';
+import { msg } from '@ryokan/api/text.ts';
+import { isInDryRun, reportConsequences } from '../../config-store/dry-run.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { type GuestType, guestOwner, lockOf, readGuest } from '../../guests/core/guest-store.ts';
@@ -12,6 +13,7 @@ import { withBackup } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
 import { configToRestore } from './preflight.ts';
 import { planReplacement } from './replaced-guest.ts';
+import { snapshotsOnRetained } from './replaced-snapshots.ts';
 
 interface Params {
   readonly vmid: number;
@@ -63,4 +65,16 @@ export async function reportReplacedDisks(
   ))
     if (!(await mayBelongToOriginal(services, volid))) removable.push(volid);
   reportDisposal(await planDisposal(services, removable, days !== undefined || params['remove-first']), vmid);
+  if (replacement.isOtherGuest) return;
+  const { before } = replacement;
+  const restored = newConfigFile(strategy.restorer.retainedVolumes?.(before.properties, saved) ?? {});
+  reportConsequences(
+    snapshotsOnRetained(strategy, vmid, { before, restored }).map(({ snapshot, key }) => ({
+      action: 'delete',
+      kind: 'snapshot',
+      id: snapshot,
+      vmid,
+      name: msg`[consequence.snapshotPart] the data of ${key} in snapshot '${snapshot}'`,
+    })),
+  );
 }

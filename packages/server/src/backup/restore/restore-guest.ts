@@ -27,13 +27,8 @@ import { planCopyIdentity, withDisconnected } from './copy-identity.ts';
 import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
 import { removeReplacedFirst } from './remove-first.ts';
-import {
-  keepOldVolumes,
-  planReplacement,
-  removeOldSnapshots,
-  removeOldVolumes,
-  trashOldVolumes,
-} from './replaced-guest.ts';
+import { keepOldVolumes, planReplacement, removeOldVolumes, trashOldVolumes } from './replaced-guest.ts';
+import { configForTrash, removeOldSnapshots } from './replaced-snapshots.ts';
 import type { RestoreRequest } from './restore-request.ts';
 
 /** Restores into a VMID that is either reserved or belongs to a stopped guest, which is replaced. */
@@ -149,7 +144,6 @@ export async function commitRestore(
   // Reading can fail, so it must happen before the present guest is replaced.
   const firewall = await readFirewall();
   const present = readGuest(store, strategy.driver.type, settings.node, vmid);
-  const before = guestContent(services, strategy.driver.type, vmid);
   const replacement = planReplacement(
     services,
     strategy,
@@ -158,6 +152,9 @@ export async function commitRestore(
     { allowsIdentityMismatch, identity },
     task,
   );
+  const content = guestContent(services, strategy.driver.type, vmid);
+  const trimmed = replacement.isOtherGuest ? undefined : configForTrash(strategy, vmid, replacement);
+  const before = { ...content, config: trimmed ?? content.config };
   const replacedGuest = describeGuest(strategy.driver.type, present.file.properties);
   await services.beforeRestore?.(vmid, replacedGuest, task);
   await clearStandbyPoint(store, vmid, task.user);

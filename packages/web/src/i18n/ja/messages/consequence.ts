@@ -29,6 +29,7 @@ export const consequence = {
   'consequence.token': "API トークン '{0}'",
   'consequence.unusedNeeds': "未使用ディスク '{0}' が保存されています",
   'consequence.user': "ユーザー '{0}'",
+  'consequence.snapshotPart': "スナップショット '{1}' にある {0} のデータ",
   'consequence.withMemory': '保存されたメモリを含みます',
   'consequence.writesTo': "ストレージ '{0}' に書き込みます",
 };
