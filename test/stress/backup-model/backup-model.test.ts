@@ -17,6 +17,7 @@ import { findWeed } from '../../support/storage/object-store.ts';
 import { type Environment, openEnvironment } from './environment.ts';
 import { faultKinds } from './faults/injector.ts';
 import { Simulation } from './simulation.ts';
+import { pruneCopies } from './steps/back-up.ts';
 import { backupJob } from './steps/backup-jobs.ts';
 import { actionKinds, chooseStep } from './steps/choose.ts';
 import { loseObjects, loseObjectsOfEachType } from './steps/loss.ts';
@@ -75,6 +76,7 @@ test.skipIf(!weed)(
       simulation.faultProbability = 0;
       for (const type of ['qemu', 'lxc'] as const) await undoEachMistake(simulation, type);
       await backupJob(simulation);
+      await pruneCopies(simulation);
       await runOutOfSpace(simulation);
       await restartWithEachWriter(simulation);
       await loseObjectsOfEachType(simulation);

@@ -22,7 +22,7 @@ import {
   withSection,
 } from '../guests/core/snapshots/section.ts';
 import { ExpiryQueue } from './expiry.ts';
-import { ownSnapshots, type SnapshotGuest, selectedBy, surplusSnapshots } from './jobs.ts';
+import { ownSnapshots, type SnapshotGuest, selectedBy, surplusAfterRun, surplusSnapshots } from './jobs.ts';
 
 const job: Section = {
   type: 'snapshot',
@@ -55,6 +55,12 @@ test('prunes neither a look-alike nor the snapshots of an earlier or copied job'
   };
   const file = configWith({ ...foreign, env: own, two: own, three: own });
   expect(surplusSnapshots(job, guestOf(file))).toEqual(['env']);
+});
+
+test('counts the snapshot that a run would take when it predicts the removals', () => {
+  const guest = guestOf(configWith({ one: own, two: own }));
+  expect(surplusSnapshots(job, guest)).toEqual([]);
+  expect(surplusAfterRun(job, guest)).toEqual(['one']);
 });
 
 test('ignores the mark after an older node has replaced the snapshot', () => {

@@ -98,10 +98,10 @@ export async function backUpGuest(
   guest: Guest,
   storage: BackupStorage,
   keepLast?: number,
+  copies = storage !== 'archives' && simulation.random.chance(0.15),
 ): Promise<void> {
   const { random, model } = simulation;
   const { vmid } = guest;
-  const copies = storage !== 'archives' && random.chance(0.15);
   // A VM without an operating system ignores the shutdown of the stop mode.
   const modes = ['snapshot', 'snapshot', 'suspend', ...(guest.type === 'lxc' ? ['stop'] : [])];
   const own = backupChange(guest, storage, keepLast);
@@ -129,15 +129,32 @@ export const copy: Step = async (simulation) => {
   const { random, model } = simulation;
   const from = random.pick(datastores);
   const source = pickAny(simulation, model.backupsOn(from));
-  if (!source) return;
+  if (source) await copyFrom(simulation, from, random.chance(0.6) ? { vmid: source.vmid } : {});
+};
+
+async function copyFrom(
+  simulation: Simulation,
+  from: BackupStorage,
+  selection: { vmid?: number },
+): Promise<void> {
   const target = otherDatastore(from);
-  const selection = random.chance(0.6) ? { vmid: source.vmid } : {};
   await simulation.perform({
     kind: 'copy',
     ...apiCall(simulation, 'POST', 'vzdump/copy', { storage: from, target, ...selection }),
     faults: faultsFor(from, target),
-    backups: copyChange(model, from, selection.vmid),
+    backups: copyChange(simulation.model, from, selection.vmid),
   });
+}
+
+/** Copies until the retention of the target removes a backup, first on request and then as part of a backup. */
+export const pruneCopies: Step = async (simulation) => {
+  const guest = pickGuest(simulation);
+  if (!guest) return;
+  for (const count of [1, datastoreKeepLast]) {
+    for (let made = 0; made < count; made++) await simulation.perform(plainBackup(simulation, guest));
+    await copyFrom(simulation, 'store', { vmid: guest.vmid });
+  }
+  await backUpGuest(simulation, guest, 'store', 1, true);
 };
 
 export function plainBackup(simulation: Simulation, guest: Guest, storage: BackupStorage = 'store'): Action {
