@@ -10,6 +10,7 @@ import { pad } from '../output/width.ts';
 import { readParams, showResponse } from '../run-method.ts';
 import type { Session } from '../session.ts';
 import { printNotes } from './notes.ts';
+import { confirmConsequences } from './operations/consequences.ts';
 
 export const pveshVerbs = { get: 'GET', create: 'POST', set: 'PUT', delete: 'DELETE' } as const;
 export type PveshVerb = keyof typeof pveshVerbs;
@@ -84,7 +85,9 @@ export async function runPvesh(
   const spec = pathSpec(session, word, path, match);
   assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
-  const response = await session.api.call(match.method.verb, encodedPath(session, match), params);
+  const target = encodedPath(session, match);
+  await confirmConsequences(session, match.method, target, params);
+  const response = await session.api.call(match.method.verb, target, params);
   printNotes(session, response);
   // Render the result from its schema, ignoring the output format of the method's own CLI command.
   const { command: _command, columns: _columns, ...rest } = match.method;

@@ -141,6 +141,8 @@ test('asks before a removal that breaks a guest, but only at a terminal', async 
     changes: [],
     err: expect.stringContaining('Will stop working:\n  VM 100 (web)\n  2 more that you may not see\n'),
   });
+  const byPath = 'pvesh delete /nodes/pve1/storage/nas/content/nas:a';
+  expect(await run(byPath, responses, answering('no'))).toMatchObject({ code: 1, changes: [] });
   const removed = { code: 0, changes: ['DELETE /nodes/pve1/storage/nas/content/nas%3Aa'] };
   expect(await run('pvesm free nas:a', responses, answering('yes'))).toMatchObject(removed);
   expect(await run('pvesm free nas:a', responses)).toMatchObject({ ...removed, err: '' });
