@@ -37,8 +37,13 @@ beforeAll(async () => {
 });
 afterAll(() => rmSync(folder, { recursive: true }));
 
-async function runDryRun(user: string, method: Method, raw: Record<string, unknown>, more = {}) {
-  const store = withDryRunSupport(new MemoryStore());
+async function runDryRun(
+  user: string,
+  method: Method,
+  raw: Record<string, unknown>,
+  more = {},
+  store = withDryRunSupport(new MemoryStore()),
+) {
   await store.commit([], [{ path: userCfg, text: formatUserConfig(parseUserConfig(users)) }]);
   const api = accessApi(folder, undefined, store);
   const call = createCall(api.services, { user, remote: '192.0.2.1', source: new AbortController() });
@@ -79,4 +84,17 @@ it('shows the diff lines that the caller may read', async () => {
   expect(all.changes).toEqual([
     { document: userCfg, change: 'modify', diff: ['-group:secret:com@pve,hidden@pve:hidden comment:'] },
   ]);
+});
+
+it('shows a document that changes as a side effect only to auditors', async () => {
+  const changesFor = async (user: string) => {
+    const store = withDryRunSupport(new MemoryStore());
+    const jobs = (vmids: string) => ({ path: 'jobs.cfg', text: `vzdump: night\n\tvmid ${vmids}\n` });
+    await store.commit([], [jobs('100,200')]);
+    const handle = () => store.commit([], [jobs('200'), { path: userCfg, text: '' }]);
+    const { changes } = await runDryRun(user, userDelete, { userid: 'com@pve' }, { handle }, store);
+    return changes.find(({ document }) => document === 'jobs.cfg');
+  };
+  expect(await changesFor('lead@pve')).toMatchObject({ diff: [], hidden: 2 });
+  expect((await changesFor('root@pam'))?.diff).toEqual(['-\tvmid 100,200', '+\tvmid 200']);
 });

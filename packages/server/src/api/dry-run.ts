@@ -132,7 +132,7 @@ export async function dryRun(
     blocked,
     needs: needs(accepted),
     changes: shownChanges(entry, outcome.changes, (path) =>
-      readableLines(path, readUserConfig(services.store), call),
+      readableLines(path, readUserConfig(services.store), call, outcome.changes.length === 1),
     ),
     effects: accepted && !complete ? [...outcome.effects, describeMethod(method, raw)] : outcome.effects,
     ...visibleConsequences(allConsequences(services, outcome), {

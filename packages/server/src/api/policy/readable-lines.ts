@@ -25,12 +25,21 @@ export function visibleRules(call: Call): (path: string) => boolean {
   return (path) => seesAll || canModifyPath(path, call);
 }
 
-/** Returns a filter for the lines of the document at `path`. `config` is the current user config. */
-export function readableLines(path: string, config: UserConfigView, call: Call): LineFilter {
+/**
+ * Returns a filter for the lines of the document at `path`. `config` is the current user config. `isSubject` is true
+ * if the caller was authorized for the lines that change. Otherwise they can be about others, as in a job that lists
+ * several guests.
+ */
+export function readableLines(
+  path: string,
+  config: UserConfigView,
+  call: Call,
+  isSubject: boolean,
+): LineFilter {
   if (path === userCfg) return readableAccess(config, call);
   if (path === quotasPath) return () => call.canEverywhere(['Pool.Audit']);
   const vmid = /^nodes\/[^/]+\/(?:qemu-server|lxc)\/(\d+)\.conf$|^firewall\/(\d+)\.fw$/.exec(path);
-  if (!vmid) return () => true;
+  if (!vmid) return () => isSubject || call.can('/', ['Sys.Audit']);
   const mayRead = call.can(`/vms/${vmid[1] ?? vmid[2]}`, ['VM.Audit']);
   return () => mayRead;
 }

@@ -119,8 +119,8 @@ export const isRestorable = ({ usesTrash, kept, deleted }: Disposal): boolean =>
 export function reportDisposal({ kept, deleted, dependents }: Disposal, vmid?: number): boolean {
   const volume = (volid: string, size: number) =>
     ({ kind: 'volume', id: volid, name: volid, vmid, size }) as const;
-  for (const volid of [...kept.map(({ from }) => from), ...deleted.map(({ volid }) => volid)])
-    skipInDryRun(`removes the volume '${volid}'`);
+  for (const { from } of kept) skipInDryRun(`removes the volume '${from}', which goes to the trash`);
+  for (const { volid } of deleted) skipInDryRun(`removes the volume '${volid}'`);
   return reportConsequences([
     ...kept.map(({ from, bytes }): PlannedConsequence => ({ action: 'trash', ...volume(from, bytes) })),
     ...deleted.map(
