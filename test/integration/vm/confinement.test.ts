@@ -197,9 +197,45 @@ test('gives the files, folders and sockets that `args` names', async () => {
   expect(existsSync(inData('run/confined/102'))).toBe(false);
 });
 
-test("refuses a disk whose header has been rewritten to name another VM's disk", async () => {
-  await qm('create', 103, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
-  await run('qemu-img', ['rebase', '-u', '-b', '../100/vm-100-disk-0.qcow2', '-F', 'qcow2', disk(103)]);
-  await expect(qm('start', 103)).rejects.toThrow('which is not part of this disk');
-  await expect(qm('clone', 103, 104, '--full', 1)).rejects.toThrow('which is not part of this disk');
+describe('a disk whose header has been rewritten', () => {
+  async function expectRefusal(vmid: number): Promise<void> {
+    await expect(qm('start', vmid)).rejects.toThrow('which is not part of this disk');
+    await expect(qm('clone', vmid, 199, '--full', 1)).rejects.toThrow('which is not part of this disk');
+  }
+
+  beforeAll(async () => {
+    await qm('create', 901, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
+    await qm('template', 901);
+    await qm('clone', 900, 103);
+    await run('qemu-img', ['create', '-f', 'qcow2', disk(103, 'disk-9.qcow2'), '1M']);
+    await run('qemu-img', ['create', '-f', 'qcow2', join(folder, 'public.qcow2'), '1M']);
+  }, 120_000);
+
+  test.each([
+    ["another VM's disk", () => '../100/vm-100-disk-0.qcow2'],
+    ['the disk of a template that is not its base', () => '../901/base-901-disk-0.qcow2'],
+    ['a disk that an earlier guest has left in its folder', () => 'vm-103-disk-9.qcow2'],
+    ['a file that every user can read', () => join(folder, 'public.qcow2')],
+  ])('is refused if it names %s', async (_name, backing) => {
+    await run('qemu-img', ['rebase', '-u', '-b', backing(), '-F', 'qcow2', disk(103)]);
+    await expectRefusal(103);
+  });
+
+  test("is refused if it is a VMDK descriptor that names another VM's disk", async () => {
+    await qm('create', 104, '--memory', 32, '--scsi0', 'local:1,format=vmdk');
+    const path = disk(104, 'disk-0.vmdk');
+    await run('qemu-img', ['create', '-f', 'vmdk', '-o', 'subformat=monolithicFlat', path, '1M']);
+    await qm('clone', 104, 105, '--full', 1);
+    await writeFile(path, readFileSync(path, 'utf8').replace('vm-104-disk-0-flat.vmdk', disk(100)));
+    await expectRefusal(104);
+  });
+});
+
+test('starts a linked clone of a template that is itself a linked clone', async () => {
+  await qm('clone', 900, 902);
+  await qm('template', 902);
+  await qm('clone', 902, 106);
+  await qm('start', 106);
+  expect(mountsOf(106).match(/base-\d+/g)).toEqual(expect.arrayContaining(['base-900', 'base-902']));
+  await qm('stop', 106);
 });

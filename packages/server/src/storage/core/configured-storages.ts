@@ -28,7 +28,7 @@ import { assertDeletable } from '../deletion/rule.ts';
 import { hasSetAsideName, SetAsideRecords } from '../deletion/set-aside-records.ts';
 import { fileNameOf, StagedVolumes } from '../deletion/staged-volumes.ts';
 import { createdVolumes } from '../deletion/volume-marks.ts';
-import { requireOwnBackingChain } from '../images/backing-chain.ts';
+import { requireVolumeChain } from '../images/backing-chain.ts';
 import { diskKey, haveSameKey, keyFile } from '../images/disk-keys.ts';
 import { addOwner, dropOwner } from '../images/disk-owners.ts';
 import { noSpace } from '../images/image-names.ts';
@@ -326,6 +326,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     if (snapshot !== undefined) {
       const image = await withVolumeIdInErrors(volid, driver.snapshotSource(name, snapshot));
+      await requireVolumeChain(volid, image);
       return { ...image, ...(await this.keyFor(volid, image.format)) };
     }
     const { content, format } = await withVolumeIdInErrors(volid, driver.info(name));
@@ -335,8 +336,7 @@ class Manager implements StorageManager {
     await driver.prepare?.(name);
     const opened = { source: driver.blockSource(name), format: format as ImageFormat };
     // The caller reads the image as root.
-    if (format === 'qcow2' && typeof opened.source.filename === 'string')
-      await requireOwnBackingChain(opened.source.filename);
+    await requireVolumeChain(volid, opened);
     const hold = driver.isNearlyFull ? { mustWait: () => this.mustWait(storage) } : {};
     return { ...opened, ...hold, ...(await this.keyFor(volid, format)) };
   }

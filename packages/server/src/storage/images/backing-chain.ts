@@ -1,27 +1,58 @@
 /**
- * Follows the backing files that a qcow2 image names. The QEMU of a VM can rewrite the headers of its own images, so the
- * names are untrusted: they must not lead the next process that opens the image to the data of someone else.
+ * Checks the other files that an image names. The QEMU of a VM can rewrite the headers of its own images, so the names
+ * are untrusted: they must not lead the next process that opens the image to the data of someone else.
  */
 import { realpath, stat } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import type { QemuBlockSource } from '../core/driver.ts';
 import { readImageHeader } from './image-header.ts';
+import { foreignVmdkReference } from './vmdk-references.ts';
 
 /** The backing file of a live restore (backup/vm/overlays.ts). The group is the VMID. */
 const servedBackup =
   /^json:\{"driver":"raw","file":\{"driver":"nbd","export":"[\w.-]+","server":\{"type":"unix","path":"[^"\\]*\/(\d+)\.restore"\}\}\}$/;
 
+type BackingRule = (layer: string, below: string) => boolean | Promise<boolean>;
+
 /**
- * Returns the paths of the files below `image`. Throws 'forbidden' if the image refers to a file that is not one of its
- * own layers, a template's disk on the same storage, or a file that every user of the node can read.
+ * Returns the paths of the files below a volume, or below one of its snapshots. Throws 'forbidden' unless they are the
+ * volume's own snapshot layers and the base that its ID names.
  */
-export async function requireOwnBackingChain(image: string): Promise<string[]> {
+export async function requireVolumeChain(
+  volid: string,
+  { source: { filename }, format }: { readonly source: QemuBlockSource; readonly format: string },
+): Promise<string[]> {
+  if (typeof filename !== 'string') return [];
+  if (format === 'vmdk') await assertOwnExtents(filename);
+  if (format !== 'qcow2') return [];
+  const volume = parseVolumeName(parseVolumeId(volid).name);
+  if (volume.kind !== 'image') return requireFileChain(filename);
+  const folder = dirname(filename);
+  const base = volume.base && resolve(folder, '..', String(volume.base.vmid), volume.base.file);
+  return followChain(filename, (layer, below) => {
+    // No QEMU can write to the disk of a template, which may itself be a linked clone.
+    if (dirname(layer) !== folder) return layer.endsWith('.qcow2') && isSiblingBase(layer, below);
+    if (below === base) return true;
+    return dirname(below) === folder && isLayerName(basename(below), volume.file) && isQcow2(below);
+  });
+}
+
+/**
+ * Like `requireVolumeChain`, for an image that has no volume ID or has been checked by it already. Accepts files in the
+ * same folder, the disks of templates on the same storage, and files that every user of the node can read.
+ */
+export const requireFileChain = (image: string): Promise<string[]> => followChain(image, mayBackFile);
+
+async function followChain(image: string, mayBack: BackingRule): Promise<string[]> {
   const chain: string[] = [];
   for (let layer = image; ; ) {
     // The program that opens the image reports a file that is missing or damaged.
     const header = await readImageHeader(layer, 'qcow2').catch(() => undefined);
     if (header?.hasDataFile) throw foreignFileError(layer, 'data-file');
+    if (layer !== image && layer.endsWith('.vmdk')) await assertOwnExtents(layer);
     const name = header?.backingFile;
     if (name === undefined || servedBackup.exec(name)?.[1] === basename(dirname(image))) break;
     const below = resolve(dirname(layer), name);
@@ -35,18 +66,30 @@ export async function requireOwnBackingChain(image: string): Promise<string[]> {
   return chain;
 }
 
-async function mayBack(layer: string, below: string): Promise<boolean> {
+async function assertOwnExtents(image: string): Promise<void> {
+  const name = await foreignVmdkReference(image).catch(() => undefined);
+  if (name !== undefined) throw foreignFileError(image, name);
+}
+
+/** The names of snapshot layers in a folder and on LVM. */
+const isLayerName = (name: string, image: string): boolean =>
+  (name.startsWith('snap-') && name.endsWith(`-${image}`)) ||
+  name.startsWith(`snap_${basename(image, '.qcow2')}_`);
+
+const isSiblingBase = (layer: string, below: string): boolean =>
+  dirname(dirname(below)) === dirname(dirname(layer)) && basename(below).startsWith('base-');
+
+async function mayBackFile(layer: string, below: string): Promise<boolean> {
   const folder = dirname(layer);
   // The devices of all guests are in one folder, while the files of each guest have their own.
   if (folder.startsWith('/dev/'))
-    return dirname(below) === folder && vmidIn(below) === vmidIn(layer) && isLayer(below);
-  if (dirname(below) === folder) return !/\/\d+$/.test(folder) || isLayer(below);
-  if (dirname(dirname(below)) === dirname(folder) && basename(below).startsWith('base-')) return true;
-  return isPublicFile(below).catch(() => false);
+    return dirname(below) === folder && vmidIn(below) === vmidIn(layer) && isQcow2(below);
+  if (dirname(below) === folder) return !/\/\d+$/.test(folder) || isQcow2(below);
+  return isSiblingBase(layer, below) || isPublicFile(below).catch(() => false);
 }
 
-/** A guest could fill one of its raw disks with a VMDK descriptor, which names further files. */
-const isLayer = (path: string): Promise<boolean> =>
+/** A guest could fill one of its files with a VMDK descriptor, which names further files. */
+const isQcow2 = (path: string): Promise<boolean> =>
   readImageHeader(path, 'qcow2').then(
     (header) => header !== undefined,
     () => true,
@@ -57,9 +100,9 @@ const vmidIn = (path: string): string => /(?:vm|base)-(\d+)-/.exec(basename(path
 async function isPublicFile(path: string): Promise<boolean> {
   const real = await realpath(path);
   const file = await stat(real);
-  // A guest's disk that has been copied in by hand may be readable, but is not public.
-  if (!file.isFile() || (file.mode & 0o004) === 0 || /^\/(?:proc|sys)\/|\/images\/\d+\//.test(real))
-    return false;
+  // A guest's disk or backup that has been copied in by hand may be readable, but is not public.
+  const isPrivate = /^\/(?:proc|sys)\/|\/images\/\d+\/|\/vzdump-[^/]+$/.test(real);
+  if (!file.isFile() || (file.mode & 0o004) === 0 || isPrivate) return false;
   for (let folder = dirname(real); folder !== '/'; folder = dirname(folder))
     if (((await stat(folder)).mode & 0o001) === 0) return false;
   return true;
@@ -68,5 +111,5 @@ async function isPublicFile(path: string): Promise<boolean> {
 const foreignFileError = (image: string, name: string): RyokanError =>
   new RyokanError(
     'forbidden',
-    msg`[storage.foreignBackingFile] the image '${image}' refers to '${JSON.stringify(name).slice(1, -1)}', which is not part of this disk. If you have set that up yourself, merge the files with 'qemu-img convert'. Otherwise, restore the disk from a backup`,
+    msg`[storage.foreignBackingFile] the image '${image}' refers to '${JSON.stringify(name).slice(1, -1)}', which is not part of this disk. If it is a linked clone, attach it by the full volume ID that 'pvesm list' shows. If you have set up the reference yourself, merge the files with 'qemu-img convert'. Otherwise, restore the disk from a backup`,
   );

@@ -18,6 +18,8 @@ export interface ResolvedVolume {
   readonly keyId?: string;
   /** Backing images from top to bottom, on storages that keep snapshots as a chain of files. */
   readonly layers?: readonly QemuBlockSource[];
+  /** The files below the image, as checked by storage/images/backing-chain.ts. They include the `layers`. */
+  readonly backingFiles?: readonly string[];
   /** True if the volume is read-only, regardless of the config. */
   readonly readOnly?: boolean;
   /** False if the storage does not support O_DIRECT, in which case the host's page cache is used. */

@@ -1,16 +1,24 @@
 /** Finds the files and sockets that QEMU opens for a block node. */
 import { readdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { RootEntry } from '../../../host/process/confine.ts';
-import { requireOwnBackingChain } from '../../../storage/images/backing-chain.ts';
+import { requireFileChain } from '../../../storage/images/backing-chain.ts';
+import { isExtentOf } from '../../../storage/images/vmdk-references.ts';
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null;
 
 const isPath = (value: unknown): value is string => typeof value === 'string' && value.startsWith('/');
 
-/** `node` has the options of `blockdev-add`. They must come from the node, never from a response of QEMU. */
-export async function blockFiles(node: unknown, isParentReadOnly = false): Promise<RootEntry[]> {
+/**
+ * `node` has the options of `blockdev-add`. They must come from the node, never from a response of QEMU. `chainOf` returns
+ * the backing files of a qcow2 image.
+ */
+export async function blockFiles(
+  node: unknown,
+  chainOf: (image: string) => Promise<readonly string[]> = requireFileChain,
+  isParentReadOnly = false,
+): Promise<RootEntry[]> {
   if (!isObject(node)) return [];
   const isReadOnly = typeof node['read-only'] === 'boolean' ? node['read-only'] : isParentReadOnly;
   const access = isReadOnly ? 'read' : 'write';
@@ -23,18 +31,16 @@ export async function blockFiles(node: unknown, isParentReadOnly = false): Promi
       entries.push(['read', path, 'revocable']);
   const image = isObject(node.file) ? node.file.filename : undefined;
   if (isPath(image) && node.driver === 'qcow2' && node.backing === undefined)
-    for (const path of await requireOwnBackingChain(image)) entries.push(['read', path, 'revocable']);
+    for (const path of await chainOf(image)) entries.push(['read', path, 'revocable']);
   if (isPath(image) && node.driver === 'vmdk')
     for (const path of await vmdkExtents(image)) entries.push([access, path, 'revocable']);
-  for (const child of Object.values(node)) entries.push(...(await blockFiles(child, isReadOnly)));
+  for (const child of Object.values(node)) entries.push(...(await blockFiles(child, chainOf, isReadOnly)));
   return entries;
 }
 
-/** Goes by VMware's naming scheme, because QEMU can rewrite the list in the descriptor. */
 async function vmdkExtents(image: string): Promise<string[]> {
-  const stem = basename(image, '.vmdk');
   const names = await readdir(dirname(image)).catch(() => []);
   return names
-    .filter((name) => name.startsWith(stem) && /^-(?:flat|[sf]\d+)\.vmdk$/.test(name.slice(stem.length)))
+    .filter((name) => isExtentOf(image, name))
     .map((name) => join(dirname(image), name));
 }

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import type { Owner } from '../../../host/files.ts';
 import type { RootEntry } from '../../../host/process/confine.ts';
-import { requireOwnBackingChain } from '../../../storage/images/backing-chain.ts';
+import { requireFileChain } from '../../../storage/images/backing-chain.ts';
 
 /** Options that open devices without naming them. */
 const impliedEntries: readonly (readonly [RegExp, ...RootEntry[]])[] = [
@@ -40,7 +40,7 @@ export async function entriesForPath(path: string, account: Owner): Promise<Root
   const stats = await stat(path).catch(() => undefined);
   if (stats?.isDirectory()) return [['write', path, 'recursive']];
   if (stats && !stats.isSocket()) {
-    const backing = stats.isFile() ? await requireOwnBackingChain(path).catch(() => []) : [];
+    const backing = stats.isFile() ? await requireFileChain(path).catch(() => []) : [];
     return [['write', path], ...backing.map((file): RootEntry => ['read', file])];
   }
   const folder = await stat(dirname(path)).catch(() => undefined);

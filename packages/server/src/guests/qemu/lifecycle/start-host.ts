@@ -16,6 +16,7 @@ import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { readSettings } from '../../../host/node-settings.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
 import { managedPathState } from '../../../storage/hardware/san/outage.ts';
+import { requireFileChain, requireVolumeChain } from '../../../storage/images/backing-chain.ts';
 import { keyId } from '../../../storage/images/disk-keys.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { haGuests } from '../../core/ha-start.ts';
@@ -141,9 +142,19 @@ export async function resolveVolume(
   key: string,
   text: string,
 ): Promise<ResolvedVolume | undefined> {
-  const volume = await locateVolume(services, parseDrive(key, text));
+  const drive = parseDrive(key, text);
+  const located = await locateVolume(services, drive);
+  const volume = located && (await withBackingFiles(drive, located));
   if (!volume || volume.readOnly || volume.directIo === false) return volume;
   return (await isMisalignedForDirectIo(volume)) ? { ...volume, isMisaligned: true } : volume;
+}
+
+async function withBackingFiles(drive: DriveValue, volume: ResolvedVolume): Promise<ResolvedVolume> {
+  const isQcow2File = volume.format === 'qcow2' && volume.source.driver === 'file';
+  const backingFiles = refersToVolume(drive)
+    ? await requireVolumeChain(drive.file, volume)
+    : isQcow2File ? await requireFileChain(String(volume.source.filename)) : [];
+  return backingFiles.length === 0 ? volume : { ...volume, backingFiles };
 }
 
 async function locateVolume(services: GuestServices, drive: DriveValue): Promise<ResolvedVolume | undefined> {
