@@ -2,9 +2,12 @@
  * Carries the connections of a Unix socket to another node over TLS, with one thread per connection.
  * docs/decisions/0019-migration-tunnel.md explains why QEMU does not encrypt them itself.
  *
- * ryokan-tunnel server ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the TCP port and connects to the socket
- * ryokan-tunnel client ADDRESS PORT SOCKET CIPHER-SUITES UID GID: listens on the socket and connects to the TCP port
+ * ryokan-tunnel server ADDRESS PORT SOCKET CIPHER-SUITES UID GID ID ROOT: listens on the TCP port and connects to the socket
+ * ryokan-tunnel client ADDRESS PORT SOCKET CIPHER-SUITES UID GID ID ROOT: listens on the socket and connects to the TCP port
  * ryokan-tunnel memory-client ...: a client for the memory of a VM, which ends at the first failure; see drain.c
+ *
+ * Once it listens, it runs as the user and group ID, and sees only the directory ROOT, where it accesses files as UID and
+ * GID. A server looks for its socket directly in ROOT.
  *
  * The program reads a key of 32 bytes from stdin. It prints "listening" once it listens, and "lost" whenever an
  * authenticated connection fails. It exits when stdin is closed, so it never outlives its task. A client also exits if it
@@ -14,6 +17,7 @@
 
 #include <errno.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -24,7 +28,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -149,8 +156,32 @@ static int fail(const char *step) {
   return 1;
 }
 
+static bool set_capabilities(uint32_t mask) {
+  struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+  struct __user_cap_data_struct sets[2] = {{.effective = mask, .permitted = mask}};
+  return syscall(SYS_capset, &header, sets) == 0;
+}
+
+/* These calls report no errors. An invalid ID changes nothing and returns the current one. */
+static bool access_files_as(uid_t uid, gid_t gid) {
+  setfsgid(gid);
+  setfsuid(uid);
+  return (gid_t)setfsgid(-1) == gid && (uid_t)setfsuid(-1) == uid;
+}
+
+/*
+ * All QEMUs share a user, so a process of that user could signal and trace them. The kernel checks the real and effective
+ * IDs for that, and the file system IDs for sockets. Unlike a PID namespace, this lets drain.c outlive the process.
+ */
+static bool confine(const char *root, uid_t id, uid_t uid, gid_t gid) {
+  return access_files_as(0, 0) && OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1 && chroot(root) == 0 &&
+         chdir("/") == 0 && prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) == 0 && setresgid(id, id, id) == 0 &&
+         setresuid(id, id, id) == 0 && set_capabilities(1 << CAP_SETUID | 1 << CAP_SETGID) && access_files_as(uid, gid) &&
+         set_capabilities(0) && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0;
+}
+
 int main(int argc, char **argv) {
-  const char *role = argc == 8 ? argv[1] : "";
+  const char *role = argc == 10 ? argv[1] : "";
   is_server = strcmp(role, "server") == 0;
   is_for_memory = strcmp(role, "memory-client") == 0;
   if (!is_server && !is_for_memory && strcmp(role, "client") != 0) {
@@ -166,15 +197,19 @@ int main(int argc, char **argv) {
   errno = ENAMETOOLONG;
   if (strlen(argv[4]) >= sizeof socket_address.sun_path)
     return fail(argv[4]);
-  strcpy(socket_address.sun_path, argv[4]);
+  strcpy(socket_address.sun_path, is_server ? basename(argv[4]) : argv[4]);
   cipher_suites = argv[5];
   if (!read_key())
     return fail("reading the key");
-  if (setgroups(0, NULL) != 0 || setgid((gid_t)atol(argv[7])) != 0 || setuid((uid_t)atol(argv[6])) != 0)
+  uid_t uid = atol(argv[6]);
+  gid_t gid = atol(argv[7]);
+  if (setgroups(0, NULL) != 0 || !access_files_as(uid, gid))
     return fail("dropping privileges");
   int listener = start_listening();
   if (listener < 0)
     return is_server && errno == EADDRINUSE ? status_port_in_use : fail("listening");
+  if (!confine(argv[9], atol(argv[8]), uid, gid))
+    return fail("dropping privileges");
   if (is_for_memory)
     drain_on_exit(listener);
   print_event("listening");

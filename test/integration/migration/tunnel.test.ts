@@ -53,7 +53,13 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe('tunnel', () => {
-  const socketAt = (name: string) => ({ path: join(folder, name), uid: 0, gid: 0 });
+  const socketAt = (name: string) => ({
+    path: join(folder, name),
+    uid: 0,
+    gid: 0,
+    runAs: 1_100_000_100,
+    root: folder,
+  });
 
   /** Returns a connection that leads to `serve`. */
   async function connectThrough(tunnels: Tunnels, serve: (socket: Socket) => void, clientKey?: string) {

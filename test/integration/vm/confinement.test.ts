@@ -2,15 +2,20 @@
  * Tests what the processes of a VM can reach. Each probe runs with the credentials and in the namespaces of one of them.
  * @module-tag safety
  */
-import { existsSync, lstatSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { chmod, chown, readdir, writeFile } from 'node:fs/promises';
+import { existsSync, lstatSync, mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync } from 'node:fs';
+import { chmod, chown, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { guestAccount } from '../../../packages/server/src/guests/qemu/guest-account.ts';
+import { dataPaths } from '../../../packages/server/src/host/paths.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { commandLine } from '../../../packages/server/src/host/process/procfs.ts';
+import { newKey, tunnelSocket } from '../../../packages/server/src/migration/qemu/channel.ts';
+import { withTunnels } from '../../../packages/server/src/transfer/tunnel.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
+import { CephCluster } from '../../support/storage/ceph-cluster.ts';
 
 let node: TestNode;
 let folder: string;
@@ -21,11 +26,19 @@ const pidOf = (vmid: number, file = 'pid') =>
   Number.parseInt(readFileSync(inData(`run/qemu/${vmid}.${file}`), 'utf8'), 10);
 const mountsOf = (vmid: number) => readFileSync(`/proc/${pidOf(vmid)}/mountinfo`, 'utf8');
 
+const statusOf = (pid: number, name: string) =>
+  new RegExp(`^${name}:\\t(.*)$`, 'm')
+    .exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
+    ?.trim()
+    .split(/\s+/) ?? [];
+const pidsWith = (argument: string) =>
+  readdirSync('/proc')
+    .map(Number)
+    .filter((pid) => pid > 0 && commandLine(pid).includes(argument));
+
 /** Returns true if the shell command succeeds as the process `pid`. `args` become $1 and up. */
 async function succeedsAs(pid: number, script: string, ...args: (string | number)[]): Promise<boolean> {
-  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  const field = (name: string) =>
-    new RegExp(`^${name}:\\t(.*)$`, 'm').exec(status)?.[1]?.trim().split(/\s+/) ?? [];
+  const field = (name: string) => statusOf(pid, name);
   const groups = field('Groups').join(',');
   const { stdout } = await run('nsenter', [
     ...['--target', String(pid), '--mount', '--pid', '--ipc', '--net', '--root', '--wd'],
@@ -239,3 +252,79 @@ test('starts a linked clone of a template that is itself a linked clone', async 
   expect(mountsOf(106).match(/base-\d+/g)).toEqual(expect.arrayContaining(['base-900', 'base-902']));
   await qm('stop', 106);
 });
+
+test("runs the FUSE export of a TPM without privileges, and without another VM's files", async () => {
+  await qm('create', 107, '--memory', 32, '--tpmstate0', 'local:1,version=v2.0,format=qcow2');
+  await qm('start', 107);
+  // A snapshot restarts the image server, which the export must find again.
+  await qm('snapshot', 107, 'one');
+  expect(await readFile(inData('run/tpm/107.state'), 'latin1')).toContain('nilmptws');
+  const pid = Number.parseInt(readFileSync(inData('run/tpm/107.fuse-pid'), 'utf8'), 10);
+  expect([statusOf(pid, 'Uid')[0], statusOf(pid, 'CapEff')[0]].map(Number)).toEqual([guestAccount().uid, 0]);
+  for (const path of [disk(100), inData('run/qemu/100.qmp'), inData('config.db')])
+    expect(await sees(pid, path), path).toBe(false);
+  expect(await succeedsAs(pid, 'kill -0 $1', pidOf(100))).toBe(false);
+  await qm('stop', 107);
+  expect(readFileSync('/proc/mounts', 'utf8')).not.toContain(inData('run/tpm/107.state'));
+}, 120_000);
+
+test('runs virtiofsd in its directory, without the capabilities that lead out of it', async () => {
+  const shared = mkdtempSync(join(folder, 'shared-'));
+  await writeFile(join(shared, 'file'), '');
+  await node.cli(
+    'pvesh',
+    'create',
+    '/cluster/mapping/dir',
+    '--id',
+    'docs',
+    '--map',
+    `node=${node.name},path=${shared}`,
+  );
+  await qm('create', 108, '--memory', 32, '--virtiofs0', 'docs');
+  await qm('start', 108);
+  // The first process only waits for the one that serves the guest.
+  const pid =
+    pidsWith(`--socket-path=${inData('run/qemu/108.vfs0')}`).find((pid) => pid !== pidOf(108, 'vfs0-pid')) ??
+    0;
+  expect(readdirSync(`/proc/${pid}/root`)).toEqual(['file']);
+  expect(statusOf(pid, 'NSpid').at(-1)).toBe('1');
+  const held = BigInt(`0x${statusOf(pid, 'CapPrm')[0]}`);
+  for (const [name, bit] of Object.entries({
+    DAC_READ_SEARCH: 2n,
+    SYS_PTRACE: 19n,
+    SYS_ADMIN: 21n,
+    MKNOD: 27n,
+  }))
+    expect((held >> bit) & 1n, name).toBe(0n);
+  await qm('stop', 108);
+});
+
+test("runs a migration tunnel as a user of its own, with only its VM's sockets", async () => {
+  const socket = tunnelSocket(dataPaths(node.dataDir), 100, 'memory');
+  await withTunnels({ signal: new AbortController().signal, log() {} }, async ({ listen }) => {
+    await listen(socket, { host: '127.0.0.1', key: newKey() });
+    const [pid = 0] = pidsWith(socket.path);
+    expect(readlinkSync(`/proc/${pid}/root`)).toBe(inData('run/confined/100/qemu'));
+    // The fourth ID applies only to files.
+    expect(statusOf(pid, 'Uid').slice(0, 3)).toEqual(Array(3).fill('1100000100'));
+    expect(Number(statusOf(pid, 'CapPrm')[0])).toBe(0);
+  });
+});
+
+test("gives a Ceph storage's key only to the VMs that use it, whose disks then work", async () => {
+  const cluster = await CephCluster.start('disks', { sizeMib: 512 });
+  onTestFinished(() => cluster.stop());
+  const { monitor: monhost, keyring } = cluster;
+  await node.addStorage({ storage: 'ceph', type: 'rbd', pool: 'disks', monhost, keyring, content: 'images' });
+  const key = inData('run/storage/ceph/keyring');
+  await qm('create', 109, '--memory', 32, '--scsihw', 'virtio-scsi-pci', '--scsi0', 'ceph:0.015625');
+  await qm('start', 109);
+  expect([await reads(pidOf(109), key), await sees(pidOf(100), key)]).toEqual([true, false]);
+  await qm('set', 109, '--scsi1', 'ceph:0.015625');
+  await qm('disk', 'resize', 109, 'scsi1', '+16M');
+  await qm('disk', 'move', 109, 'scsi1', 'local', '--delete', 1);
+  await qm('disk', 'move', 109, 'scsi1', 'ceph', '--delete', 1);
+  await qm('snapshot', 109, 'one');
+  expect(await qm('config', 109)).toMatchObject({ stdout: expect.stringMatching(/scsi1: ceph:.*size=32M/) });
+  await qm('stop', 109);
+}, 300_000);

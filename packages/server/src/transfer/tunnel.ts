@@ -13,11 +13,15 @@ import type { TaskContext } from '../tasks/task.ts';
 import { cipherSuites } from './connection-settings.ts';
 import { freePort } from './free-port.ts';
 
-/** A Unix socket, and the account that may use it and as which the tunnel runs. */
+/** A Unix socket, the account that may use it, and the confinement of its tunnel. */
 export interface TunnelSocket {
   readonly path: string;
   readonly uid: number;
   readonly gid: number;
+  /** The user and group as which the tunnel runs. It must differ from `uid`, whose processes the tunnel could signal. */
+  readonly runAs: number;
+  /** The only folder that the tunnel sees. On the target, it must contain the socket under the same name. */
+  readonly root: string;
 }
 
 export interface Tunnels {
@@ -56,7 +60,7 @@ export async function withTunnels<T>(
   /** Returns false if the port is in use. */
   const start = (
     role: ClientRole | 'server',
-    { path: socket, uid, gid }: TunnelSocket,
+    { path: socket, uid, gid, runAs, root }: TunnelSocket,
     { host, port, key }: StreamAddress,
     onLost?: () => void,
   ) =>
@@ -67,7 +71,7 @@ export async function withTunnels<T>(
       const input = new PassThrough();
       input.write(Buffer.from(key, 'hex'));
       stop.addEventListener('abort', () => input.end());
-      const args = [role, host, port, socket, cipherSuites(), uid, gid].map(String);
+      const args = [role, host, port, socket, cipherSuites(), uid, gid, runAs, root].map(String);
       const exit = run(installedPath('ryokan-tunnel'), args, {
         inputFrom: input,
         // A memory client must end by itself, even if the worker's process group is killed.

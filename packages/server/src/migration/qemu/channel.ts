@@ -3,17 +3,26 @@
  * certificates are never exposed to a guest's process.
  */
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { guestAccount } from '../../guests/qemu/guest-account.ts';
+import { qemuFolder } from '../../guests/qemu/confinement/vm-process.ts';
+import { guestAccount, vmGroupId } from '../../guests/qemu/guest-account.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TunnelSocket } from '../../transfer/tunnel.ts';
 
 export type TunnelUse = 'memory' | 'disks';
 
-/** The names are short because of the length limit of socket paths. */
-export const tunnelSocket = (paths: DataPaths, vmid: number, use: TunnelUse): TunnelSocket => ({
-  path: join(paths.qemuRun, `${vmid}.${use === 'memory' ? 'mem' : 'disk'}`),
-  ...guestAccount(),
-});
+/** The VM's QEMU must have been launched. */
+export function tunnelSocket(paths: DataPaths, vmid: number, use: TunnelUse): TunnelSocket {
+  const { path: privateFolder } = qemuFolder(paths, vmid);
+  return {
+    // The names are short because of the length limit of socket paths.
+    path: join(paths.qemuRun, `${vmid}.${use === 'memory' ? 'mem' : 'disk'}`),
+    ...guestAccount(),
+    runAs: vmGroupId(vmid),
+    // The tunnel sees the sockets that QEMU sees, also if that is not confined.
+    root: existsSync(privateFolder) ? privateFolder : paths.qemuRun,
+  };
+}
 
 export const newKey = (): string => randomBytes(32).toString('hex');

@@ -40,7 +40,5 @@ export async function blockFiles(
 
 async function vmdkExtents(image: string): Promise<string[]> {
   const names = await readdir(dirname(image)).catch(() => []);
-  return names
-    .filter((name) => isExtentOf(image, name))
-    .map((name) => join(dirname(image), name));
+  return names.filter((name) => isExtentOf(image, name)).map((name) => join(dirname(image), name));
 }

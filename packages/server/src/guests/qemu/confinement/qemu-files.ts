@@ -44,7 +44,8 @@ export async function qemuFiles(
   const entries = [...commonEntries, ...impliedBy(custom), ...connectedDevices(services, config)];
   // The headers are not read again, because the source of an incoming migration could have changed them since their check.
   const chainOf = async (image: string) =>
-    Object.values(host.volumes).find(({ source, layers }) => (layers?.at(-1) ?? source).filename === image)?.backingFiles ?? [];
+    Object.values(host.volumes).find(({ source, layers }) => (layers?.at(-1) ?? source).filename === image)
+      ?.backingFiles ?? [];
   for (const [index, word] of generated.entries())
     if (generated[index - 1] === '-blockdev') entries.push(...(await blockFiles(JSON.parse(word), chainOf)));
   const folder = qemuFolder(services.paths, vmid);

@@ -49,6 +49,11 @@ export class PrivateRunFolder {
     return dirname(path) === this.paths.qemuRun;
   }
 
+  /** Returns true if the process has created `path`, whatever its type. */
+  has(path: string): boolean {
+    return lstatIfPresent(this.inside(path)) !== undefined;
+  }
+
   /** Lets the process use a socket or file of the shared folder. Does nothing if there is none. */
   share(path: string): void {
     this.remove(path);
@@ -77,7 +82,7 @@ export class PrivateRunFolder {
   async publishDuring<T>(sockets: readonly string[], work: () => Promise<T>): Promise<T> {
     let missing = sockets;
     const publish = () => {
-      missing = missing.filter((path) => !lstatIfPresent(this.inside(path)) || !this.publish(path));
+      missing = missing.filter((path) => !this.has(path) || !this.publish(path));
     };
     const tryPublish = () => {
       try {

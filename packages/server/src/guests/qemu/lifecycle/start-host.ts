@@ -153,7 +153,9 @@ async function withBackingFiles(drive: DriveValue, volume: ResolvedVolume): Prom
   const isQcow2File = volume.format === 'qcow2' && volume.source.driver === 'file';
   const backingFiles = refersToVolume(drive)
     ? await requireVolumeChain(drive.file, volume)
-    : isQcow2File ? await requireFileChain(String(volume.source.filename)) : [];
+    : isQcow2File
+      ? await requireFileChain(String(volume.source.filename))
+      : [];
   return backingFiles.length === 0 ? volume : { ...volume, backingFiles };
 }
 

@@ -2,6 +2,7 @@ import { closeSync, existsSync, openSync, rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import type { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
+import type { DataPaths } from '../../../host/paths.ts';
 import { whileWorking } from '../../../host/process/activity.ts';
 import type { RootEntry } from '../../../host/process/confine.ts';
 import { run } from '../../../host/process/exec.ts';
@@ -19,6 +20,13 @@ import { type HelperFiles, livenessFifoPath } from './helper-process.ts';
 /** Timeout for a helper to start listening on its socket. */
 const listenTimeoutMs = 5000;
 
+/** Descriptor 3 is the FIFO. */
+export const firstHelperFd = 4;
+
+/** Returns the private folder of a confined helper. */
+export const helperFolder = (paths: DataPaths, vmid: number, { socket }: HelperFiles): PrivateRunFolder =>
+  new PrivateRunFolder(paths, vmid, `${basename(socket)}-helper`);
+
 interface HelperOwner {
   readonly services: GuestServices;
   readonly vmid: number;
@@ -31,6 +39,10 @@ export interface HelperProgram extends HelperFiles {
   readonly args: readonly string[];
   /** Runs the helper as the user of the VMs, with only these files. Without it, the helper runs as root. */
   readonly confinedTo?: readonly RootEntry[];
+  /** For a confined helper without a socket, the file in the run folder that it creates once it is ready. */
+  readonly readyFile?: string;
+  /** Passed as the file descriptors `firstHelperFd` and up. */
+  readonly files?: readonly number[];
   /** Converts a problem description into the error to throw. */
   readonly failure: (problem: AnyText) => RyokanError;
 }
@@ -61,20 +73,21 @@ export async function startHelper(owner: HelperOwner, helper: HelperProgram): Pr
 
 async function launchHelper(
   { services, vmid }: HelperOwner,
-  { program, args, socket, pidFile, confinedTo }: HelperProgram,
+  { program, args, socket, pidFile, confinedTo, readyFile, files = [] }: HelperProgram,
   fifoFd: number,
 ): Promise<{ pid: number | undefined; hasExited(): boolean; isListening(): boolean }> {
-  const options = { log: qemuRunPaths(services.paths, vmid).log, pidFile, files: [fifoFd] };
+  const options = { log: qemuRunPaths(services.paths, vmid).log, pidFile, files: [fifoFd, ...files] };
   if (!confinedTo) {
     const { child, hasExited } = launch(program, args, options);
     return { pid: child.pid, hasExited, isListening: () => existsSync(socket) };
   }
-  const folder = new PrivateRunFolder(services.paths, vmid, basename(program));
+  const folder = helperFolder(services.paths, vmid, { socket, pidFile });
   const { process, exited } = await launchVmProcess(services, vmid, [program, ...args], {
     ...options,
     account: guestAccount(),
     folder,
     entries: confinedTo,
   });
-  return { pid: process?.pid, hasExited: () => exited.aborted, isListening: () => folder.publish(socket) };
+  const isListening = () => (readyFile === undefined ? folder.publish(socket) : folder.has(readyFile));
+  return { pid: process?.pid, hasExited: () => exited.aborted, isListening };
 }

@@ -1,6 +1,6 @@
 /**
  * Presents a TPM state that is not a local raw volume, such as a qcow2 image, as the plain file that swtpm needs. As in
- * Proxmox VE, qemu-storage-daemon exports it through FUSE. A second, unprivileged process opens the image:
+ * Proxmox VE, qemu-storage-daemon exports it through FUSE. A second process opens the image:
  *
  *     swtpm -> FUSE export -> NBD -> image server -> volume
  *
@@ -9,11 +9,13 @@
  * shared image open for writing. The NBD connection also keeps swtpm from truncating the volume.
  */
 
-import { chownSync, existsSync, rmSync, truncateSync } from 'node:fs';
+import { closeSync, existsSync, openSync, rmSync, truncateSync } from 'node:fs';
+import { join } from 'node:path';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { recreateFile } from '../../../host/files.ts';
+import { run } from '../../../host/process/exec.ts';
 import { readPidFile } from '../../../host/process/pidfile.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
 import type { ImageSource } from '../../../storage/core/driver.ts';
@@ -24,7 +26,7 @@ import { blockFiles } from '../confinement/block-files.ts';
 import { parseDrive } from '../drive-value.ts';
 import { guestAccount } from '../guest-account.ts';
 import { hasFuse, tpmStateBytes } from '../tpm-volume.ts';
-import { startHelper } from './helper-start.ts';
+import { firstHelperFd, helperFolder, startHelper } from './helper-start.ts';
 import { stopStorageDaemon, storageDaemonProgram, tpmFiles } from './tpm-process.ts';
 
 /** How long a request of swtpm waits for the server. */
@@ -43,7 +45,7 @@ export async function exportTpmState(state: ExportedState, isIncoming: boolean):
     throw tpmError(
       msg`[qemu.tpmNeedsFuse] '${volid}' needs /dev/fuse, which this node lacks. Load the kernel module 'fuse', or move the TPM state to a local storage in the format raw`,
     );
-  const { exported, incoming, server, fuse } = tpmFiles(services.paths, vmid);
+  const { exported, incoming } = tpmFiles(services.paths, vmid);
   const account = guestAccount();
   const { size } = await services.storage.info(volid);
   // swtpm shrinks a raw file to its content, so a volume that was converted from one has no space to grow.
@@ -55,25 +57,53 @@ export async function exportTpmState(state: ExportedState, isIncoming: boolean):
   }
   await startServer(state);
   recreateFile(exported, '', 0o600);
-  await startHelper(
-    { services, vmid },
-    {
-      ...fuse,
-      program: storageDaemonProgram,
-      failure: tpmError,
-      args: [
-        '--blockdev',
-        `driver=nbd,node-name=state,server.type=unix,server.path=${server.socket},reconnect-delay=${reconnectDelaySeconds}`,
-        ...[
-          '--export',
-          `type=fuse,id=state,node-name=state,mountpoint=${exported},writable=on,allow-other=on`,
-        ],
-        ...['--pidfile', fuse.socket],
-      ],
-    },
-  );
-  chownSync(exported, account.uid, account.gid);
+  await startExport(state);
   return exported;
+}
+
+/**
+ * Mounts the file as root and hands the connection to a confined process, which could not mount anything. libfuse takes
+ * the mount point /dev/fd/N for such a connection.
+ */
+async function startExport({ services, vmid }: ExportedState): Promise<void> {
+  const { exported, server, fuse } = tpmFiles(services.paths, vmid);
+  const readyFile = join(services.paths.qemuRun, 'ready');
+  const connection = openSync('/dev/fuse', 'r+');
+  try {
+    const options = 'fd=3,rootmode=100000,user_id=0,group_id=0,allow_other,default_permissions,nosuid,nodev';
+    await run(
+      'mount',
+      ['--internal-only', '--no-canonicalize', '--no-mtab', '-t', 'fuse', '-o', options, 'tpm', exported],
+      {
+        files: [connection],
+      },
+    );
+    await startHelper(
+      { services, vmid },
+      {
+        ...fuse,
+        program: storageDaemonProgram,
+        failure: tpmError,
+        files: [connection],
+        readyFile,
+        confinedTo: [
+          ['write', server.socket],
+          // QEMU requires the mount point to be a regular file, and never opens it.
+          ['link', '/dev/fd', '/dev/fuse-fd'],
+          ['link', `/dev/fuse-fd/${firstHelperFd}`, storageDaemonProgram],
+        ],
+        args: [
+          '--blockdev',
+          `driver=nbd,node-name=state,server.type=unix,server.path=${server.socket},reconnect-delay=${reconnectDelaySeconds}`,
+          '--export',
+          `type=fuse,id=state,node-name=state,mountpoint=/dev/fd/${firstHelperFd},writable=on,allow-other=on`,
+          ...['--pidfile', readyFile],
+        ],
+      },
+    );
+  } finally {
+    closeSync(connection);
+  }
 }
 
 /**
@@ -119,7 +149,7 @@ export async function adoptIncomingTpmState(services: GuestServices, vmid: numbe
 }
 
 async function startServer(state: ExportedState): Promise<void> {
-  const { incoming, server } = tpmFiles(state.services.paths, state.vmid);
+  const { incoming, server, fuse } = tpmFiles(state.services.paths, state.vmid);
   const { format, source } = existsSync(incoming) ? rawFile(incoming) : await imageOf(state);
   const image = { driver: format, 'node-name': 'image', file: source };
   await startHelper(state, {
@@ -134,6 +164,9 @@ async function startServer(state: ExportedState): Promise<void> {
       ...['--export', 'type=nbd,id=image,node-name=image,name=,writable=on,writethrough=on'],
     ],
   });
+  // A running export reconnects to the new socket.
+  const exportFolder = helperFolder(state.services.paths, state.vmid, fuse);
+  if (existsSync(exportFolder.path)) exportFolder.share(server.socket);
 }
 
 async function imageOf(state: ExportedState): Promise<ImageSource> {

@@ -24,7 +24,7 @@ export function tpmFiles(paths: DataPaths, vmid: number) {
     /** Takes the place of a shared volume during an incoming migration. */
     incoming: file('incoming'),
     server: { socket: join(paths.qemuRun, `${vmid}.tpm-nbd`), pidFile: file('server-pid') },
-    /** This process has no socket. It creates the file once it is ready. */
+    /** This process has no socket. The name only determines those of its FIFO and its private folder. */
     fuse: { socket: file('ready'), pidFile: file('fuse-pid') },
   };
 }
@@ -50,7 +50,7 @@ export async function stopTpm(paths: DataPaths, vmid: number): Promise<void> {
   if (!hasFiles) return;
   await stopStorageDaemon(fuse);
   await stopStorageDaemon(server);
-  // Only a process that was killed leaves its mount behind. umount exits with 1 or 32 if there is none.
+  // umount exits with 1 or 32 if there is none.
   await run('umount', ['--lazy', '--no-canonicalize', exported], { okCodes: [0, 1, 32] });
   removeFiles([exported, fresh, incoming]);
 }

@@ -17,6 +17,9 @@ import { startHelper } from './helper-start.ts';
 import type { VmStartContext } from './start-context.ts';
 import { olderVirtiofsdProgram, virtiofsdProgram, virtiofsFiles } from './virtiofs-process.ts';
 
+/** With CAP_MKNOD, a compromised virtiofsd could create and open the device of any disk. */
+const withoutDevices = 'modcaps=-mknod';
+
 /** Starts a virtiofsd for each shared directory. Runs during VM start. */
 export async function virtiofs(start: VmStartContext): Promise<Partial<QemuHost>> {
   const sockets: Record<string, string> = {};
@@ -74,6 +77,9 @@ function newerArguments(share: QemuVirtiofs, path: string): string[] {
     // Present nested mounts to the guest as separate file systems, so that their inode numbers do not
     // collide.
     '--announce-submounts',
+    `--${withoutDevices}`,
+    // File handles need CAP_DAC_READ_SEARCH, with which the process could open any file of the directory's file system.
+    '--inode-file-handles=never',
     ...(share['direct-io'] ? ['--allow-direct-io'] : []),
     ...(share['expose-acl'] ? ['--posix-acl'] : []),
     ...(share['expose-xattr'] || share['expose-acl'] ? ['--xattr'] : []),
@@ -90,6 +96,7 @@ function olderArguments(share: QemuVirtiofs, path: string): string[] {
     `source=${path}`,
     `cache=${cache}`,
     'announce_submounts',
+    withoutDevices,
     ...(share['direct-io'] ? ['allow_direct_io'] : []),
     ...(share['expose-acl'] ? ['posix_acl'] : []),
     ...(share['expose-xattr'] || share['expose-acl'] ? ['xattr'] : []),
