@@ -1,6 +1,6 @@
 /** Launches the processes of a VM in their confinement, and adds files to a running QEMU. */
 
-import { existsSync, realpathSync, rmSync } from 'node:fs';
+import { existsSync, readlinkSync, realpathSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { Owner } from '../../../host/files.ts';
@@ -22,14 +22,24 @@ import { guestAccount, vmGroupId } from '../guest-account.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { confinementFolder, PrivateRunFolder } from './run-folder.ts';
 
+/** A symlink is only copied. The mount of its target would go unused, and the kernel is slow to discard a mount. */
+function programFolder(path: string): RootEntry {
+  try {
+    const target = readlinkSync(path);
+    return /^\/?usr\//.test(target) ? ['link', path, target] : ['read', path];
+  } catch {
+    return ['read', path];
+  }
+}
+
 /** What every program needs. /etc comes without the mounts below it, such as /etc/pve. */
-const systemEntries: readonly RootEntry[] = [
+const systemEntries = (): RootEntry[] => [
   ['read', '/usr', 'recursive'],
   ['read', '/etc'],
   ['read', '/sys', 'recursive'],
-  ...['/bin', '/sbin', '/lib', '/lib64', '/etc/hosts', '/etc/resolv.conf'].map(
-    (path): RootEntry => ['read', path],
-  ),
+  ...['/bin', '/sbin', '/lib', '/lib64'].map(programFolder),
+  ['read', '/etc/hosts'],
+  ['read', '/etc/resolv.conf'],
   ...['null', 'zero', 'full', 'random', 'urandom'].map((name): RootEntry => ['write', `/dev/${name}`]),
   ['link', '/dev/fd', '/proc/self/fd'],
   ...['stdin', 'stdout', 'stderr'].map(
@@ -50,20 +60,28 @@ export function launchVmProcess(
   command: readonly string[],
   { account, folder, entries, ...options }: VmProcessOptions,
 ): Promise<ConfinedProcess> {
-  const { paths } = services;
   folder.create(account);
+  const ordered = rootEntries(services, folder, shareRunFiles(folder, entries));
+  const env = { ...minimalEnv, TMPDIR: services.paths.qemuRun };
+  return launchConfined({ account, group: vmGroupId(vmid), entries: ordered }, command, { ...options, env });
+}
+
+/** Returns the complete file system of a process that may use `entries`. Changes nothing. */
+export function rootEntries(
+  services: GuestServices,
+  folder: PrivateRunFolder,
+  entries: readonly RootEntry[],
+): RootEntry[] {
   const all: RootEntry[] = [
-    ...systemEntries,
-    ...shareRunFiles(folder, entries),
+    ...systemEntries(),
+    ...entries,
     // /usr or a folder from `args` may contain the data of other guests.
     ...dataFolders(services).map((path): RootEntry => ['hide', path]),
-    ['replace', paths.qemuRun, folder.path],
+    ['replace', services.paths.qemuRun, folder.path],
   ];
   // A folder comes before its content. Among equal paths, an entry that asks for the folder wins over hiding it.
   const rank = ([kind, path]: RootEntry) => path.split('/').length * 2 - (kind === 'hide' ? 1 : 0);
-  const ordered = all.sort((a, b) => rank(a) - rank(b));
-  const env = { ...minimalEnv, TMPDIR: paths.qemuRun };
-  return launchConfined({ account, group: vmGroupId(vmid), entries: ordered }, command, { ...options, env });
+  return all.sort((a, b) => rank(a) - rank(b));
 }
 
 /** The path of a storage is not resolved, because it may be on a server that does not respond. */

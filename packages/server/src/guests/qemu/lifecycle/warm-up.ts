@@ -9,11 +9,14 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { configDigest } from '../../../config-store/digest.ts';
 import { readAccelerator } from '../../../host/hardware/accelerator.ts';
 import { guestCgroup } from '../../../host/process/cgroup.ts';
+import { requireVolumeChain } from '../../../storage/images/backing-chain.ts';
 import { parseConfigFile, serializeConfigFile } from '../../core/config/config-file.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { qemuCommandLine } from '../command-line/command-line.ts';
 import { requireQemuConfig } from '../config.ts';
 import { applyPending } from '../config-change.ts';
+import { qemuFiles } from '../confinement/qemu-files.ts';
+import { qemuFolder, rootEntries } from '../confinement/vm-process.ts';
 import { guestAccount } from '../guest-account.ts';
 import { cpuFacts, ioUringSupport, ovmfFolder, qemuVersion } from '../qemu-facts.ts';
 import { isRunning } from './process.ts';
@@ -55,7 +58,7 @@ export async function warmUpVmStart(services: GuestServices): Promise<string[]> 
   await turn();
   const config = requireQemuConfig(file.properties, vmid);
   await turn();
-  guestAccount();
+  const user = guestAccount();
   isRunning(paths, vmid);
   guestCgroup(vmid, settings.controlGroup);
   const [major = 0, minor = 0, micro = 0] = (await qemuVersion(join(paths.run, 'qemu-version')))
@@ -80,6 +83,10 @@ export async function warmUpVmStart(services: GuestServices): Promise<string[]> 
   await turn();
   const args = qemuCommandLine(config, host, () => {});
   startCommands(config);
+  await turn();
+  await requireVolumeChain('local:100/vm-100-disk-0.qcow2', host.volumes.scsi0);
+  const { entries } = await qemuFiles({ services, vmid, config, user }, host, args);
+  rootEntries(services, qemuFolder(paths, vmid), entries);
   // Use the `local` storage, which is on every node's own disk. Other storages may hang.
   await storage.info('local:100/vm-100-disk-0.qcow2').catch(() => {});
   return args;
