@@ -226,12 +226,16 @@ describe('a disk whose header has been rewritten', () => {
 
   test.each([
     ["another VM's disk", () => '../100/vm-100-disk-0.qcow2'],
-    ['the disk of a template that is not its base', () => '../901/base-901-disk-0.qcow2'],
     ['a disk that an earlier guest has left in its folder', () => 'vm-103-disk-9.qcow2'],
     ['a file that every user can read', () => join(folder, 'public.qcow2')],
   ])('is refused if it names %s', async (_name, backing) => {
     await run('qemu-img', ['rebase', '-u', '-b', backing(), '-F', 'qcow2', disk(103)]);
     await expectRefusal(103);
+  });
+
+  test('is refused at the start if it names a template that is not its base', async () => {
+    await run('qemu-img', ['rebase', '-u', '-b', '../901/base-901-disk-0.qcow2', '-F', 'qcow2', disk(103)]);
+    await expect(qm('start', 103)).rejects.toThrow('which is not part of this disk');
   });
 
   test("is refused if it is a VMDK descriptor that names another VM's disk", async () => {

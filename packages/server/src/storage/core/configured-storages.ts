@@ -326,7 +326,7 @@ class Manager implements StorageManager {
     const { storage, driver, name } = await this.resolve(volid);
     if (snapshot !== undefined) {
       const image = await withVolumeIdInErrors(volid, driver.snapshotSource(name, snapshot));
-      await requireVolumeChain(volid, image);
+      await requireVolumeChain(volid, image, 'any-base');
       return { ...image, ...(await this.keyFor(volid, image.format)) };
     }
     const { content, format } = await withVolumeIdInErrors(volid, driver.info(name));
@@ -335,8 +335,8 @@ class Manager implements StorageManager {
     }
     await driver.prepare?.(name);
     const opened = { source: driver.blockSource(name), format: format as ImageFormat };
-    // The caller reads the image as root.
-    await requireVolumeChain(volid, opened);
+    // The caller reads the image as root. Replication and the trash name a linked clone without its base.
+    await requireVolumeChain(volid, opened, 'any-base');
     const hold = driver.isNearlyFull ? { mustWait: () => this.mustWait(storage) } : {};
     return { ...opened, ...hold, ...(await this.keyFor(volid, format)) };
   }

@@ -19,11 +19,12 @@ type BackingRule = (layer: string, below: string) => boolean | Promise<boolean>;
 
 /**
  * Returns the paths of the files below a volume, or below one of its snapshots. Throws 'forbidden' unless they are the
- * volume's own snapshot layers and the base that its ID names.
+ * volume's own snapshot layers and the base that its ID names. With 'any-base', that may be any template on the storage.
  */
 export async function requireVolumeChain(
   volid: string,
   { source: { filename }, format }: { readonly source: QemuBlockSource; readonly format: string },
+  bases: 'named-base' | 'any-base' = 'named-base',
 ): Promise<string[]> {
   if (typeof filename !== 'string') return [];
   if (format === 'vmdk') await assertOwnExtents(filename);
@@ -35,7 +36,7 @@ export async function requireVolumeChain(
   return followChain(filename, (layer, below) => {
     // No QEMU can write to the disk of a template, which may itself be a linked clone.
     if (dirname(layer) !== folder) return layer.endsWith('.qcow2') && isSiblingBase(layer, below);
-    if (below === base) return true;
+    if (below === base || (bases === 'any-base' && volume.folder && isSiblingBase(layer, below))) return true;
     return dirname(below) === folder && isLayerName(basename(below), volume.file) && isQcow2(below);
   });
 }
