@@ -262,14 +262,15 @@ test("runs the FUSE export of a TPM without privileges, and without another VM's
   await qm('start', 107);
   // A snapshot restarts the image server, which the export must find again.
   await qm('snapshot', 107, 'one');
-  expect(await readFile(inData('run/tpm/107.state'), 'latin1')).toContain('nilmptws');
+  const state = inData('run/tpm/107.state');
+  expect(await readFile(`/proc/${pidOf(107, 'tpm-pid')}/root${state}`, 'latin1')).toContain('nilmptws');
   const pid = Number.parseInt(readFileSync(inData('run/tpm/107.fuse-pid'), 'utf8'), 10);
   expect([statusOf(pid, 'Uid')[0], statusOf(pid, 'CapEff')[0]].map(Number)).toEqual([guestAccount().uid, 0]);
   for (const path of [disk(100), inData('run/qemu/100.qmp'), inData('config.db')])
     expect(await sees(pid, path), path).toBe(false);
   expect(await succeedsAs(pid, 'kill -0 $1', pidOf(100))).toBe(false);
   await qm('stop', 107);
-  expect(readFileSync('/proc/mounts', 'utf8')).not.toContain(inData('run/tpm/107.state'));
+  expect(existsSync(state)).toBe(false);
 }, 120_000);
 
 test('runs virtiofsd in its directory, without the capabilities that lead out of it', async () => {
@@ -316,7 +317,8 @@ test("runs a migration tunnel as a user of its own, with only its VM's sockets",
 });
 
 test("gives a Ceph storage's key only to the VMs that use it, whose disks then work", async () => {
-  const cluster = await CephCluster.start('disks', { sizeMib: 512 });
+  const network = { host: '127.0.0.1', prefix: node.namespace.prefix };
+  const cluster = await CephCluster.start('disks', { sizeMib: 512, network });
   onTestFinished(() => cluster.stop());
   const { monitor: monhost, keyring } = cluster;
   await node.addStorage({ storage: 'ceph', type: 'rbd', pool: 'disks', monhost, keyring, content: 'images' });
