@@ -1,5 +1,6 @@
 /** Lets a backup on request follow the job that protects its guest. */
 
+import type { Privilege } from '@ryokan/api/privileges.ts';
 import { type BackupOptions, backupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { requireValid } from '@ryokan/api/validate.ts';
@@ -38,17 +39,24 @@ export interface GuestJobRequest {
   readonly isRestorePoint?: boolean;
 }
 
-/** Returns the storage and those settings of the guest's job that `user` may use, or nothing if there is no such job. */
-export function guestJobOptions(services: Services, request: GuestJobRequest): BackupOptions {
-  const { vmid, user, isRestorePoint } = request;
-  const may = (storage: string, privilege: 'Datastore.Allocate' | 'Datastore.AllocateSpace') =>
-    user === rootUser || services.access.privileges(user, `/storage/${storage}`).has(privilege);
+const may = ({ access }: Services, user: string, storage: string, privilege: Privilege): boolean =>
+  user === rootUser || access.privileges(user, `/storage/${storage}`).has(privilege);
+
+function chooseJob(services: Services, request: GuestJobRequest) {
+  const { vmid, user } = request;
   const usable = jobsOfGuest(services, vmid).filter(
-    ({ storage }) => (request.storage ?? storage) === storage && may(storage, 'Datastore.AllocateSpace'),
+    ({ storage }) =>
+      (request.storage ?? storage) === storage && may(services, user, storage, 'Datastore.AllocateSpace'),
   );
   usable.sort((a, b) => Number(isDefaultJob(a.job.id)) - Number(isDefaultJob(b.job.id)));
   // `local` is usually on the disk of the guest.
-  const chosen = usable.find(({ storage }) => storage !== defaultOptions.storage) ?? usable[0];
+  return usable.find(({ storage }) => storage !== defaultOptions.storage) ?? usable[0];
+}
+
+/** Returns the storage and those settings of the guest's job that `user` may use, or nothing if there is no such job. */
+export function guestJobOptions(services: Services, request: GuestJobRequest): BackupOptions {
+  const { user, isRestorePoint } = request;
+  const chosen = chooseJob(services, request);
   if (!chosen) return {};
   const { job, storage } = chosen;
   const keys = [...inherited.anyUser, ...(user === rootUser ? inherited.root : [])];
@@ -60,7 +68,7 @@ export function guestJobOptions(services: Services, request: GuestJobRequest): B
     ...Object.fromEntries(values),
     storage,
     // An additional backup removes none, and the retention of the storage must not refuse it.
-    ...(may(storage, 'Datastore.Allocate') ? { 'prune-backups': 'keep-all=1' } : {}),
+    ...(may(services, user, storage, 'Datastore.Allocate') ? { 'prune-backups': 'keep-all=1' } : {}),
   });
 }
 
@@ -72,8 +80,12 @@ export function withGuestJob<Request extends RunOptions>(
 ): Request {
   const [vmid, ...others] = vmidsIn(request.vmid);
   const hasOtherDestination = (request.dumpdir ?? request.pipe) !== undefined;
-  if (!request['like-job'] || vmid === undefined || others.length > 0 || hasOtherDestination) return request;
-  return { ...guestJobOptions(services, { vmid, user, storage: request.storage }), ...request };
+  // The restore point of an image update already has the options of the job that suit it.
+  const followsJob = request['like-job'] || request.series === 'update-image';
+  if (!followsJob || vmid === undefined || others.length > 0 || hasOtherDestination) return request;
+  const wanted = { vmid, user, storage: request.storage };
+  const options = request['like-job'] ? guestJobOptions(services, wanted) : {};
+  return { ...options, ...request, followedJob: chooseJob(services, wanted)?.job.id };
 }
 
 function jobsOfGuest(services: Services, vmid: number): { job: Section; storage: string }[] {

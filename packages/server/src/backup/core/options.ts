@@ -42,6 +42,8 @@ export interface BackupSettings {
   readonly retention: Retention;
   readonly remove: boolean;
   readonly origin: BackupOrigin;
+  /** The job that runs or that the run follows. The default job deduplicates, and has a larger space reserve. */
+  readonly policyJob?: string | undefined;
   /** Patterns of container files to leave out. */
   readonly exclude: readonly string[];
   /** Whether to also exclude a container's temporary files. */
@@ -158,6 +160,7 @@ export function backupSettings(
     protected: storage !== undefined && options.protected === true,
     retention,
     remove,
+    policyJob: job ?? options.followedJob,
     origin: {
       job: job ?? options.series,
       storage,

@@ -179,6 +179,16 @@ describe('a request to prune', () => {
 describe("a backup that follows the guest's job", () => {
   const likeJob = { 'like-job': true, remove: false };
 
+  test('is deduplicated like those of the default job, while a plain run writes an archive', async () => {
+    await bed.call('PUT', '/storage/local', { delete: 'deduplicate' });
+    await setJobs({ 'default-backup': 'all 1' });
+    await backUp(likeJob, 1);
+    await backUp({ series: 'update-image', storage: 'local', remove: false }, 1);
+    await backUp({}, 1);
+    const deduplicated = expect.stringContaining('backup/vm/100/');
+    expect(await list()).toEqual([deduplicated, deduplicated, expect.stringMatching(/\.vma\.zst$/)]);
+  });
+
   test('uses its storage and settings, and is not refused by the retention there', async () => {
     const path = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
     onTestFinished(() => rm(path, { recursive: true }));

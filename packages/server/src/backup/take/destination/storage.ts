@@ -43,7 +43,7 @@ export function storageDestination(
   const { storage: storages, store } = services;
   const config = storages.config(id);
   const prefersDeduplication =
-    isDefaultJob(settings.origin.job) && config.properties.deduplicate === undefined;
+    isDefaultJob(settings.policyJob) && config.properties.deduplicate === undefined;
   const keys = new FallbackKeys(services, id);
   const mustEncrypt = (vmid: number) => !settings.decrypts && backsUpEncryptedDisk(store, vmid);
   // An archive cannot be encrypted, so such a guest gets a deduplicated backup on any storage.

@@ -58,7 +58,7 @@ export async function writeArchive(
     services,
     isUserFolder ? folder.path : storage,
     dirname(path),
-    settings.origin.job,
+    settings.policyJob,
   );
   const output = await space.guard(0, () => CompressedFile.create(staged, compressOptions(request), space));
   const size = await fillArchive(services, request, output, task);

@@ -40,7 +40,7 @@ export async function writeSnapshot(
     services,
     storage,
     datastore,
-    { type: writer.datastoreType, vmid, time, isOwn, fallbackKey, job: request.settings.origin.job },
+    { type: writer.datastoreType, vmid, time, isOwn, fallbackKey, job: request.settings.policyJob },
     task,
   );
   try {
