@@ -33,7 +33,7 @@ test('restores a VM, a container and an application from the default job', {
   await mkdir(disk);
   // Mounted first, because the node may get a mount namespace of its own.
   await run('mount', ['-t', 'tmpfs', '-o', 'mode=755', 'tmpfs', disk]);
-  const env: Record<string, string> = {};
+  const env: Record<string, string> = { HOME: folder };
   const options = { dataDir, natBridge: true, controlGroups: true };
   let node = await startNode({ ...options, env });
   const ryokan = async (line: string, ...more: string[]) => {
@@ -65,7 +65,7 @@ test('restores a VM, a container and an application from the default job', {
     ['pct exec 102 -- sh -c', '/record'],
   ] as const;
   for (const [shell, path] of places) await ryokan(shell, `echo 'in ${path}' >${path} && sync`);
-  await ryokan(`pvesm add dir second --path ${disk} --content backup`);
+  await ryokan(`pvesm add dir second --path ${disk}`);
   const { key } = await json('vzdump recovery-key');
 
   // The scheduler makes up for the night that has passed.
@@ -80,9 +80,12 @@ test('restores a VM, a container and an application from the default job', {
   expect(result).toMatchObject({ id: 'default-backup', status: expect.stringMatching(/^(ok|warning)$/) });
 
   await powerOff();
-  await rm(dataDir, { recursive: true });
+  for (const lost of [dataDir, join(folder, '.ssh')]) await rm(lost, { recursive: true });
   const copy = join(disk, 'dump/ryokan-node-test1.sealed');
-  await run(ryokanProgram(projectRoot), ['restore-node', copy, '--data', dataDir], { input: `${key}\n` });
+  await run(ryokanProgram(projectRoot), ['restore-node', copy, '--data', dataDir], {
+    input: `${key}\n`,
+    env: { ...process.env, HOME: folder },
+  });
   node = await startNode(options);
   await ryokan('vzdump restore-missing');
   for (const name of ['vm', 'box', 'app']) await ryokan(`start ${name}`);

@@ -31,6 +31,8 @@ export interface Ready {
   readonly url: string;
   readonly pid: number;
   readonly node: string;
+  /** As of the start of the daemon. */
+  readonly isRecoveryKeyClaimed?: boolean;
 }
 
 /**

@@ -6,6 +6,13 @@
 
 export type Mark = 'keep' | 'remove' | 'protected' | 'renamed';
 
+/** The retention that a new job or storage starts with when Ryokan sets it up. */
+export const proposedRetention = { 'keep-daily': '7', 'keep-weekly': '4', 'keep-monthly': '6' } as const;
+
+export const proposedRetentionText = Object.entries(proposedRetention)
+  .map((rule) => rule.join('='))
+  .join(',');
+
 /** Number of backups that each rule keeps. If no rule is set, all backups are kept. */
 export interface Retention {
   readonly 'keep-all'?: boolean | undefined;

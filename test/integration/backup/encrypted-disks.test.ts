@@ -54,17 +54,17 @@ afterAll(async () => {
   await rm(folder, { recursive: true, force: true });
 });
 
-test('refuses a run and a job whose backups nobody could decrypt after the loss of the node', async () => {
-  await expect(vzdump({ storage: 'nas' })).rejects.toThrow(/vzdump recovery-key/);
+test('backs up before the recovery key is stored, and asks for that key', async () => {
   const job = { id: 'nightly', schedule: '*-02-29 03:00', all: 1 };
-  await expect(admin.call('POST', '/cluster/backup', { ...job, storage: 'nas' })).rejects.toThrow(
-    /vzdump recovery-key/,
-  );
-  await admin.call('POST', '/cluster/backup', { ...job, storage: 'local' });
-  await expect(admin.call('PUT', '/cluster/backup/nightly', { storage: 'nas' })).rejects.toThrow(
-    /vzdump recovery-key/,
-  );
-  expect(await backupsOn('nas')).toEqual([]);
+  await admin.call('POST', '/cluster/backup', { ...job, storage: 'nas' });
+  await admin.call('PUT', '/cluster/backup/nightly', { storage: 'local' });
+  const upid = await admin.call<string>('POST', `${node.path}/vzdump`, { vmid: 100, storage: 'nas' });
+  const { exitstatus, log } = await admin.waitForTask(upid);
+  expect(exitstatus).toBe('WARNINGS: 1');
+  expect(log.join('\n')).toMatch(/WARN.*vzdump recovery-key/);
+  const [{ volid = '', encrypted = undefined } = {}] = await backupsOn('nas');
+  expect(encrypted).toBeDefined();
+  await node.cli('pvesm', 'free', volid);
   const { stdout } = await node.cliWith({ okCodes: [0, 1, 2] }, 'doctor', '--refresh', '1');
   expect(stdout).toContain('the node recovery key has not been stored');
 }, 120_000);
@@ -88,8 +88,6 @@ test('encrypts the fleecing image, and keeps the state at the start of the backu
     .poll(() => inGuest(101, 'read -P 0x41 0 32M').then(() => true), { timeout: 60_000 })
     .toBe(true);
   await admin.run('POST', `${node.path}/qemu/101/status/stop`);
-  await expect(node.cli('vzdump', 'copy', 'local', 'away')).rejects.toThrow();
-  expect(await backupsOn('away')).toEqual([]);
 }, 180_000);
 
 test('shows the recovery key once, and it opens the copy from an earlier run', async () => {

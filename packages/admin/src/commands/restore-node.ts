@@ -5,6 +5,8 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
+import { messageOf } from '@ryokan/api/errors.ts';
+import { restoreLoginKeys } from '@ryokan/server/backup/keep/node-config/login-keys.ts';
 import {
   copyForKey,
   hasHadGuests,
@@ -46,6 +48,11 @@ export async function restoreNode(args: string[]): Promise<number> {
   const replaced = await restoreNodeCopy(resolve(file), String(key), root, () => stopNode(paths));
   if (replaced) printLine(`stopped the node that was here, and moved its configuration to ${replaced}`);
   printLine(`restored the node's configuration and keys to ${root}`);
+  try {
+    for (const path of await restoreLoginKeys(root)) printLine(`restored the SSH key ${path}`);
+  } catch (error) {
+    note(`warning: the SSH key stays in ${root}/machine/ssh. Move it to ~/.ssh: ${messageOf(error)}`);
+  }
   printLine(`Settings of the old machine, such as its network, are in ${root}/machine.`);
   printLine(outdatedGuestsWarning);
   printLine(

@@ -252,5 +252,7 @@ export function printLoginHelp(paths: DataPaths, ready: Ready): void {
   printLine(
     hasInitialPassword ? `Password: in the file ${paths.initialPassword}` : 'Password: the one you have set',
   );
-  if (hasInitialPassword) for (const hint of [recoveryKeyHint, alertsHint]) printLine(hint);
+  if (!hasInitialPassword) return;
+  if (!ready.isRecoveryKeyClaimed) printLine(recoveryKeyHint);
+  printLine(alertsHint);
 }

@@ -23,7 +23,7 @@ export interface StorageTypeInfo {
   /** Display name. It is not translated. */
   readonly title: string;
   readonly content: readonly Content[];
-  /** Content types of a new storage that does not specify any. */
+  /** Content types of a stored definition that specifies none. See `newStorageContent` for a new storage. */
   readonly defaultContent: readonly Content[];
   /** Properties that every storage of this type must set. */
   readonly required: readonly StorageOption[];
@@ -215,6 +215,15 @@ export const registerStorageTypeInfo = (type: string, info: StorageTypeInfo): vo
 /** Returns the description of a storage type, or undefined if the type is unknown. */
 export function storageTypeInfo(type: string): StorageTypeInfo | undefined {
   return Object.hasOwn(storageTypes, type) ? storageTypes[type as StorageTypeName] : externalTypes.get(type);
+}
+
+/** Returns the content types of a new storage that specifies none. A folder or share also accepts backups. */
+export function newStorageContent<Name extends string>(info: {
+  readonly defaultContent: readonly Name[];
+  readonly options: readonly string[];
+}): (Name | 'backup')[] {
+  const added = info.options.includes('deduplicate') ? (['backup'] as const) : [];
+  return [...new Set([...info.defaultContent, ...added])];
 }
 
 /** Returns all properties that a storage of the given type supports. */

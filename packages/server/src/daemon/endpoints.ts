@@ -128,10 +128,11 @@ async function runGateway(
 }
 
 /** Writes DATA/run/ready. Returns a function that removes it. */
-export function markReady({ paths, settings }: DaemonServices): Stop {
+export function markReady({ paths, settings, store }: DaemonServices): Stop {
   // Write a temporary file and rename it, so that a process waiting for the file never reads partial content.
   const next = `${paths.ready}.new`;
-  writeFileSync(next, JSON.stringify({ url: gatewayUrl(settings), pid: process.pid, node: settings.node }));
+  const ready = { url: gatewayUrl(settings), pid: process.pid, node: settings.node };
+  writeFileSync(next, JSON.stringify({ ...ready, isRecoveryKeyClaimed: isRecoveryKeyClaimed(store) }));
   // The URL of the node is not secret, so the file is world-readable.
   chmodSync(next, 0o644);
   renameSync(next, paths.ready);

@@ -5,6 +5,7 @@ import type { DaemonServices } from '../api/daemon-services.ts';
 import { backupsCheck } from '../backup/check/health/backups.ts';
 import { bootTestsCheck } from '../backup/check/health/boot-tests.ts';
 import { BackupInventory } from '../backup/keep/backup-inventory.ts';
+import { defaultJobRemedy } from '../backup/take/default-job-storage.ts';
 import { encryptionCheck } from '../backup/take/job-runs/encryption.ts';
 import { jobsCheck } from '../backup/take/job-runs/health.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
@@ -90,7 +91,9 @@ function backgroundChecks(services: DaemonServices): HealthCheck[] {
       (members) => missingVoters(services, members),
       () => services.quorum.hadQuorum,
     ),
-    backupsCheck(store, guests, new BackupInventory(services), Date.now, recentTasks),
+    backupsCheck(store, guests, new BackupInventory(services), Date.now, recentTasks, () =>
+      defaultJobRemedy(services),
+    ),
     bootTestsCheck(store, guests),
     encryptionCheck(services),
     replicasCheck(services, (node) => peers.isOnline(node)),

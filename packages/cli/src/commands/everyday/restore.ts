@@ -252,7 +252,7 @@ export const restoreCommand: LocalCommand = {
     if (code === exitCode.ok)
       note(
         session,
-        `A backup does not include the guest's pool, permissions, HA or jobs. Check them for ${guestLabel({ type, vmid: Number(vmid), name: backup.name ?? '' })}.`,
+        `A backup does not include the guest's permissions or HA. Check them for ${guestLabel({ type, vmid: Number(vmid), name: backup.name ?? '' })}.`,
       );
     if (code === exitCode.ok && singleParam(parsed, 'start') !== '1')
       note(session, `To start it: ryokan start ${vmid}`);

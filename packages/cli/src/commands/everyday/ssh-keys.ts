@@ -1,5 +1,5 @@
 /** The SSH keys with which the person at the terminal logs in to guests. */
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { LocalError } from '../../errors.ts';
 import type { System } from '../../system.ts';
@@ -43,14 +43,26 @@ export function localKeys(system: System): LocalKey[] {
   );
 }
 
+/** Returns the generated keys that `restore-node` has brought back under another name, because theirs was taken. */
+function restoredKeys(system: System): string[] {
+  const folder = dirname(generatedKeyPath(system));
+  try {
+    return readdirSync(folder)
+      .filter((name) => /^ryokan\.restored-[0-9a-f]{8}$/.test(name))
+      .map((name) => `${folder}/${name}`);
+  } catch {
+    return [];
+  }
+}
+
 /** Returns the private keys to pass to ssh. It ignores its default keys once it is given one, so they are listed too. */
 export function identityFiles(system: System): string[] {
   const defaults = standardNames
     .map((name) => `${system.env.HOME ?? '/root'}/.ssh/${name}`)
     .filter((path) => readPublicKey(system, path));
-  return [...new Set([...localKeys(system).map(({ path }) => path), ...defaults])].filter((path) =>
-    existsSync(path),
-  );
+  return [
+    ...new Set([...localKeys(system).map(({ path }) => path), ...defaults, ...restoredKeys(system)]),
+  ].filter((path) => existsSync(path));
 }
 
 export async function generateKey(path: string): Promise<void> {

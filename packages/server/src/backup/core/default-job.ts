@@ -3,12 +3,15 @@
  * recognized by its ID, and counts as unchanged while it has exactly the options that Ryokan has written.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { msg } from '@ryokan/api/text.ts';
 import { type Section, sectionValue, withValues } from '../../config-store/documents/section-document.ts';
 import { nextRun } from '../../tasks/jobs/jobs.ts';
 import { jobSectionType } from './job-selection.ts';
 
 export const defaultJobId = 'default-backup';
 export const firstStorage = 'local';
+
+export const addStorageRemedy = msg`[health.defaultJobOnSystemDiskRemedy] Add a backup storage on another disk or machine. In a cluster, it must be shared. The job moves there, unless you have changed it.`;
 
 const schedules = ['01:10', '04:50', '22:20'] as const;
 /** The first run must not lock the guests while the user is still setting up or importing them. */

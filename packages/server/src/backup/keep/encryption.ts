@@ -1,7 +1,7 @@
 /**
  * Keeps encrypted data encrypted on a storage that has no key. A copy keeps the key of its source. The backup of a
  * guest with an encrypted disk gets an automatic key. The user has never seen that key, and after the loss of the node
- * it exists only in the copy of the node's configuration, so the user must have the node recovery key first.
+ * it exists only in the copy of the node's configuration, so a run warns until the user has the node recovery key.
  */
 import { statSync } from 'node:fs';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
@@ -49,7 +49,7 @@ const canRecoverAutomaticKey = (services: Services, storage: string): boolean =>
   isRecoveryKeyClaimed(services.store) || isLostWithNode(services, storage);
 
 const unclaimedKeyText = (vmid: number, storage: string): Text =>
-  msg`[backup.needsRecoveryKey] VM ${vmid} has an encrypted disk, and its backups on storage '${storage}' could not be decrypted after the loss of this node. Run 'vzdump recovery-key' as root and store that key elsewhere, or set 'decrypt' to store the backups without encryption`;
+  msg`[backup.needsRecoveryKey] VM ${vmid} has an encrypted disk. After the loss of this node, only the node recovery key can decrypt its backups on storage '${storage}', and that key is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`;
 
 export const plainArchiveText = (vmid: number): Text =>
   msg`[backup.archiveNotEncrypted] VM ${vmid} has an encrypted disk, but this destination takes only archives, which are not encrypted. Back up to a storage, or set 'decrypt' to write a readable archive`;
@@ -57,11 +57,8 @@ export const plainArchiveText = (vmid: number): Text =>
 /** Returns why the guest cannot be backed up safely. Reads only the configuration, so the storage may be offline. */
 export function encryptionProblem(services: Services, vmid: number, wish: Wish): Text | undefined {
   const { destination, decrypts } = wish;
-  if (decrypts || !backsUpEncryptedDisk(services.store, vmid)) return undefined;
-  if (destination.kind !== 'storage') return plainArchiveText(vmid);
-  const { storage } = destination;
-  if (hasOwnKey(services.store, storage) || canRecoverAutomaticKey(services, storage)) return undefined;
-  return unclaimedKeyText(vmid, storage);
+  if (decrypts || destination.kind === 'storage') return undefined;
+  return backsUpEncryptedDisk(services.store, vmid) ? plainArchiveText(vmid) : undefined;
 }
 
 export function assertEncryptable(services: Services, vmid: number, wish: Wish): void {
@@ -108,8 +105,7 @@ export class FallbackKeys {
   private async saveAutomatic(key: DataKey, vmid: number, task: TaskContext): Promise<DataKey> {
     const { services, storage } = this;
     if (this.saved.has(key.fingerprint)) return key;
-    if (!canRecoverAutomaticKey(services, storage))
-      throw new RyokanError('state', unclaimedKeyText(vmid, storage));
+    if (!canRecoverAutomaticKey(services, storage)) task.warn(unclaimedKeyText(vmid, storage));
     await retainKey(services.store, key, 'backup');
     try {
       if (!(await writeNodeCopy(services, storage, task))) throw new Error('it holds no files');

@@ -1,7 +1,9 @@
 /** Keeps the default job on the best storage for as long as the user has not changed the job. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { textOf } from '@ryokan/api/errors.ts';
+import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
+import { type AnyText, joinSentences, msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
-import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import { every } from '../../host/every.ts';
 import type { Logger } from '../../host/log.ts';
@@ -11,30 +13,38 @@ import {
   isForNode,
   isOn,
   isShared,
+  mountsItself,
   storageConfigPath,
 } from '../../storage/core/config/storage-config.ts';
 import type { StorageConfig } from '../../storage/core/driver.ts';
 import { backingDisks } from '../../storage/hardware/disks/backing-disks.ts';
 import { changeJob, jobs } from '../../tasks/jobs/jobs.ts';
-import { defaultJob, firstStorage, hasSameOptions, isUnchangedDefaultJob } from '../core/default-job.ts';
+import {
+  addStorageRemedy,
+  defaultJob,
+  firstStorage,
+  hasSameOptions,
+  isUnchangedDefaultJob,
+} from '../core/default-job.ts';
 import { jobSectionType } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
-import { isSharedFileSystem } from '../core/space/shared-file-system.ts';
-import { assertJobCanEncrypt } from './job-runs/encryption.ts';
+import { isNodeFileSystem, isSharedFileSystem } from '../core/space/shared-file-system.ts';
 
 type Services = BackupServices & { readonly log: Logger };
 
 /** Catches a storage that was offline when it was added. */
 const retryMs = 3600_000;
 const maxWaitMs = 3000;
+const maxExplainMs = 10_000;
+/** Maximum number of storages that the health finding explains. */
+const maxExplained = 3;
 
 /** Returns a function that stops following the storages. */
 export function watchDefaultJob(services: Services): () => Promise<void> {
   const rounds = every('the default backup job', retryMs, () => place(services), { immediately: true });
-  const paths = [storageConfigPath, catalog.recoveryKey.path()];
-  const stopWatches = paths.map((path) => services.store.watch(path, rounds.trigger));
+  const stopWatch = services.store.watch(storageConfigPath, rounds.trigger);
   return () => {
-    for (const stop of stopWatches) stop();
+    stopWatch();
     return rounds.stop();
   };
 }
@@ -57,8 +67,6 @@ async function place(services: Services): Promise<void> {
     const target = { storage, hasRetention: type === 'pbs' || properties['prune-backups'] !== undefined };
     const placed = defaultJob(sectionValue(job, 'schedule') ?? '', target);
     if (hasSameOptions(placed, job)) return;
-    // Until the recovery key is stored, encrypted disks can only be backed up to the node's own disk.
-    assertJobCanEncrypt(services, placed, job);
     const edit = (present: Section) => (hasSameOptions(present, job) ? placed : present);
     await changeJob(store, jobSectionType, job.id, edit, 'default job');
   } catch (err) {
@@ -67,33 +75,94 @@ async function place(services: Services): Promise<void> {
 }
 
 async function chooseStorage(services: Services, job: Section): Promise<StorageConfig | undefined> {
-  const configs = services.storage
-    .configs()
-    .filter((config) => contentOf(config, ['backup']).includes('backup'));
+  const configs = services.storage.configs().filter(acceptsBackups);
   const others = configs.filter(({ storage }) => storage !== firstStorage);
   // A storage that is only disabled or offline keeps the job, whose failure the user then sees.
   const present = others.find(({ storage }) => storage === sectionValue(job, 'storage'));
   if (present) return present;
-  for (const config of others)
-    if (isForAllGuests(services, config) && (await isSeparate(services, config).catch(() => false)))
-      return config;
+  for (const config of others) if (!(await obstacleOf(services, config))) return config;
   return configs.find(({ storage }) => storage === firstStorage);
 }
 
-function isForAllGuests({ store, settings }: Services, config: StorageConfig): boolean {
-  // The storage of another site is read-only.
-  if (isOn(config.properties.disable) || config.type === 'site') return false;
-  const nodes = Object.keys(readMembers(store)?.nodes ?? { [settings.node]: true });
-  return nodes.every((node) => isForNode(config, node)) && (nodes.length === 1 || isShared(config));
+const acceptsBackups = (config: StorageConfig): boolean =>
+  contentOf(config, storageTypeInfo(config.type)?.defaultContent).includes('backup');
+
+interface Obstacle {
+  readonly text: Text;
+  /** No setting of this storage removes the obstacle, so the user needs another storage. */
+  readonly isFinal?: boolean;
 }
 
-/** True unless the storage shares a disk with the node, or a file system with guests. Throws if it is offline. */
-async function isSeparate(services: Services, { storage }: StorageConfig): Promise<boolean> {
+/** Returns why the default job does not move to the storage, or undefined if it can. */
+async function obstacleOf(services: BackupServices, config: StorageConfig): Promise<Obstacle | undefined> {
+  const { storage, type } = config;
+  const info = storageTypeInfo(type);
+  // The storage of another site is read-only.
+  if (type === 'site' || !info?.content.includes('backup'))
+    return {
+      text: msg`[health.defaultJobType] Storage '${storage}' cannot receive backups, because its type is '${type}'.`,
+      isFinal: true,
+    };
+  if (isOn(config.properties.disable))
+    return {
+      text: msg`[health.defaultJobDisabled] Storage '${storage}' is disabled. Enable it with 'pvesm set ${storage} --disable 0'.`,
+    };
+  const nodes = Object.keys(readMembers(services.store)?.nodes ?? { [services.settings.node]: true });
+  if (!nodes.every((node) => isForNode(config, node)) || (nodes.length > 1 && !isShared(config)))
+    return {
+      text: msg`[health.defaultJobNotShared] Storage '${storage}' is not shared by all nodes. Make it available to all of them, or add a job for each node that has it.`,
+    };
+  const obstacle = await diskObstacleOf(services, config).catch((error: unknown) => ({
+    text: msg`[health.defaultJobOffline] Storage '${storage}' is not available: ${textOf(error)}`,
+  }));
+  if (obstacle || acceptsBackups(config)) return obstacle;
+  const content = [...contentOf(config, info.defaultContent), 'backup'].join(',');
+  return {
+    text: msg`[health.defaultJobContent] Storage '${storage}' does not accept backups. Allow them with 'pvesm set ${storage} --content ${content}', and the job moves there.`,
+  };
+}
+
+/** Checks that the storage shares no disk with the node, and no file system with guests. Throws if it is offline. */
+async function diskObstacleOf(
+  services: BackupServices,
+  config: StorageConfig,
+): Promise<Obstacle | undefined> {
+  const { storage } = config;
   const driver = await services.storage.driver(storage);
   await driver.status();
-  const folder = backupFolder(driver);
-  if (folder === undefined) return true;
-  if (await isSharedFileSystem(services, folder)) return false;
+  // A storage that does not accept backups yet has no backup folder.
+  const folder = backupFolder(driver) ?? (mountsItself(config) ? undefined : config.properties.path);
+  if (folder === undefined) return undefined;
   const [own, ofNode] = await Promise.all([backingDisks(folder), backingDisks(services.paths.root)]);
-  return !own.some((disk) => ofNode.includes(disk));
+  if (own.some((disk) => ofNode.includes(disk)) || (await isNodeFileSystem(services, folder)))
+    return {
+      text: msg`[health.defaultJobSameDisk] Storage '${storage}' is on the system disk too.`,
+      isFinal: true,
+    };
+  if (!(await isSharedFileSystem(services, folder))) return undefined;
+  return {
+    text: msg`[health.defaultJobHasGuests] Storage '${storage}' shares its file system with the disks of guests. Add a storage only for backups, or select this one in the job.`,
+  };
+}
+
+/** Returns why the default job has not moved to the other storages and what to do, or undefined if there are none. */
+export async function defaultJobRemedy(services: BackupServices): Promise<AnyText | undefined> {
+  if (!jobs(services.store, jobSectionType).some(isUnchangedDefaultJob))
+    return msg`[health.defaultJobChanged] The job has been changed, so it does not move by itself. Select a backup storage on another disk or machine in the job.`;
+  const explain = async (config: StorageConfig): Promise<Obstacle> => {
+    const { storage } = config;
+    const slow = { text: msg`[health.defaultJobSlow] Storage '${storage}' has not responded yet.` };
+    const timeout = sleep(maxExplainMs, slow, { ref: false });
+    return (
+      (await Promise.race([obstacleOf(services, config), timeout])) ?? {
+        text: msg`[health.defaultJobPending] The job moves to storage '${storage}' within an hour. To move it now, select that storage in the job.`,
+      }
+    );
+  };
+  const others = services.storage.configs().filter(({ storage }) => storage !== firstStorage);
+  if (others.length === 0) return undefined;
+  const obstacles = await Promise.all(others.map(explain));
+  const removable = obstacles.filter(({ isFinal }) => !isFinal);
+  const textsOf = (list: readonly Obstacle[]) => list.slice(0, maxExplained).map(({ text }) => text);
+  return joinSentences(removable.length > 0 ? textsOf(removable) : [...textsOf(obstacles), addStorageRemedy]);
 }

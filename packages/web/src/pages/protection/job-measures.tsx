@@ -2,6 +2,7 @@
 import { backupJobCreate } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { snapshotJobCreate } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
+import { proposedRetention } from '@ryokan/api/retention.ts';
 import { useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { canOnGuest, useCan } from '../../api/privileges.ts';
@@ -20,7 +21,6 @@ import {
   matchingGuests,
   selectionOf,
 } from '../datacenter/backup/guest-selection.ts';
-import { proposedRetention } from '../datacenter/backup/retention-estimate.ts';
 import { retentionOf } from '../datacenter/backup/retention-fields.tsx';
 import { RetentionPreview, useRetentionProposal } from '../datacenter/backup/retention-preview.tsx';
 import { SpaceEstimate } from '../datacenter/backup/space-estimate.tsx';

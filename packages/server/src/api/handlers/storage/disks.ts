@@ -26,6 +26,7 @@ import {
   disksZfsRead,
   disksZfsRemove,
 } from '@ryokan/api/methods/storage/disks.ts';
+import { proposedRetentionText } from '@ryokan/api/retention.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
@@ -228,7 +229,8 @@ function createHandlers(table: HandlerTable, services: Services): void {
     },
     async run({ filesystem = 'ext4', ...params }, task) {
       const { path } = await createDirectory({ ...params, filesystem }, task);
-      await add(params, 'dir', { path, is_mountpoint: 'yes' }, task);
+      const backups = { deduplicate: true, 'prune-backups': proposedRetentionText };
+      await add(params, 'dir', { path, is_mountpoint: 'yes', ...backups }, task);
     },
   });
 

@@ -6,7 +6,7 @@ test('describes the content types and the required, fixed and secret options of 
   expect(plugin).toMatchObject({
     origin: 'builtin',
     'display-name': 'SMB/CIFS',
-    content: { default: ['images'] },
+    content: { default: ['images', 'backup'] },
   });
   expect(schema.share).toMatchObject({ type: 'string', fixed: 1 });
   expect(schema.share).not.toHaveProperty('optional');

@@ -11,6 +11,7 @@ import {
   allStorageOptions,
   storageTypes as builtinTypes,
   isFixedOption,
+  newStorageContent,
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
@@ -45,7 +46,7 @@ export function describeStorageType(type: string): ResultOf<typeof storagePlugin
     type,
     origin: Object.hasOwn(builtinTypes, type) ? 'builtin' : 'custom',
     'display-name': storageTypeInfo(type)?.title ?? type,
-    content: { supported: [...content], default: [...defaultContent] },
+    content: { supported: [...content], default: newStorageContent({ defaultContent, options }) },
     schema: Object.fromEntries(schema),
   };
 }

@@ -19,7 +19,7 @@ import { BackupSchedule } from '../protection/schedule.ts';
 import { damageRemedy, destinationFindings, remedy, unlistedStorageFindings } from './destinations.ts';
 import { diskCoverageReader, missingDiskFindings } from './disks.ts';
 import { jobStorageFindings } from './job-storages.ts';
-import { sameDiskFindings } from './same-disk.ts';
+import { type DefaultJobRemedy, sameDiskFindings } from './same-disk.ts';
 
 const inventoryTimeoutMs = 120_000;
 /** Tasks that remove a backup or find it damaged. They leave the recorded state of the guest as it is. */
@@ -31,6 +31,7 @@ export const backupsCheck = (
   inventory: Pick<BackupInventory, 'statesOf'>,
   nowMs: () => number = Date.now,
   recentTasks: () => readonly Pick<TaskRow, 'upid' | 'type' | 'endtime'>[] = () => [],
+  defaultJobRemedy?: DefaultJobRemedy,
 ): HealthCheck => {
   const coverageOf = diskCoverageReader(store);
   const endedTasks = () =>
@@ -87,12 +88,17 @@ export const backupsCheck = (
       return protectionFindings(
         store,
         sorted.map((guest) => protectionOf(guest, states.get(guest.vmid) ?? {}, schedule)),
+        defaultJobRemedy,
       );
     },
   };
 };
 
-function protectionFindings(store: ConfigStore, all: readonly Protection[]): Finding[] {
+async function protectionFindings(
+  store: ConfigStore,
+  all: readonly Protection[],
+  defaultJobRemedy?: DefaultJobRemedy,
+): Promise<Finding[]> {
   const vmids = (list: readonly Protection[]) => list.map(({ guest }) => guest.vmid);
   const scheduled = all.filter((protection) => protection.jobs.length > 0);
   const tracked = scheduled.filter(({ trackedJobs }) => trackedJobs.length > 0);
@@ -106,7 +112,7 @@ function protectionFindings(store: ConfigStore, all: readonly Protection[]): Fin
     }),
     ...unlistedStorageFindings(tracked),
     ...missingDiskFindings(tracked),
-    ...sameDiskFindings(all),
+    ...(await sameDiskFindings(all, defaultJobRemedy)),
     ...jobStorageFindings(store, tracked),
     ...uncoveredFindings(vmids(uncovered), scheduled.length > 0),
     ...otherNodeFindings(vmids(uncovered.filter(({ hasLeftJobNode }) => hasLeftJobNode))),

@@ -1,12 +1,19 @@
 /** Health findings for guests that one disk failure would destroy together with their backups. */
 
-import { msg } from '@ryokan/api/text.ts';
+import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { sectionValue } from '../../../config-store/documents/section-document.ts';
 import { type Finding, finding } from '../../../host/health-check.ts';
-import { firstStorage, isDefaultJob } from '../../core/default-job.ts';
+import { addStorageRemedy, firstStorage, isDefaultJob } from '../../core/default-job.ts';
 import type { Protection } from '../protection/protection.ts';
 
-export function sameDiskFindings(protections: readonly Protection[]): Finding[] {
+/** Returns why the default job is still on the system disk, if there is more to say than "add a storage". */
+export type DefaultJobRemedy = () => Promise<AnyText | undefined>;
+
+export async function sameDiskFindings(
+  protections: readonly Protection[],
+  remedyOf?: DefaultJobRemedy,
+): Promise<Finding[]> {
+  const remedy = protections.some(reliesOnSystemDisk) && ((await remedyOf?.()) ?? addStorageRemedy);
   const byStorage = new Map<string, number[]>();
   for (const protection of protections) {
     const { guest, storagesAtRisk } = protection;
@@ -17,7 +24,7 @@ export function sameDiskFindings(protections: readonly Protection[]): Finding[] 
       byStorage.set(storage, [...(byStorage.get(storage) ?? []), guest.vmid]);
   }
   return [...byStorage].map(([storage, vmids]) => {
-    if (storage === firstStorage && protections.some(reliesOnSystemDisk)) return systemDiskFinding(vmids);
+    if (storage === firstStorage && remedy) return systemDiskFinding(vmids, remedy);
     const text = msg`[health.sameDisk] Backups on storage '${storage}' are on the same disk or Ceph cluster as their guests.`;
     return finding(`backups-same-disk-${storage}`, 'warning', text, {
       subject: `storage/${storage}`,
@@ -35,7 +42,7 @@ const reliesOnSystemDisk = ({ jobs }: Protection): boolean =>
       isDefaultJob(job.id) && sectionValue(job, 'storage') === firstStorage && !sectionValue(job, 'copy-to'),
   );
 
-const systemDiskFinding = (vmids: readonly number[]): Finding =>
+const systemDiskFinding = (vmids: readonly number[], remedy: AnyText): Finding =>
   finding(
     `backups-same-disk-${firstStorage}`,
     'warning',
@@ -43,6 +50,6 @@ const systemDiskFinding = (vmids: readonly number[]): Finding =>
     {
       subject: `storage/${firstStorage}`,
       guests: vmids,
-      remedy: msg`[health.defaultJobOnSystemDiskRemedy] Add a backup storage on another disk or machine. In a cluster, it must be shared. The job moves there, unless you have changed it.`,
+      remedy,
     },
   );

@@ -14,12 +14,20 @@ const resolveTimeoutMs = 2000;
 
 export type SpaceServices = Pick<GuestServices, 'storage' | 'paths' | 'settings'>;
 
-/** A storage that allows disks but has none does not count, so that a dedicated backup disk can be used completely. */
-export async function isSharedFileSystem(services: SpaceServices, folder: string): Promise<boolean> {
+/** Returns true if `folder` draws on the free space of the system or of the data folder. */
+export async function isNodeFileSystem({ paths }: SpaceServices, folder: string): Promise<boolean> {
   const mounts = await readMounts();
   const own = poolOf(mounts, await realPathOf(folder));
-  for (const path of ['/', '/var/log', services.paths.root])
+  for (const path of ['/', '/var/log', paths.root])
     if (poolOf(mounts, await realPathOf(path)) === own) return true;
+  return false;
+}
+
+/** A storage that allows disks but has none does not count, so that a dedicated backup disk can be used completely. */
+export async function isSharedFileSystem(services: SpaceServices, folder: string): Promise<boolean> {
+  if (await isNodeFileSystem(services, folder)) return true;
+  const mounts = await readMounts();
+  const own = poolOf(mounts, await realPathOf(folder));
   for await (const disks of diskListsIn(services, mounts, own)) if (disks?.length !== 0) return true;
   return false;
 }

@@ -4,7 +4,7 @@
  * @module-tag safety
  */
 
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -14,6 +14,7 @@ import { testServices, testTask } from '../../../node/testing/services.ts';
 import { savedMountPoints } from '../../../storage/core/activation/declared-mounts.ts';
 import { BucketDatastore } from '../../../storage/datastore/s3/bucket-datastore.ts';
 import type { ObjectStore } from '../../../storage/datastore/s3/client.ts';
+import { restoreLoginKeys } from './login-keys.ts';
 import { storeNodeCopy } from './node-copy.ts';
 import { claimRecoveryKey } from './recovery-key.ts';
 import { copyForKey, newerCopies, restoreNodeCopy } from './restore-copy.ts';
@@ -84,3 +85,34 @@ test.each(['folder', 'bucket'] as const)(
     expect(await readFile(join(root, 'next', savedMountPoints), 'utf8')).toContain('/proc\n');
   },
 );
+
+test('brings back the generated SSH key, and replaces no file', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'ryokan-node-copy-'));
+  onTestFinished(async () => {
+    vi.unstubAllEnvs();
+    await rm(root, { recursive: true });
+  });
+  vi.stubEnv('HOME', root);
+  const [ssh, next, copy] = [join(root, '.ssh'), join(root, 'next'), join(root, 'ryokan-node-pve1.sealed')];
+  await mkdir(ssh);
+  for (const name of ['ryokan', 'ryokan.pub', 'id_rsa'])
+    await writeFile(join(ssh, name), `content of ${name}`);
+  const store = new MemoryStore();
+  const storage = { driver: async () => drivers.folder(root) };
+  const services = testServices({ store, paths: { root, configDb: join(root, 'config.db') }, storage });
+  await storeNodeCopy(services, 'backup', testTask());
+  const key = await claimRecoveryKey(store, 'test');
+  const restore = () => restoreNodeCopy(copy, key, next).then(() => restoreLoginKeys(next));
+
+  await rm(ssh, { recursive: true });
+  expect(await restore()).toEqual([join(ssh, 'ryokan')]);
+  await restore();
+  expect((await readdir(ssh)).sort()).toEqual(['ryokan', 'ryokan.pub']);
+  expect((await stat(join(ssh, 'ryokan'))).mode & 0o777).toBe(0o600);
+  expect(await readdir(join(next, 'machine'))).not.toContain('ssh');
+
+  await writeFile(join(ssh, 'ryokan'), 'a newer key');
+  const [renamed = ''] = await restore();
+  expect(await readFile(renamed, 'utf8')).toBe('content of ryokan');
+  expect(await readFile(join(ssh, 'ryokan'), 'utf8')).toBe('a newer key');
+});

@@ -20,6 +20,7 @@ import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { BackupServices } from '../../core/services.ts';
+import { saveLoginKeys } from './login-keys.ts';
 import { isRecoveryKeyClaimed, sealingKey } from './recovery-key.ts';
 import { recoveryKeyIdOf, sealFile } from './sealed-file.ts';
 
@@ -122,6 +123,11 @@ async function writeCopy(
     }
     for (const file of machineFiles)
       await copyFile(file, join(scratch, 'node/machine', file.replaceAll('/', '_'))).catch(() => {});
+    await saveLoginKeys(join(scratch, 'node')).catch((error: unknown) =>
+      task.warn(
+        msg`[backup.loginKeyNotCopied] the SSH key for launched guests could not be backed up: ${textOf(error)}`,
+      ),
+    );
     const mountPoints = (await readMounts()).map(({ point }) => `${point}\n`);
     await writeFile(join(scratch, 'node', savedMountPoints), mountPoints.join(''));
     const present: string[] = [];

@@ -11,6 +11,7 @@ import type { Volume } from '../../../storage/core/manager.ts';
 import { backupState, lastGoodTime } from '../../core/guest-state.ts';
 import { ancestryOf, instanceOf, ownershipOf } from '../../core/ownership.ts';
 import { withBackup } from '../../core/source.ts';
+import { readBackupIdentity } from '../../keep/backup-identity.ts';
 import { configToRestore } from '../preflight.ts';
 
 export interface UsableBackup {
@@ -59,7 +60,7 @@ export async function* usableBackups(
   const ownership = await ownershipOf(services, guest.vmid);
   const sinceMs = instanceOf(identityOf(guest.properties));
   const origins = ancestryOf(services.store, guest.vmid);
-  const hasOwnBackup = (lastGoodTime(backupState(services.store, guest.vmid)) ?? 0) * 1000 > sinceMs;
+  let hasOwnBackup: boolean | undefined;
   const ofCopies: UsableBackup[] = [];
   for (const { volid, vmid, ctime = 0, verified } of backups) {
     if (vmid !== guest.vmid || isVmBackup(volid) !== (guest.type === 'qemu')) continue;
@@ -80,9 +81,11 @@ export async function* usableBackups(
     if (!isSameGuest(identity, identityOf(guest.properties))) continue;
     const backup = { volid, time: ctime, properties };
     // The site that the guest was restored from may still run its own copy.
-    const isOrigin =
-      origins.includes(instanceOf(identity)) &&
-      (instanceOf(identity) === sinceMs || !hasOwnBackup || ctime * 1000 <= sinceMs);
+    let isOrigin = origins.includes(instanceOf(identity));
+    if (isOrigin && instanceOf(identity) !== sinceMs && ctime * 1000 > sinceMs) {
+      hasOwnBackup ??= await wasBackedUp(services, guest.vmid, sinceMs, signal);
+      isOrigin = !hasOwnBackup;
+    }
     if (isOrigin || ownership.isOwn(identity, ctime)) yield backup;
     else if (ofCopies.push(backup) === 1)
       warn(
@@ -90,6 +93,23 @@ export async function* usableBackups(
       );
   }
   yield* ofCopies;
+}
+
+/**
+ * Returns true if the instance that began at `sinceMs` has made a backup. The time alone does not prove it, because a
+ * restored node has the records of its predecessor, whose clock may have been ahead.
+ */
+async function wasBackedUp(
+  { store, storage }: GuestServices,
+  vmid: number,
+  sinceMs: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const state = backupState(store, vmid);
+  if ((lastGoodTime(state) ?? 0) * 1000 <= sinceMs) return false;
+  const volid = state.backup?.volume;
+  const identity = volid && (await readBackupIdentity(storage, volid, signal).catch(() => undefined));
+  return !identity || instanceOf(identity) === sinceMs;
 }
 
 export const damagedBackup = (volid: string): AnyText =>

@@ -10,6 +10,7 @@ import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { readGuest, registerGuest, removeGuest } from '../../../guests/core/guest-store.ts';
 import { identityOf } from '../../../guests/core/identity.ts';
 import { adopt } from '../../../reclaim/adoption.ts';
+import { updateBackupState } from '../../core/guest-state.ts';
 import { pruneRecords, recordRestore, settleOwnership, takeOverGuest } from '../../core/ownership.ts';
 import { markedBackups } from '../../keep/prune.ts';
 import { listBackups, usableBackups } from './backups.ts';
@@ -155,4 +156,26 @@ test('a restored cluster member prunes nothing until it has taken over a guest',
   const { meta = '' } = properties();
   await backUp(meta, meta);
   expect(await expired()).toEqual([2]);
+});
+
+test('takes the backups of the lost node for its own, although their clock was ahead', async () => {
+  const { store } = bed.services;
+  await create(first);
+  const { datastore } = await bed.services.storage.driver('local');
+  const time = Math.floor(Date.now() / 1000) + 86_400;
+  const backup = await datastore?.begin({ type: 'ct', vmid: 100, time });
+  await backup?.addBlob('pct.conf', Buffer.from(configOf(first)));
+  await backup?.finish();
+  const warnings: unknown[] = [];
+  const context = { services: bed.services, signal, warn: (text: unknown) => void warnings.push(text) };
+  const backups = await listBackups(context);
+  const volume = backups[0]?.volid ?? '';
+  await updateBackupState(store, 100, { backup: { time, volume } });
+  await takeOverGuest(store, 100, Date.now());
+  const found = await usableBackups(context, backups, {
+    type: 'lxc',
+    vmid: 100,
+    properties: properties(),
+  }).next();
+  expect([found.value?.volid, warnings]).toEqual([volume, []]);
 });

@@ -21,8 +21,8 @@ beforeEach(async () => {
 });
 afterEach(() => bed.cleanup());
 
-function recover(task = testTask(), targetStorage?: string): Promise<void> {
-  const request = { vmids: undefined, targetStorage, start: false };
+function recover(task = testTask(), targetStorage?: string, start = false): Promise<void> {
+  const request = { vmids: undefined, targetStorage, start };
   return runRecovery(
     { ...task, ...request, services: bed.services, mayRestore: () => true, limitFor: () => undefined },
     task,
@@ -147,4 +147,13 @@ test('restores the disk of an unmounted storage only to a target storage, and ke
     scsi0: expect.stringMatching(/^local:/),
     unused0,
   });
+});
+
+test('says why it does not start a guest, and how to start it', async () => {
+  const config = 'meta: uid=a\nscsi0: local:100/vm-100-disk-0.raw,size=1M\n';
+  await backUp(100, config, ['scsi0']);
+  await registerGuest(bed.services.store, 'qemu', 'pve1', 100, config, 'test');
+  const lines: string[] = [];
+  await recover(testTask({ log: (line) => lines.push(String(line)) }), undefined, true);
+  expect(lines.at(-1)).toMatch(/not set to start at boot.*ryokan start 100$/);
 });

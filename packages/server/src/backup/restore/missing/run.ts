@@ -49,6 +49,7 @@ export async function runRecovery(context: RunContext, task: TaskContext): Promi
   for (const guest of plan) task.log(summaryOf(guest));
   await acceptTargetDisk(context, plan, task);
   const results: PlannedGuest[] = [];
+  const unstarted: number[] = [];
   let nextStartMs = 0;
   for (const [index, guest] of plan.entries()) {
     const part: TaskContext = {
@@ -64,13 +65,21 @@ export async function runRecovery(context: RunContext, task: TaskContext): Promi
     };
     const result = await recoverGuest(context, guest, part);
     results.push(result);
-    if (!context.start || result.problem || guest.properties.onboot !== '1') continue;
+    if (!context.start || result.problem || guest.properties.template === '1') continue;
+    if (guest.properties.onboot !== '1') {
+      unstarted.push(guest.vmid);
+      continue;
+    }
     await sleep(Math.max(0, nextStartMs - performance.now()), undefined, { signal: task.signal });
     await startInOrder(context.services, { only: new Set([guest.vmid]), force: false }, part);
     nextStartMs = performance.now() + parseStartup(guest.properties.startup).up * 1000;
   }
   task.log(msg`[diskRecovery.results] Result:`);
   for (const result of results) task.log(summaryOf(result, true));
+  if (unstarted.length > 0)
+    task.log(
+      msg`[diskRecovery.notStarted] Not started, because they are not set to start at boot: ${unstarted.join(', ')}. To start them, run: ryokan start ${unstarted.join(' ')}`,
+    );
   const failed = results.flatMap(({ vmid, problem }) => (problem ? vmid : []));
   if (failed.length > 0)
     throw new RyokanError(

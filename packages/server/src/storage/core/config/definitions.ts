@@ -2,7 +2,12 @@
 import { resolve } from 'node:path';
 import { digestMismatch, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { allStorageOptions, broadContentType, storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
+import {
+  allStorageOptions,
+  broadContentType,
+  newStorageContent,
+  storageTypeInfo,
+} from '@ryokan/api/schema/storage-types.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configDigest } from '../../../config-store/digest.ts';
@@ -141,7 +146,7 @@ export async function createDefinition(
       });
     }
   }
-  properties.content ??= type.defaultContent.join(',') || 'none';
+  properties.content ??= newStorageContent(type).join(',') || 'none';
   const config: StorageConfig = { storage, type: typeName, properties };
   assertSafePath(config);
   assertNoReservations(config);

@@ -28,6 +28,8 @@ export const diskRecovery = {
   'diskRecovery.planned': '{0}: {1} を {3} の「{2}」からリストアします。',
   'diskRecovery.restored': '{0}: {1} を {3} の「{2}」からリストアしました。',
   'diskRecovery.restoring': '{0} を「{1}」からリストアしています',
+  'diskRecovery.notStarted':
+    '次のゲストは、ノードの起動時に起動する設定ではないため、起動していません: {0}。起動するには、次を実行してください: ryokan start {1}',
   'diskRecovery.results': '結果:',
   'diskRecovery.searching': '失われたディスクを探しています',
   'diskRecovery.snapshotLost': 'スナップショット「{0}」はディスクとともに失われました',

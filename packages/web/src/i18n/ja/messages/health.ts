@@ -128,6 +128,22 @@ export const health = {
   'health.unfinished': 'チェック「{0}」はまだ実行中のため、前回の結果を表示しています。',
   'health.unfinishedRemedy': '数分待ってから「ryokan doctor」を実行してください。',
   'health.guestList': 'ゲスト: {0}',
+  'health.defaultJobChanged':
+    'このジョブは変更されているため、保存先は自動では切り替わりません。ジョブで、別のディスクまたは別のマシンのバックアップストレージを選択してください。',
+  'health.defaultJobContent':
+    'ストレージ「{0}」ではバックアップが許可されていません。「pvesm set {1} --content {2}」で許可すると、ジョブの保存先が切り替わります。',
+  'health.defaultJobDisabled':
+    'ストレージ「{0}」は無効です。「pvesm set {1} --disable 0」で有効にしてください。',
+  'health.defaultJobHasGuests':
+    'ストレージ「{0}」は、ゲストのディスクと同じファイルシステムにあります。バックアップ専用のストレージを追加するか、ジョブでこのストレージを選択してください。',
+  'health.defaultJobNotShared':
+    'ストレージ「{0}」は、すべてのノードで共有されていません。すべてのノードで使えるようにするか、このストレージがあるノードごとにジョブを追加してください。',
+  'health.defaultJobOffline': 'ストレージ「{0}」を利用できません: {1}',
+  'health.defaultJobPending':
+    'ジョブの保存先は、1 時間以内にストレージ「{0}」に切り替わります。すぐに切り替えるには、ジョブでこのストレージを選択してください。',
+  'health.defaultJobSameDisk': 'ストレージ「{0}」もシステムディスク上にあります。',
+  'health.defaultJobSlow': 'ストレージ「{0}」からまだ応答がありません。',
+  'health.defaultJobType': 'ストレージ「{0}」は種類が「{1}」のため、バックアップを保存できません。',
   'health.defaultJobOnSystemDisk':
     '既定のバックアップジョブは、ストレージ「local」に保存します。システムディスクが故障すると、そのバックアップも失われます。',
   'health.defaultJobOnSystemDiskRemedy':

@@ -8,6 +8,7 @@ import {
 } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
+import { proposedRetention } from '@ryokan/api/retention.ts';
 import { useState } from 'react';
 import { useNodeNames, useResources } from '../../../api/hooks.ts';
 import { invalidate, useCall } from '../../../api/query.ts';
@@ -35,7 +36,6 @@ import {
 } from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
 import { JobNodeField } from './job-node-field.tsx';
-import { proposedRetention } from './retention-estimate.ts';
 import { RetentionFields, retentionOf } from './retention-fields.tsx';
 import { RetentionPreview, useRetentionProposal } from './retention-preview.tsx';
 import { SpaceEstimate } from './space-estimate.tsx';

@@ -1,7 +1,5 @@
 /** Estimates the space that the backups of a job take once its retention is full. */
 
-export const proposedRetention = { 'keep-daily': '7', 'keep-weekly': '4', 'keep-monthly': '6' } as const;
-
 /** Assumed share of a guest's data that differs between two retained backups. */
 export const changedShare = 0.1;
 

@@ -18,7 +18,7 @@ it('lists the options of a storage type and omits fixed options when editing', (
   expect(formOptions('unknown', true)).toEqual([]);
   expect(formOptions('lvm', false).slice(-2)).toEqual(['tagged_only', 'nodes']);
   expect(formOptions('pbs', false).slice(-2)).toEqual(['prune-backups', 'nodes']);
-  expect(newDraft('btrfs').content).toEqual(['images', 'rootdir']);
+  expect(newDraft('btrfs').content).toEqual(['images', 'rootdir', 'backup']);
 });
 
 it('formats the location of each storage type as a single line', () => {

@@ -5,14 +5,15 @@
 
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { storageList } from '@ryokan/api/methods/storage/storage.ts';
+import { proposedRetentionText } from '@ryokan/api/retention.ts';
 import {
   isFixedOption,
+  newStorageContent,
   type StorageOption,
   storageOptionSchema,
   storageTypeInfo,
 } from '@ryokan/api/schema/storage-types.ts';
 import type { FieldValue, FieldValues } from '../../../forms/schema-field.tsx';
-import { proposedRetention } from '../backup/retention-estimate.ts';
 
 export type StorageDefinition = ResultOf<typeof storageList>[number] & Readonly<Record<string, unknown>>;
 
@@ -55,7 +56,7 @@ export function formOptions(type: string, isNew: boolean): StorageOption[] {
 }
 
 export const newDraft = (type: string): StorageDraft => ({
-  content: storageTypeInfo(type)?.defaultContent ?? [],
+  content: newStorageContent(storageTypeInfo(type) ?? { defaultContent: [], options: [] }),
   enabled: true,
   values: {},
 });
@@ -63,15 +64,11 @@ export const newDraft = (type: string): StorageDraft => ({
 /** A storage without a retention follows /etc/vzdump.conf, so keeping all backups must be stored explicitly. */
 const keepAll = 'keep-all=1';
 
-const wizardRetention = Object.entries(proposedRetention)
-  .map((rule) => rule.join('='))
-  .join(',');
-
 /** Returns the values that the wizard starts with. A backup server prunes with its own jobs, and may forbid it to clients. */
 export const wizardDraft = (type: string): StorageDraft => ({
   ...newDraft(type),
   values: {
-    'prune-backups': type === 'pbs' ? keepAll : wizardRetention,
+    'prune-backups': type === 'pbs' ? keepAll : proposedRetentionText,
     ...(formOptions(type, true).includes('deduplicate') ? { deduplicate: true } : {}),
   },
 });
