@@ -152,6 +152,52 @@ test.each([
   await expectData(vmid, 1);
 });
 
+test('the state inside a qcow2 disk follows its VM through the trash, and is deleted while the VM runs', async () => {
+  const imageSnapshots = async () => {
+    const path = join(lab.node.dataDir, 'storage/images/123/vm-123-disk-0.qcow2');
+    const { stdout } = await run('qemu-img', ['info', '-U', '--output=json', path]);
+    return (JSON.parse(stdout) as { snapshots: Params[] }).snapshots.map(({ name }) => name);
+  };
+  await create(122);
+  await post('qemu/122/snapshot', { snapname: 'old' });
+  await write(122, 2);
+  await post('qemu/122/snapshot/old/rollback');
+  const held = await newest();
+  const plan = await lab.admin.call<{ consequences: Params[] }>('DELETE', at('qemu/122'), {
+    permanent: 1,
+    'dry-run': 1,
+  });
+  expect(plan.consequences).toContainEqual(expect.objectContaining({ action: 'delete', id: held.id }));
+  await remove('qemu/122');
+  await restore({ vmid: 123 });
+  await restore();
+  await post('qemu/123/status/start');
+  expect(await volids('local', 123)).toEqual(['local:123/vm-123-disk-0.qcow2']);
+  expect(await lab.admin.get(at('qemu/123/snapshot'))).toHaveLength(2);
+  expect(await imageSnapshots()).toHaveLength(2);
+  expect(await lab.admin.get(at('qemu/123/status/current'))).toMatchObject({ status: 'running' });
+  await remove(`trash/${(await newest()).id}`);
+  expect(await imageSnapshots()).toEqual(['old']);
+  await post('qemu/123/status/stop');
+  await expectData(123, 2);
+});
+
+test('the daemon evicts the state inside the disk of a running VM when the storage is short', async () => {
+  await create(124, 'small:0.04,format=qcow2,discard=on');
+  await post('qemu/124/snapshot', { snapname: 'old' });
+  await write(124, 2, '30M');
+  await post('qemu/124/snapshot/old/rollback', { start: 1 });
+  expect(await newest()).toMatchObject({ vmid: 124, size: 30 * 1024 ** 2 });
+  await writeFile(join(small(), 'other'), Buffer.alloc(62 * 1024 ** 2));
+  const available = async () => (await lab.admin.get<{ avail: number }>(at('storage/small/status'))).avail;
+  await expect.poll(available, { timeout: 20_000 }).toBeGreaterThan(30 * 1024 ** 2);
+  expect((await entries()).filter(({ vmid }) => vmid === 124)).toEqual([]);
+  await rm(join(small(), 'other'));
+  await post('qemu/124/status/stop');
+  await expectData(124, 0);
+  await remove('qemu/124', { permanent: 1 });
+});
+
 test.each([
   [125, 'local:0.1'],
   [126, 'pool:0'],

@@ -67,7 +67,8 @@ const mechanisms: SnapshotMechanism[] = [
     images: () => join(node.dataDir, 'storage/images/300'),
     async snapshots(image) {
       const { stdout } = await run('qemu-img', ['snapshot', '-U', '-l', image]);
-      return [...stdout.matchAll(/^\d+\s+(\S+)/gm)].map((match) => match[1] as string);
+      // The trash holds the states that rollbacks have discarded.
+      return [...stdout.matchAll(/^\d+\s+(?!__trash_)(\S+)/gm)].map((match) => match[1] as string);
     },
   },
   {

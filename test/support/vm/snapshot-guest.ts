@@ -212,7 +212,8 @@ export class SnapshotGuest {
       '-l',
       join(this.#images, `vm-${vmid}-disk-0.qcow2`),
     ]);
-    const names = [...inImage.stdout.matchAll(/^\d+\s+(\S+)/gm)].map((match) => match[1]);
+    // The trash holds the states that rollbacks have discarded.
+    const names = [...inImage.stdout.matchAll(/^\d+\s+(?!__trash_)(\S+)/gm)].map((match) => match[1]);
     expect(names, `snapshots in the image ${after}`).toEqual(expectedSnapshots.sda);
     const layer = `vm-${vmid}-disk-0.qcow2`;
     const layers = (await readdir(join(this.chain, `images/${vmid}`))).sort();

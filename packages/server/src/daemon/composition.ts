@@ -48,6 +48,7 @@ import { currentIdentity } from '../guests/core/identity.ts';
 import { admitFile, temporaryCharge } from '../guests/core/quota/charge.ts';
 import { settleGuest } from '../guests/core/quota/settle.ts';
 import { warnOfDisksInUse } from '../guests/core/snapshots/shared-disks.ts';
+import { removeHeldSnapshot } from '../guests/core/trash/held-state.ts';
 import { guestDrivers, isGuestRunning } from '../guests/drivers.ts';
 import { fenceAttachedIfDue, fenceBeforeUse } from '../guests/due-fences.ts';
 import { guestUndos } from '../guests/guest-undos.ts';
@@ -153,6 +154,7 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     log,
     logToTask: options.logToTask,
     logEviction: (line) => clusterLog.add('root@pam', String(line), 'warning'),
+    removeHeldSnapshot: (request) => removeHeldSnapshot(services, guestDrivers.qemu, request),
     admitFile: (file, adopt) => admitFile(services, file, adopt),
     reservations: new SpaceReservations(locks, () => temporaryCharge(services, currentTask()?.user)),
     fenceGate: (volid, use) => fenceBeforeUse(services, volid, use),

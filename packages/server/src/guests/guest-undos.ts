@@ -24,6 +24,7 @@ import { settleRemoval, settleRemovalUndo } from './core/removal.ts';
 import { recoverSnapshotRemoval } from './core/snapshots/removal.ts';
 import { finishRollback } from './core/snapshots/rollback.ts';
 import { abandonSnapshot } from './core/snapshots/snapshot.ts';
+import { revertHeld, revertHeldUndo } from './core/trash/held-state.ts';
 import { settleEntry, settleEntryUndo } from './core/trash/rename.ts';
 import { assertNotMoved, removeUnusedVolume } from './core/undo-volume.ts';
 import { guestDriver, guestDrivers } from './drivers.ts';
@@ -70,6 +71,13 @@ function isBeingCreated(services: GuestServices, vmid: number): boolean {
 function volumeUndos(undos: UndoTable, services: GuestServices): void {
   undos.on(awaitQuorumUndo, async () => {});
   undos.on(settleEntryUndo, (args) => settleEntry(services, textArg(args, 'id')));
+  undos.on(revertHeldUndo, (args) =>
+    revertHeld(services, guestDrivers.qemu, {
+      vmid: Number(args.vmid),
+      id: textArg(args, 'id'),
+      lock: textArg(args, 'lock'),
+    }),
+  );
   undos.on(settleCopyUndo, (args, context) => {
     const vmid = Number(args.vmid);
     const owner = guestOwner(services.store, vmid);

@@ -23,6 +23,16 @@ const Volume = Type.Object({
   to: Optional(Type.String()),
 });
 
+/** A qcow2 image outside the trash, in which the entry owns an internal snapshot. */
+const HeldDisk = Type.Object({
+  /** The ID that the saved config uses, without the base of a linked clone. */
+  from: Type.String(),
+  /** The ID that the image has now. */
+  volid: Type.String(),
+  /** The data that only this state had when the snapshot was taken. */
+  bytes: Type.Number(),
+});
+
 /** What refers to a guest by its VMID, and is not among its own documents. */
 const Links = Type.Object({
   pool: Optional(Type.String()),
@@ -58,9 +68,13 @@ export const trashDocuments = {
       timeMs: Type.Number(),
       user: Type.String(),
       upid: Optional(Type.String()),
-      /** Set while a task moves the volumes in or out. */
+      /** Set while a task moves the volumes in or out, and while the data is being deleted. */
       unfinished: Optional(
-        Type.Object({ step: Enum(['removal', 'copy', 'restore']), node: Type.String(), upid: Type.String() }),
+        Type.Object({
+          step: Enum(['removal', 'copy', 'restore', 'discard']),
+          node: Type.String(),
+          upid: Type.String(),
+        }),
       ),
       guest: Optional(
         Type.Object({
@@ -72,6 +86,7 @@ export const trashDocuments = {
         }),
       ),
       volumes: Type.Array(Volume),
+      held: Optional(Type.Array(HeldDisk)),
       /** For a rollback, the snapshot that it went to. */
       snapshot: Optional(Type.String()),
       config: Optional(Type.String()),

@@ -4,8 +4,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { settleEntry } from '../../guests/core/trash/rename.ts';
 import { every } from '../../host/every.ts';
 import type { Services } from '../../node/services.ts';
-import { describeEntry, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
-import { deleteEntry, storageOf } from '../../storage/trash/trash.ts';
+import { ownerOf } from '../../storage/images/volume-ids.ts';
+import { describeEntry, disksOf, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
+import { isDiscarded } from '../../storage/trash/held.ts';
+import { deleteEntry, isHeldHere, storageOf } from '../../storage/trash/trash.ts';
 
 const expiryIntervalMs = 60_000;
 const spaceIntervalMs = 1000;
@@ -19,7 +21,7 @@ export function startTrashCleanup(services: Services): () => Promise<void> {
   let round = 0;
   const checkSpace = () => {
     const isSlowRound = round++ % slowRounds === 0;
-    const ids = new Set(trashEntries(store, settings.node).flatMap(({ volumes }) => volumes.map(storageOf)));
+    const ids = new Set(trashEntries(store, settings.node).flatMap(disksOf).map(storageOf));
     for (const { storage: id, properties } of ids.size === 0 ? [] : storage.configs()) {
       if (!ids.has(id) || busy.has(id) || (properties.path === undefined && !isSlowRound)) continue;
       // A storage that hangs must not delay the others. The health checks report one that is unavailable.
@@ -41,12 +43,12 @@ export function startTrashCleanup(services: Services): () => Promise<void> {
 }
 
 export async function expireEntries(services: Services): Promise<void> {
-  const { store, settings, tasks, log } = services;
+  const { store, settings, tasks } = services;
   const entries = trashEntries(store, settings.node);
   const isAbandoned = ({ unfinished }: TrashEntry) =>
     unfinished?.node === settings.node &&
     !tasks.list({ source: 'active', limit: 10_000 }).rows.some(({ upid }) => upid === unfinished.upid);
-  for (const entry of entries) {
+  for (const entry of entries.filter((other) => !isDiscarded(other))) {
     try {
       // The undo of its task has failed, for example because the storage was offline.
       if (isAbandoned(entry)) await settleEntry(services, entry.id);
@@ -58,10 +60,25 @@ export async function expireEntries(services: Services): Promise<void> {
           'info',
         );
     } catch (error) {
-      log.warn(
-        { entry: entry.id, problem: messageOf(error) },
-        'an entry of the trash could not be cleaned up',
-      );
+      warnNotCleanedUp(services, entry, error);
     }
   }
+  await deleteDiscarded(services);
 }
+
+/** Deletes this node's part of the discarded entries, by default of all guests. The next cleanup retries a failure. */
+export async function deleteDiscarded(services: Services, vmid?: number): Promise<void> {
+  const { store, settings } = services;
+  for (const entry of trashEntries(store, settings.node).filter(isDiscarded)) {
+    const { node, volumes, held = [] } = entry;
+    const here = held.filter((disk) => isHeldHere(services, entry, disk));
+    const hasPart = here.length > 0 || (node === settings.node && (volumes.length > 0 || held.length === 0));
+    if (vmid === undefined ? hasPart : here.some(({ volid }) => ownerOf(volid) === vmid))
+      await deleteEntry(services, entry.id, 'trash').catch((error: unknown) =>
+        warnNotCleanedUp(services, entry, error),
+      );
+  }
+}
+
+const warnNotCleanedUp = ({ log }: Services, { id }: TrashEntry, error: unknown): void =>
+  log.warn({ entry: id, problem: messageOf(error) }, 'an entry of the trash could not be cleaned up');

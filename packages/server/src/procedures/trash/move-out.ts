@@ -129,7 +129,7 @@ export const withImages = (
 export async function lostImages(
   services: GuestServices,
   config: string,
-  moved: readonly MovedVolume[],
+  moved: readonly Pick<MovedVolume, 'from'>[],
   mayUse: (volid: string) => boolean,
   task: Pick<TaskContext, 'warn'>,
 ): Promise<Set<string>> {

@@ -11,6 +11,7 @@ import {
 } from '../../guests/core/config/config-file.ts';
 import { clearStandbyPoint } from '../../guests/core/config/standby-mark.ts';
 import { withoutUnfinishedRestore } from '../../guests/core/config/unfinished-restore.ts';
+import { awaitQuorumUndo } from '../../guests/core/copy/undo-names.ts';
 import { addUnused } from '../../guests/core/copy/volume-switch.ts';
 import type { GuestDriver } from '../../guests/core/driver.ts';
 import {
@@ -25,7 +26,10 @@ import { recordVolumeSize, reserveConfig, reserveDiskSpace } from '../../guests/
 import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { unsharedVolumes } from '../../guests/core/removal.ts';
 import { keepUnreferencedAsUnused } from '../../guests/core/snapshots/kept-volumes.ts';
+import { hasSnapshot } from '../../guests/core/snapshots/operations.ts';
+import { assertRollbackAffectsNoOther } from '../../guests/core/snapshots/shared-disks.ts';
 import { guestContent } from '../../guests/core/trash/guest.ts';
+import { onHeldDisks, revertHeldUndo } from '../../guests/core/trash/held-state.ts';
 import { inTrashUntil, planDisposal } from '../../guests/core/trash/move-in.ts';
 import { copyPresentState, planPresentState } from '../../guests/core/trash/present-state.ts';
 import { renameTrashed } from '../../guests/core/trash/rename.ts';
@@ -35,9 +39,18 @@ import { startThroughHa } from '../../ha/request-outcome.ts';
 import type { Services } from '../../node/services.ts';
 import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
 import { ownerOf } from '../../storage/images/volume-ids.ts';
-import { describeEntry, entryRemoval, entryWrite, type TrashEntry } from '../../storage/trash/entries.ts';
+import {
+  describeEntry,
+  entryRemoval,
+  entryWrite,
+  findEntry,
+  noEntry,
+  type TrashEntry,
+} from '../../storage/trash/entries.ts';
+import { entryEnd, heldSnapshot } from '../../storage/trash/held.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { presentVmid } from './access.ts';
+import { deleteDiscarded } from './cleanup.ts';
 import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
 
 /** Returns the local guest that gets the entry, or undefined for a disk that returns without a guest. Throws if it cannot. */
@@ -101,14 +114,48 @@ export async function restoreState(services: Services, entry: TrashEntry, task: 
   if (wasRunning) holdRunningShare(services, vmid, { wasRunning });
   await withLockedGuest(services, vmid, task, async (guest) => {
     requireRecipient(services, entry);
-    await replaceState(services, entry, guest, task);
+    // The images of its snapshots may have been renamed while this task waited.
+    const current = findEntry(services.store, services.settings.node, entry.id);
+    if (!current) throw noEntry(entry.id);
+    await replaceState(services, current, guest, task);
   });
+  if (entry.held) await deleteDiscarded(services, vmid);
   task.log(msg`[trash.stateRestored] restored from the trash: ${describeEntry(entry)}`);
   if (!wasRunning || (await startThroughHa(services.store, vmid, task))) return;
   await withLockedGuest(services, vmid, task, (guest) => guest.start());
 }
 
-/** The disks of the entry take the place of the present ones, so the switch is one change of the config. */
+/** Returns the present ID of each image with a snapshot of the entry, by its former ID. Throws if one cannot be used. */
+export async function requireHeldDisks(
+  services: Services,
+  entry: TrashEntry,
+  vmid: number,
+): Promise<Map<string, string>> {
+  const driver = guestDriver(services, vmid);
+  const own = allVolumes(driver, readGuest(services.store, driver.type, services.settings.node, vmid).file);
+  const names = new Map<string, string>();
+  for (const held of entry.held ?? []) {
+    const volid = own.find((disk) => withoutBase(disk.volid) === held.volid)?.volid;
+    if (volid === undefined)
+      throw new RyokanError(
+        'state',
+        msg`[trash.heldElsewhere] this state is stored inside '${held.volid}', which guest ${vmid} no longer has. First restore or reassign that disk`,
+      );
+    if (!(await hasSnapshot(services, volid, heldSnapshot(entry))))
+      throw new RyokanError(
+        'state',
+        msg`[trash.heldGone] '${volid}' no longer contains the state of entry ${entry.id}`,
+      );
+    assertRollbackAffectsNoOther(services, vmid, volid);
+    names.set(held.from, volid);
+  }
+  return names;
+}
+
+/**
+ * The volumes of the entry take the place of the present ones, with one change of the config. Its snapshots are
+ * applied just before, and an interruption in between returns those disks to their present state.
+ */
 async function replaceState(
   services: Services,
   entry: TrashEntry,
@@ -121,6 +168,8 @@ async function replaceState(
   await reserveConfig(store, vmid, salvageConfigFile(config).file.properties, {
     restarts: guest.isRunning(),
   });
+  const heldNames = await requireHeldDisks(services, entry, vmid);
+  const overwritten = [...heldNames.values()];
   const moved = await beginRestore(services, entry.id, vmid, task);
   await guest.shutdown({ forceStop: true });
   await services.beforeRollback?.(vmid);
@@ -133,8 +182,15 @@ async function replaceState(
     kind === 'rollback' ? { ...saved, snapshots: {} } : saved,
     driver.type,
   );
-  const lost = await lostImages(services, savedText, moved, (volid) => presentImages.has(volid), task);
-  const restored = salvageConfigFile(withImages(savedText, await moveOut(services, moved), lost)).file;
+  const lost = await lostImages(
+    services,
+    savedText,
+    [...moved, ...(entry.held ?? [])],
+    (volid) => presentImages.has(volid),
+    task,
+  );
+  const names = new Map([...(await moveOut(services, moved)), ...heldNames]);
+  const restored = salvageConfigFile(withImages(savedText, names, lost)).file;
   const next = nextConfig(present, restored, kind === 'rollback');
 
   const stillAttached = new Set(
@@ -145,8 +201,10 @@ async function replaceState(
   );
   const isNeeded = ({ volid }: { readonly volid: string }) => driver.config.referencesVolume(next, volid);
   // A later rollback would overwrite a disk that only the snapshots still use.
-  const overwritable = detached.filter(({ volid }) => driver.config.inSnapshot(next, volid));
-  const copies = await planPresentState(services, overwritable, { isRollback: false });
+  const overwritable = detached.filter(
+    ({ volid }) => driver.config.inSnapshot(next, volid) && !overwritten.includes(volid),
+  );
+  const copies = await planPresentState(services, vmid, overwritable, { isRollback: false });
   const spare = unsharedVolumes(
     services,
     vmid,
@@ -162,19 +220,37 @@ async function replaceState(
   const content = { kind, ...guestContent(services, driver.type, vmid) };
   const isKept =
     copies.usesTrash && copies.deleted.length === 0 && (kept.length > 0 || removals.length === 0);
-  const copied = isKept ? await copyPresentState(services, driver, copies, content, task) : undefined;
-  const replaced = copied && { ...copied, volumes: [...copied.volumes, ...kept] };
+  // Even without the trash, the overwritten disks need a way back until the config is stored.
+  const plan = isKept ? copies : { kept: [], copies: new Map(), held: [] };
+  const held = [...plan.held, ...overwritten];
+  const copied =
+    isKept || held.length > 0
+      ? await copyPresentState(services, driver, { ...plan, held }, content, task)
+      : undefined;
+  const replaced = isKept && copied ? { ...copied, volumes: [...copied.volumes, ...kept] } : undefined;
   const trashed = new Set(replaced ? kept.map(({ from }) => from) : []);
 
   const others = allVolumes(driver, present).filter(({ volid }) => !trashed.has(withoutBase(volid)));
   for (const { volid } of others.filter((disk) => !isNeeded(disk)))
     await recordVolumeSize(services, vmid, volid);
+  if (copied && overwritten.length > 0) {
+    task.signal.throwIfAborted();
+    if (isKept) await store.commit([], [entryWrite(copied)], { author: task.user });
+    task.undo(awaitQuorumUndo, { vmid });
+    task.undo(revertHeldUndo, { vmid, id: copied.id, lock: present.properties.lock ?? '' });
+    await updateGuestConfigFile(services, vmid, task.user, (file) => ({
+      ...file,
+      properties: { ...file.properties, lock: 'rollback' },
+    }));
+    await onHeldDisks(services, entry, 'snapshotRollback');
+  }
   await updateGuestConfigFile(services, vmid, task.user, () =>
     keepUnreferencedAsUnused(driver, vmid, others, next),
   );
   const firewall =
     kind === 'restore' ? [{ path: catalog.guestFirewall.path(vmid), text: entry.firewall ?? null }] : [];
-  await store.commit([], [entryRemoval(entry), ...firewall, ...(replaced ? [entryWrite(replaced)] : [])], {
+  const successor = replaced ? entryWrite(replaced) : copied && entryEnd(copied);
+  await store.commit([], [entryEnd(entry), ...firewall, ...(successor ? [successor] : [])], {
     author: task.user,
   });
   task.keep();

@@ -9,6 +9,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { keepsSnapshots } from '../../storage/core/volumes.ts';
+import { isHeldSnapshot } from '../../storage/images/image-names.ts';
 
 export interface SnapshotDisk {
   readonly volid: string;
@@ -101,8 +102,10 @@ export async function removeReplicaSnapshots(
   const { driver: storageDriver, name } = await driverOf(services, volid);
   const { format } = await storageDriver.info(name);
   if (!keepsSnapshots(storageDriver.capabilities, format)) return;
-  for (const snapshot of await storageDriver.snapshotList(name))
-    if (shouldRemove(snapshot)) await storageDriver.snapshotDelete(name, snapshot);
+  const unwanted = (await storageDriver.snapshotList(name)).filter((snapshot) => shouldRemove(snapshot));
+  if (unwanted.some(isHeldSnapshot)) await services.storage.releaseHeld(volid);
+  for (const snapshot of unwanted)
+    if (!isHeldSnapshot(snapshot)) await storageDriver.snapshotDelete(name, snapshot);
 }
 
 /**

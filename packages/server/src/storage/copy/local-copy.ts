@@ -1,4 +1,5 @@
 /** Copies volumes within a node. Images are copied with qemu-img, and other files byte for byte. */
+
 import { rm } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
@@ -13,7 +14,7 @@ import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { StorageManager, Volume } from '../core/manager.ts';
 import { keepsSnapshots, staysSparse } from '../core/volumes.ts';
-import { noSpace } from '../images/image-names.ts';
+import { isHeldSnapshot, noSpace } from '../images/image-names.ts';
 import { readsAsZeros } from '../images/new-image.ts';
 import { fillImage } from '../images/qemu-img.ts';
 import { copyFile, stagingPath } from '../sources/uploads/staging.ts';
@@ -59,7 +60,9 @@ export async function assertNoSnapshotsLost(manager: StorageManager, volid: stri
   const volume = parseVolumeName(name);
   const driver = await manager.driver(storage);
   if (volume.kind !== 'image' || !keepsSnapshots(driver.capabilities, volume.format)) return;
-  const snapshots = (await driver.snapshotList(name)).filter((snapshot) => snapshot !== '__base__');
+  const snapshots = (await driver.snapshotList(name)).filter(
+    (snapshot) => snapshot !== '__base__' && !isHeldSnapshot(snapshot),
+  );
   if (snapshots.length === 0) return;
   throw new RyokanError(
     'state',

@@ -37,8 +37,9 @@ import { PendingRenames } from '../images/pending-renames.ts';
 import { referencedNames } from '../images/referenced-names.ts';
 import type { VolumeClaims } from '../images/volume-claims.ts';
 import { createAndReportOnce, isEncrypted, ownerOf, withVolumeIdInErrors } from '../images/volume-ids.ts';
+import { followRename, forgetHeld } from '../trash/held.ts';
 import { withFreed } from '../trash/space.ts';
-import { evictableBytes, makeRoom, type TrashServices } from '../trash/trash.ts';
+import { evictableBytes, type HeldRemoval, makeRoom, type TrashServices } from '../trash/trash.ts';
 import { DriverCache } from './activation/driver-cache.ts';
 import type { FenceGate } from './activation/fence-gate.ts';
 import { StatusQueries } from './activation/status-queries.ts';
@@ -80,6 +81,7 @@ export interface StorageManagerOptions {
   readonly reservations?: SpaceReservations;
   /** Reports that the trash has lost an entry early, in addition to the log of the running task. */
   readonly logEviction?: (line: AnyText) => void;
+  readonly removeHeldSnapshot?: StorageManager['removeHeldSnapshot'];
   readonly fenceGate?: FenceGate;
   /** Without claims, volumes are never released. */
   readonly claims?: VolumeClaims;
@@ -106,6 +108,7 @@ class Manager implements StorageManager {
   private readonly statuses: StatusQueries;
   private readonly trash: TrashServices;
   private readonly logEviction: (line: AnyText) => void;
+  private readonly removeHeld: StorageManagerOptions['removeHeldSnapshot'];
   private readonly listings = new Coalescer<VolumeInfo[]>();
 
   constructor(options: StorageManagerOptions) {
@@ -122,6 +125,7 @@ class Manager implements StorageManager {
     this.drivers = new DriverCache(options, types);
     this.statuses = new StatusQueries(this.drivers);
     this.waiting = new SpaceWaitReporter(logToTask);
+    this.removeHeld = options.removeHeldSnapshot;
     this.trash = { store, settings: { node }, storage: this };
     this.logEviction = (line) => {
       logToTask(line);
@@ -175,6 +179,27 @@ class Manager implements StorageManager {
   makeRoom(storage: string, bytes = 0): Promise<boolean> {
     const queryStatus = () => this.statuses.query(storage);
     return makeRoom(this.trash, storage, bytes, { queryStatus, log: this.logEviction });
+  }
+
+  async removeHeldSnapshot(request: HeldRemoval): Promise<void> {
+    if (!this.removeHeld) throw new Error('this storage manager cannot reach guests');
+    await this.removeHeld(request);
+  }
+
+  async releaseHeld(volid: string): Promise<void> {
+    const { storage, driver, name } = await this.resolve(volid);
+    for (const snapshot of await forgetHeld(
+      this.trash,
+      volid,
+      isShared(this.config(storage)),
+      this.logEviction,
+    ))
+      await driver.snapshotDelete(name, snapshot).catch((error: unknown) => {
+        this.log.warn(
+          { volid, snapshot, problem: messageOf(error) },
+          'a snapshot of the trash was not deleted',
+        );
+      });
   }
 
   /** Repeats `work` if it fails for lack of space and the trash can free some. `bytes` is what thick storage needs. */
@@ -294,6 +319,7 @@ class Manager implements StorageManager {
     await this.withBaseLock(name, () => withVolumeIdInErrors(volid, driver.remove(name)));
     try {
       await forgetOrigin(this, volid);
+      await forgetHeld(this.trash, volid, isShared(this.config(storage)), this.logEviction);
       await this.forgetMissingVolumes?.(storage, ownerOf(volid));
       await this.setAsideRecords(storage).drop(name);
       await this.failedVerifications(storage).noteRemoval(name);
@@ -365,6 +391,7 @@ class Manager implements StorageManager {
   async makeBase(volid: string): Promise<string> {
     assertNotDryRun(`a change of '${volid}'`);
     const { storage, driver, name } = await this.resolve(volid);
+    await this.releaseHeld(volid);
     const base = formatVolumeId(storage, await withVolumeIdInErrors(volid, driver.makeBase(name)));
     await noteRenamedOrigin(this, volid, base);
     return base;
@@ -412,6 +439,7 @@ class Manager implements StorageManager {
       withVolumeIdInErrors(volid, renames.rename(name, vmid, { ...options, onPlaced, reserved })),
     );
     await noteRenamedOrigin(this, volid, renamed);
+    await followRename(this.trash, volid, renamed, isShared(this.config(storage)));
     if (changes) await dropOwner(this, renamed, ownerOf(volid), vmid);
     await this.setAsideRecords(storage).drop(name);
     return renamed;

@@ -82,6 +82,17 @@ export interface StorageManager {
    */
   makeRoom(storage: string, bytes?: number): Promise<boolean>;
   /**
+   * Deletes a snapshot that the trash holds in a guest's image, if it exists. Rejects if the guest stays locked for
+   * a few seconds. `onLocked` runs before the first change.
+   */
+  removeHeldSnapshot(request: {
+    readonly volid: string;
+    readonly snapshot: string;
+    readonly onLocked: () => Promise<void>;
+  }): Promise<void>;
+  /** Discards the entries of the trash that hold a snapshot in this image, and deletes those snapshots. It must not be in use. */
+  releaseHeld(volid: string): Promise<void>;
+  /**
    * Returns true if tasks that write volumes on this storage must pause, because guests would lose writes if
    * it filled up. The running task is notified when the pause begins and ends.
    */

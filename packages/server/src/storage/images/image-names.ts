@@ -78,13 +78,16 @@ export function imageSize(size: number): number {
  * characters.
  */
 export function assertSnapshotName(snapshot: string): void {
-  if (!/^[a-zA-Z][a-zA-Z0-9_-]{0,39}$/.test(snapshot)) {
+  if (!/^[a-zA-Z][a-zA-Z0-9_-]{0,39}$/.test(snapshot) && !isHeldSnapshot(snapshot)) {
     throw new RyokanError(
       'parameter',
       msg`[storage.snapshotName] '${snapshot.slice(0, 60)}' is not a valid snapshot name`,
     );
   }
 }
+
+/** Returns true for a snapshot that belongs to an entry of the trash. See trash/held.ts. */
+export const isHeldSnapshot = (name: string): boolean => /^__trash_[0-9a-f]{8}__$/.test(name);
 
 /**
  * Returns true if a storage can hold a disk of `size` bytes. `present` is the number of bytes that the disk

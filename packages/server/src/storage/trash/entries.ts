@@ -68,6 +68,9 @@ export const entryRemoval = ({ id, node }: TrashEntry): Write => ({
   text: null,
 });
 
+/** Returns the volumes of an entry, and the images in which it holds a snapshot. */
+export const disksOf = ({ volumes, held = [] }: TrashRecord) => [...volumes, ...held];
+
 export const guestTitle = ({ type, vmid, name }: NonNullable<TrashRecord['guest']>): string =>
   `${type === 'qemu' ? 'VM' : 'CT'} ${vmid}${name ? ` (${name})` : ''}`;
 

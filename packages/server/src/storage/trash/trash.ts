@@ -3,20 +3,36 @@ import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { withClusterLock } from '../../cluster/cluster-lock.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import { isForNode, isShared } from '../core/config/storage-config.ts';
 import type { StorageStatus } from '../core/driver.ts';
 import type { StorageManager, Volume } from '../core/manager.ts';
-import { describeEntry, entryRemoval, findEntry, type TrashEntry, trashEntries } from './entries.ts';
+import { ownerOf } from '../images/volume-ids.ts';
+import {
+  describeEntry,
+  disksOf,
+  entryRemoval,
+  entryWrite,
+  findEntry,
+  type TrashEntry,
+  trashEntries,
+} from './entries.ts';
+import { discarded, type HeldDisk, heldSnapshot, isDiscarded, updateEntry } from './held.ts';
 import { isShort, spaceRulesOf } from './space.ts';
 
 export interface TrashServices {
   readonly store: ConfigStore;
   readonly settings: { readonly node: string };
-  readonly storage: Pick<StorageManager, 'config' | 'configs' | 'driver' | 'info' | 'remove'>;
+  readonly storage: Pick<
+    StorageManager,
+    'config' | 'configs' | 'driver' | 'info' | 'remove' | 'removeHeldSnapshot'
+  >;
 }
+
+export type HeldRemoval = Parameters<StorageManager['removeHeldSnapshot']>[0];
 
 export type TrashLog = (line: AnyText) => void;
 
@@ -33,7 +49,23 @@ export const storageOf = ({ volid }: { readonly volid: string }): string => pars
 export function isReachable({ storage, settings }: TrashServices, entry: TrashEntry, node = settings.node) {
   const isSharedWithNode = (id: string) =>
     storage.configs().some((config) => config.storage === id && isShared(config) && isForNode(config, node));
-  return entry.node === node || entry.volumes.map(storageOf).every(isSharedWithNode);
+  return entry.node === node || disksOf(entry).map(storageOf).every(isSharedWithNode);
+}
+
+/** Only the node that has the guest knows whether an image on a shared storage is open, and may change it. */
+export function isHeldHere(
+  { store, storage, settings }: TrashServices,
+  entry: TrashEntry,
+  disk: HeldDisk,
+): boolean {
+  const config = storage.configs().find((other) => other.storage === storageOf(disk));
+  const [, guestNode] =
+    store
+      .get(catalog.guestClaim.path(ownerOf(disk.volid)))
+      ?.text.trim()
+      .split(' ') ?? [];
+  const follows = config && guestNode && isShared(config) && isForNode(config, guestNode);
+  return (follows ? guestNode : entry.node) === settings.node;
 }
 
 /** Runs `work` with the current state of an entry, which is undefined if it is gone. */
@@ -70,18 +102,35 @@ export const dependentEntries = (services: TrashServices, { volumes }: TrashEntr
     volumes.flatMap(({ clones = [] }) => clones),
   );
 
-/** Deletes an entry with its volumes. Returns false if it is gone already, or a task is moving its volumes. */
+/**
+ * Deletes an entry with its data. Returns false if it is gone already, or a task is moving its volumes. What only
+ * another node can delete stays in a hidden entry for the cleanup of that node.
+ */
 export function deleteEntry(services: TrashServices, id: string, author: string): Promise<boolean> {
   const { store, storage } = services;
   return withEntryLock(services, id, async (entry) => {
-    if (!entry || entry.unfinished) return false;
+    if (!entry || (entry.unfinished && !isDiscarded(entry))) return false;
+    const update = (change: (now: TrashEntry) => TrashEntry) =>
+      updateEntry(services, id, (now) => entryWrite(discarded(change(now))), author);
+    const held: HeldDisk[] = [];
+    for (const disk of entry.held ?? []) {
+      // A state that has lost one of its disks must not be offered anymore.
+      const onLocked = () => update((now) => now);
+      if (!isHeldHere(services, entry, disk)) held.push(disk);
+      else await storage.removeHeldSnapshot({ volid: disk.volid, snapshot: heldSnapshot(entry), onLocked });
+    }
+    if (entry.held && !isReachable(services, { ...entry, held: [] })) {
+      await update((now) => ({ ...now, held }));
+      return true;
+    }
     for (const clone of dependentEntries(services, entry)) await deleteEntry(services, clone.id, author);
     for (const { volid } of entry.volumes) {
       // A volume that the user has attached to a guest has left the trash.
       const volume = await findVolume(storage, volid);
       if (volume?.setAside?.trash?.id === id) await storage.remove(volid, 'requested');
     }
-    await store.commit([], [entryRemoval(entry)], { author });
+    if (held.length > 0) await update((now) => ({ ...now, held, volumes: [] }));
+    else await store.commit([], [entryRemoval(entry)], { author });
     return true;
   });
 }
@@ -112,7 +161,8 @@ export async function entriesBlocking(
   return [...new Set(entries)];
 }
 
-const bytesOn = ({ volumes }: TrashEntry, storage: string): number =>
+/** A held snapshot never counts as free space: a VM that runs without `discard` keeps its clusters for reuse. */
+const bytesOn = ({ volumes }: { readonly volumes: readonly HeldDisk[] }, storage: string): number =>
   volumes.reduce((sum, volume) => sum + (storageOf(volume) === storage ? volume.bytes : 0), 0);
 
 /** Returns the entries that this node may delete to free space on a storage, oldest first. */
@@ -121,7 +171,8 @@ export const evictableEntries = (services: TrashServices, storage: string): Tras
     (entry) =>
       entry.expires !== undefined &&
       !entry.unfinished &&
-      entry.volumes.some((volume) => storageOf(volume) === storage) &&
+      disksOf(entry).some((volume) => storageOf(volume) === storage) &&
+      (entry.held ?? []).every((disk) => isHeldHere(services, entry, disk)) &&
       isReachable(services, entry),
   );
 
@@ -143,7 +194,7 @@ export async function makeRoom(
   const rules = spaceRulesOf(await services.storage.driver(storage), services.storage.config(storage));
   let status = await queryStatus();
   // A request that is going to fail anyway must not cost the trash.
-  if (bytes > status.available + evictableBytes(services, storage)) return false;
+  if (bytes > status.available + bytesOn({ volumes: entries.flatMap(disksOf) }, storage)) return false;
   let hasFreed = false;
   for (const entry of entries) {
     if (!isShort(status, rules, bytes)) break;

@@ -4,6 +4,7 @@ import { trashDelete, trashList, trashRestore } from '@ryokan/api/methods/storag
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestLabel, guestOwner } from '../../../guests/core/guest-store.ts';
+import { heldConsequences } from '../../../guests/core/trash/held-consequences.ts';
 import { dependentConsequence, guestConsequence } from '../../../guests/core/trash/move-in.ts';
 import type { Services } from '../../../node/services.ts';
 import { entriesFor, presentVmid } from '../../../procedures/trash/access.ts';
@@ -14,24 +15,31 @@ import {
   restoreRemovedGuest,
   spareVmid,
 } from '../../../procedures/trash/restore-guest.ts';
-import { requireRecipient, restoreDisk, restoreState } from '../../../procedures/trash/restore-state.ts';
+import {
+  requireHeldDisks,
+  requireRecipient,
+  restoreDisk,
+  restoreState,
+} from '../../../procedures/trash/restore-state.ts';
 import {
   describeEntry,
+  disksOf,
   findEntry,
   noEntry,
   type TrashEntry,
   trashEntries,
 } from '../../../storage/trash/entries.ts';
+import { isDiscarded } from '../../../storage/trash/held.ts';
 import { deleteEntry, dependentEntries, isReachable } from '../../../storage/trash/trash.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 
-const sizeOf = ({ volumes }: TrashEntry): number => volumes.reduce((sum, { bytes }) => sum + bytes, 0);
+const sizeOf = (entry: TrashEntry): number => disksOf(entry).reduce((sum, { bytes }) => sum + bytes, 0);
 
 export function trashHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
 
   /** A limited user cannot tell the entry of another user from a missing one. */
-  const requireEntry = (id: string, call?: Call): TrashEntry => {
+  const requireEntry = (id: string, call?: Call, { acceptsDiscarded = false } = {}): TrashEntry => {
     const entry = findEntry(store, settings.node, id);
     const isHidden = (caller: Call) =>
       entry ? entriesFor(store, caller, [entry]).length === 0 : !caller.canEverywhere(['VM.Allocate']);
@@ -40,7 +48,7 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
         'forbidden',
         msg`[trash.forbidden] the trash has no entry '${id}' that you may use`,
       );
-    if (!entry || entry.unfinished) throw noEntry(id);
+    if (!entry || (entry.unfinished && !(acceptsDiscarded && isDiscarded(entry)))) throw noEntry(id);
     if (isReachable(services, entry)) return entry;
     throw new RyokanError(
       'state',
@@ -78,7 +86,7 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
         time: Math.floor(entry.timeMs / 1000),
         expires,
         size: sizeOf(entry),
-        volumes: entry.volumes.map(({ from }) => from),
+        volumes: disksOf(entry).map(({ from }) => from),
         upid,
         'restore-vmid': kind === 'guest' && guest ? await restoreVmid(entry, guest.vmid) : undefined,
       });
@@ -93,6 +101,7 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
       await requireVolumes(services, entry);
       if (kind !== 'guest' || !guest) {
         const recipient = requireRecipient(services, entry);
+        if (recipient !== undefined && entry.held) await requireHeldDisks(services, entry, recipient);
         if (vmid === undefined || vmid === recipient) return;
         throw new ParameterError({ vmid: msg`[trash.onlyGuests] only a removed guest can get another VMID` });
       }
@@ -122,19 +131,25 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
     },
   });
 
+  // Repeating an interrupted deletion finishes it.
+  const deletable = (id: string, call?: Call) => requireEntry(id, call, { acceptsDiscarded: true });
   table.onTask(trashDelete, {
-    check: ({ id }, call) => void requireEntry(id, call),
+    check: ({ id }, call) => void deletable(id, call),
     plan({ id }) {
-      const entry = requireEntry(id);
+      const entry = deletable(id);
       const kind = entry.kind === 'disk' ? 'volume' : 'guest';
       skipInDryRun(`deletes entry ${id} of the trash`);
       reportConsequences([
         { action: 'delete', kind, id, name: describeEntry(entry), size: sizeOf(entry) },
         ...dependentEntries(services, entry).map(dependentConsequence),
+        ...heldConsequences(
+          services,
+          entry.volumes.map(({ volid }) => volid),
+        ),
       ]);
     },
     async run({ id }, task) {
-      const entry = requireEntry(id);
+      const entry = deletable(id);
       if (!(await deleteEntry(services, id, task.user))) throw noEntry(id);
       task.log(msg`[trash.deleted] deleted from the trash: ${describeEntry(entry)}`);
     },

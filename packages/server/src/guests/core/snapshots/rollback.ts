@@ -96,7 +96,7 @@ function planDiscardedState(
   const disks = snapshotDisks(driver, sectionOf(file, name)).filter((disk) =>
     present.some(({ volid }) => withoutBase(volid) === withoutBase(disk.volid)),
   );
-  return planPresentState(services, disks, { isPermanent: permanent });
+  return planPresentState(services, vmid, disks, { isPermanent: permanent });
 }
 
 const isKept = ({ usesTrash, deleted }: StateDisposal): boolean => usesTrash && deleted.length === 0;

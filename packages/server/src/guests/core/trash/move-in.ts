@@ -30,6 +30,7 @@ import { isBaseVolume } from '../copy/base-volume.ts';
 import type { ChangeContext, GuestServices } from '../guest-services.ts';
 import { guestOwner, salvageGuest } from '../guest-store.ts';
 import { identityOf } from '../identity.ts';
+import { heldConsequences } from './held-consequences.ts';
 import { renameTrashed } from './rename.ts';
 
 export type TrashHost = Pick<GuestServices, 'store' | 'storage' | 'settings'>;
@@ -45,6 +46,8 @@ export interface Disposal {
   readonly missing: readonly string[];
   /** The entries with linked clones of a deleted base image. */
   readonly dependents: readonly TrashEntry[];
+  /** The entries that are stored inside a deleted volume. */
+  readonly lostStates?: readonly PlannedConsequence[];
 }
 
 /** Returns a new ID that marks the volume as set aside, also for nodes that cannot read the entry. */
@@ -97,7 +100,9 @@ export async function planDisposal(
     deleted.push({ volid, bytes, ...(reason && { reason }) });
     if (clones.length > 0) dependents.push(...entriesWith(services, clones));
   }
-  return { usesTrash, kept, deleted, missing, dependents };
+  const gone = deleted.map(({ volid }) => volid);
+  const lostStates = gone.length > 0 ? heldConsequences(services, gone) : [];
+  return { usesTrash, kept, deleted, missing, dependents, lostStates };
 }
 
 async function trashedClonesOf({ storage }: TrashHost, volid: string): Promise<string[]> {
@@ -116,7 +121,10 @@ export const isRestorable = ({ usesTrash, kept, deleted }: Disposal): boolean =>
   usesTrash && (kept.length > 0 || deleted.length === 0);
 
 /** In a dry run, reports the disposal and returns true. */
-export function reportDisposal({ kept, deleted, dependents }: Disposal, vmid?: number): boolean {
+export function reportDisposal(
+  { kept, deleted, dependents, lostStates = [] }: Disposal,
+  vmid?: number,
+): boolean {
   const volume = (volid: string, size: number) =>
     ({ kind: 'volume', id: volid, name: volid, vmid, size }) as const;
   for (const { from } of kept) skipInDryRun(`removes the volume '${from}', which goes to the trash`);
@@ -131,6 +139,7 @@ export function reportDisposal({ kept, deleted, dependents }: Disposal, vmid?: n
       }),
     ),
     ...dependents.map(dependentConsequence),
+    ...lostStates,
   ]);
 }
 

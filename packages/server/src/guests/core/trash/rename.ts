@@ -12,6 +12,7 @@ import {
   type TrashEntry,
   type TrashedVolume,
 } from '../../../storage/trash/entries.ts';
+import { entryEnd } from '../../../storage/trash/held.ts';
 import { findVolume, withEntryLock } from '../../../storage/trash/trash.ts';
 import type { GuestServices } from '../guest-services.ts';
 
@@ -75,7 +76,7 @@ async function relinkClones(
 /** Reverts the unfinished step of an entry. Idempotent. */
 export const settleEntry = (services: Services, id: string): Promise<void> =>
   withEntryLock(services, id, async (entry) => {
-    if (!entry?.unfinished) return;
+    if (!entry?.unfinished || entry.unfinished.step === 'discard') return;
     const revert = { removal: revertRemoval, copy: revertCopy, restore: revertRestore }[
       entry.unfinished.step
     ];
@@ -92,7 +93,7 @@ async function revertRemoval(services: Services, entry: TrashEntry) {
 async function revertCopy({ storage }: Services, entry: TrashEntry) {
   for (const { volid } of entry.volumes)
     if ((await findVolume(storage, volid))?.setAside?.trash) await storage.remove(volid, 'requested');
-  return entryRemoval(entry);
+  return entryEnd(entry);
 }
 
 async function revertRestore(services: Services, entry: TrashEntry) {
@@ -101,7 +102,7 @@ async function revertRestore(services: Services, entry: TrashEntry) {
     if (!(await findVolume(services.storage, volume.volid))) moved.push(volume);
   // The restore has stored the config, so only the removal of the entry is missing.
   const isUsed = (volid: string) => findVolumeUsers(services, volid).some((user) => user.isSameVolume);
-  if (moved.some(({ to }) => to !== undefined && isUsed(to))) return entryRemoval(entry);
+  if (moved.some(({ to }) => to !== undefined && isUsed(to))) return entryEnd(entry);
   for (const volume of entry.volumes)
     if (volume.to !== undefined) await renameBack(services, volume, volume.to, volume.volid);
   const volumes = entry.volumes.map(({ to: _to, ...volume }) => volume);

@@ -18,10 +18,11 @@ import { ByteReader } from '../../../util/byte-reader.ts';
 import type { ReceiveRequest, VolumeFormat } from '../../core/driver.ts';
 import type { StorageManager, Volume } from '../../core/manager.ts';
 import { readImageHeader } from '../../images/image-header.ts';
+import { isHeldSnapshot } from '../../images/image-names.ts';
 import { type ServeOptions, withImage } from '../../images/image-server.ts';
 import { canUnlockImage } from '../../images/luks.ts';
 import { readsAsZeros } from '../../images/new-image.ts';
-import { imageDetails } from '../../images/qemu-img.ts';
+import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
 import { stagingPath } from '../../sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../sources/uploads/undos.ts';
 import {
@@ -247,13 +248,15 @@ async function receiveImageFile(
   try {
     await writeExactly(staged, size, bytes, task);
     const header = await readImageHeader(staged, 'qcow2');
-    const { dataFile } = await imageDetails(staged, 'qcow2');
+    const { dataFile, snapshots } = await imageDetails(staged, 'qcow2');
     if (!header || header.backingFile !== undefined || dataFile !== undefined) {
       throw new RyokanError(
         'failed',
         msg`[storage.foreignReferences] the received image is damaged, or refers to other files`,
       );
     }
+    // The trash of the sender owns these, so nothing here would ever delete them.
+    for (const snapshot of snapshots.filter(isHeldSnapshot)) await imageSnapshot('delete', staged, snapshot);
     const { uid, gid, mode } = await stat(path);
     const file = await open(staged, 'r+');
     await file.chown(uid, gid);

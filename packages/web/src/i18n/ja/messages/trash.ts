@@ -15,6 +15,12 @@ export const trash = {
   'trash.guestRestored': '{0} {1} をごみ箱から復元しました',
   'trash.guestRestoredAs': '{0} {1} を {2} {3} としてごみ箱から復元しました',
   'trash.ha': 'HA リソース',
+  'trash.heldBusy': '「{0}」はマイグレーション中またはロールバック中です。後でもう一度実行してください。',
+  'trash.heldElsewhere':
+    'この状態は「{0}」の中に保存されていますが、ゲスト {1} にはこのディスクがありません。先にディスクを復元するか、再割り当てしてください。',
+  'trash.heldGone': '「{0}」には、エントリ {1} の状態がもう含まれていません。',
+  'trash.heldLost': '「{0}」の中に保存されていたため、ごみ箱から削除しました: {1}',
+  'trash.insideDisk': 'ごみ箱のこのエントリは、ディスクの中に保存されています',
   'trash.kept': '{0} まで項目 {1} としてごみ箱に保持します: {2}',
   'trash.needsTemplate': 'ごみ箱にあるリンククローンで、このテンプレートを必要とします',
   'trash.noEntry': 'ごみ箱に項目「{0}」はありません。復元または削除された可能性があります。',
@@ -36,6 +42,8 @@ export const trash = {
   'trash.protected': 'ゲスト {0} は保護されています。先に protection オプションを無効にしてください。',
   'trash.reason': 'ごみ箱にあります: {0}',
   'trash.replication': 'レプリケーションジョブ',
+  'trash.startedDuringRestore':
+    'ごみ箱からの復元が完了する前に {0} {1} が起動されました。ロックを解除して、もう一度復元してください。',
   'trash.stateNotKept': '現在の状態は完全に破棄されます。理由: {0}',
   'trash.stateRestored': 'ごみ箱から復元しました: {0}',
   'trash.templateFirst':
