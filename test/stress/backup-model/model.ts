@@ -57,6 +57,8 @@ export interface TrashEntry {
   readonly volumes: readonly string[];
   /** The IDs that its volumes have on the storages now. */
   readonly setAside: readonly string[];
+  /** The qcow2 images in which it has an internal snapshot now. */
+  readonly heldIn: readonly string[];
   /** The snapshots that the action has deleted from volumes outside the entry, as `VOLID@NAME`. */
   readonly lostSnapshots: readonly string[];
   /** The guest and the detached volumes as they were before the action that added the entry. */

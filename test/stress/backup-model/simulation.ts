@@ -93,7 +93,13 @@ export class Simulation {
     const problems = [
       ...(await this.guestChecker.check(action.guest, tookEffect)),
       ...(await this.backupChecker.check(action.backups, hasSucceeded, hadFault)),
-      ...checkTrash(model, action, before, { entries, volids: volumes.list() }, tookEffect),
+      ...checkTrash(
+        model,
+        action,
+        before,
+        { entries, volids: volumes.list(), holdersOf: (id) => volumes.holdersOf(id) },
+        tookEffect,
+      ),
     ];
     if (problems.length > 0 || !report) return problems;
     return checkDryRun(report, action, { before, after: inventoryOf(model, volumes) }, hadFault);

@@ -33,20 +33,33 @@ export function checkTrash(
   model: Model,
   { trash: change = {}, guest }: Action,
   before: Inventory,
-  found: { readonly entries: readonly ListedEntry[]; readonly volids: readonly string[] },
+  found: {
+    readonly entries: readonly ListedEntry[];
+    readonly volids: readonly string[];
+    readonly holdersOf: (id: string) => string[];
+  },
   tookEffect: boolean,
 ): string[] {
   const problems: string[] = [];
   const leaving = change.restores ?? change.deletes;
-  for (const { id, setAside } of before.trash.values()) {
+  for (const known of before.trash.values()) {
+    const { id, setAside } = known;
+    const heldIn = known.heldIn.length > 0 ? found.holdersOf(id) : [];
+    const hasLostImage =
+      heldIn.length < known.heldIn.length && known.heldIn.some((volid) => !found.volids.includes(volid));
     const stored = setAside.filter((volid) => found.volids.includes(volid));
     if (found.entries.some((entry) => entry.id === id)) {
       if (id === leaving && tookEffect) problems.push(`the entry ${id} is still in the trash`);
       if (stored.length < setAside.length)
         problems.push(`the entry ${id} has lost a volume of [${setAside}]`);
+      if (heldIn.length < known.heldIn.length && !hasLostImage)
+        problems.push(`the entry ${id} has lost a snapshot`);
+      model.trash.set(id, { ...known, heldIn });
       continue;
     }
     model.trash.delete(id);
+    // An entry goes with an image that holds a part of it. The check of the dry run requires that it is named.
+    if (id !== leaving && hasLostImage) continue;
     if (id !== leaving) problems.push(`the entry ${id} of the trash is lost`);
     else if (stored.length > 0) problems.push(`the entry ${id} has left [${stored}] behind`);
   }
@@ -66,6 +79,7 @@ export function checkTrash(
       model.trash.set(entry.id, {
         ...entry,
         setAside,
+        heldIn: found.holdersOf(entry.id),
         lostSnapshots,
         guest: former,
         detached: before.detached,

@@ -41,6 +41,18 @@ export class Volumes {
     });
   }
 
+  /** Returns the qcow2 images in which an entry of the trash has an internal snapshot. */
+  holdersOf(id: string): string[] {
+    return this.list().filter(
+      (volid) =>
+        volid.endsWith('.qcow2') && this.snapshotTable(this.pathOf(volid)).includes(`__trash_${id}__`),
+    );
+  }
+
+  private readonly snapshotTable = cachedByFile((path) =>
+    String(runTool('qemu-img', ['snapshot', '-U', '-l', path])),
+  );
+
   /** Reads a volume that no running container has mounted. */
   async read(type: GuestType, volid: string): Promise<Content> {
     const path = this.pathOf(volid);

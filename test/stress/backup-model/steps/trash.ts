@@ -122,6 +122,8 @@ async function changeOf(simulation: Simulation, entry: TrashEntry): Promise<Gues
   const present = presentGuest(model, entry);
   if (!present) return undefined;
   if (entry.kind === 'disk') return diskReturns(entry, present);
+  // The undo overwrites these images, so the guest must still have them.
+  if (!entry.heldIn.every((volid) => Object.values(present.volids).includes(volid))) return undefined;
   // A VM without an operating system ignores the shutdown.
   return stateReturns(model, entry, present.type === 'qemu' ? await stopped(simulation, present) : present);
 }

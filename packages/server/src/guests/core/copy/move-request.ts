@@ -10,6 +10,7 @@ import { mayBelongToOriginal } from '../../../storage/deletion/guest-volumes.ts'
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
+import { heldConsequences } from '../trash/held-consequences.ts';
 import type { CopyPlan } from './copy-plan.ts';
 import type { MoveRequest } from './move.ts';
 import { planReassign, type ReassignRequest } from './reassign.ts';
@@ -86,5 +87,8 @@ async function reportDeletedSource(
 ): Promise<void> {
   const isShared = withoutForeignReferences(services, vmid, [volid], { warn() {} }).length === 0;
   if (isShared || (await mayBelongToOriginal(services, volid))) return;
-  reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid, vmid, size }]);
+  reportConsequences([
+    { action: 'delete', kind: 'volume', id: volid, name: volid, vmid, size },
+    ...heldConsequences(services, [volid]),
+  ]);
 }
