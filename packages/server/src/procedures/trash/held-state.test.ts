@@ -19,6 +19,7 @@ import { assertNoSnapshotsLost } from '../../storage/copy/local-copy.ts';
 import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import type { StorageDriver } from '../../storage/core/driver.ts';
 import { trashEntries } from '../../storage/trash/entries.ts';
+import { heldBytes } from '../../storage/trash/held.ts';
 import { deleteEntry } from '../../storage/trash/trash.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { type UndoArgs, UndoTable, undoRecords } from '../../tasks/undo.ts';
@@ -96,6 +97,7 @@ test('a rollback copies nothing, and its undo keeps the volumes and can be undon
   await rollBack();
   await expectData(1);
   expect(newest()).toMatchObject({ volumes: [], held: [{ bytes: mib }, { bytes: mib }] });
+  expect(heldBytes(services, `local:${first}`)).toBe(mib);
   await write(3);
   await undo();
   await expectData(2);

@@ -63,6 +63,12 @@ export const entriesHolding = ({ store, settings }: Host, volid: string, isShare
       (isShared || node === settings.node) && held?.some((disk) => disk.volid === withoutBase(volid)),
   );
 
+/** Returns how much of a local guest's image belongs to the trash, which no quota charges. */
+export const heldBytes = ({ store, settings }: Host, volid: string): number =>
+  trashEntries(store, settings.node)
+    .flatMap(({ held = [] }) => held)
+    .reduce((sum, disk) => sum + (disk.volid === withoutBase(volid) ? disk.bytes : 0), 0);
+
 /** Call this after an image has been renamed. */
 export async function followRename(host: Host, from: string, to: string, isShared: boolean): Promise<void> {
   const follow = (disk: HeldDisk) =>

@@ -6,6 +6,7 @@ import { catalog } from '../../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { isShared } from '../../../storage/core/config/storage-config.ts';
+import { heldBytes } from '../../../storage/trash/held.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { copiedDisks } from '../snapshots/copy-space.ts';
 import { markOf } from '../snapshots/marks.ts';
@@ -96,7 +97,7 @@ export async function measureSnapshotData(
       for (const volid of statedSizes(guest.file).keys()) {
         const { size, used } = await storage.info(volid);
         const [copied] = await copiedDisks(services, [{ key: '', volid }]);
-        if (size > 0) bytes += Math.max(0, used - size);
+        if (size > 0) bytes += Math.max(0, used - size - heldBytes(services, volid));
         for (const [name, copy] of Object.entries(copied?.usesReflinks === false ? copied.bytes : {}))
           if (name in guest.file.snapshots && markOf(guest.file, name).job === undefined) bytes += copy;
       }
