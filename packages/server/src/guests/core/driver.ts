@@ -30,6 +30,8 @@ export interface DiskCopy {
 export interface ClonePlan {
   /** Config to clone, either the current one or that of a snapshot, with the requested size. */
   readonly properties: ConfigProperties;
+  /** The paths of the node that the original mounts and the clone does not, by config key. */
+  readonly omitted: Readonly<Record<string, string>>;
   readonly template: boolean;
   readonly full: boolean;
   readonly disks: readonly GuestDisk[];

@@ -6,7 +6,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../core/config/config-file.ts';
-import { assertLinkable } from '../core/copy/clone.ts';
+import { assertLinkable, withoutHostMounts } from '../core/copy/clone.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { containerConfigRules } from './config-rules.ts';
 import { assertContainerCopyable } from './copy/clone.ts';
@@ -31,7 +31,7 @@ export async function missingFeature(
       await assertContainerSupportsSnapshots(services, properties);
       return undefined;
     }
-    const disks = containerConfigRules.disksOf(properties);
+    const disks = containerConfigRules.disksOf(withoutHostMounts(lxcDriver, properties).properties);
     if (feature === 'clone') {
       for (const disk of disks) await assertLinkable(services, lxcDriver, disk, snapname);
     } else if (snapname === undefined) await assertContainerCopyable(services, vmid, properties);

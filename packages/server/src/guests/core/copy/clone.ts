@@ -6,6 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestFirewall } from '../../../network/firewall/documents.ts';
 import { isEncrypted } from '../../../storage/images/volume-ids.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
@@ -53,6 +54,7 @@ export async function cloneGuest(
   await withCloneLock(services, driver, vmid, task, async () => {
     const plan = await planClone(services, driver, request);
     await reserveConfig(services.store, newid, plan.properties);
+    for (const line of omissionsOf(plan)) task.log(line);
     let volumes: NewVolume[];
     if (plan.full) {
       const targets = await allocateCloneTargets(services, request, plan, limitFor, task);
@@ -85,9 +87,27 @@ export async function planClone(
   const plan = await planVolumes(services, driver, request);
   await driver.cloning.assertCloneable(services, request, plan);
   assertCloneTarget(services, driver, request, plan);
+  for (const line of omissionsOf(plan)) skipInDryRun(String(line));
   if (plan.full && request.snapname === undefined)
     await reportLongPause(services, driver, request.vmid, plan.disks);
   return plan;
+}
+
+const omissionsOf = ({ omitted }: ClonePlan) =>
+  Object.entries(omitted).map(
+    ([key, path]) =>
+      msg`[guest.mountNotCloned] ${key} is left out of the clone, because '${path}' belongs to the node`,
+  );
+
+/** Separates the mount points with a directory or device of the node, to which a clone would write as the original does. */
+export function withoutHostMounts(
+  { snapshots }: GuestDriver,
+  original: ConfigProperties,
+): Pick<ClonePlan, 'properties' | 'omitted'> {
+  // A container cannot do without its root, so `disksOf` refuses that one.
+  const { rootfs: _rootfs, ...omitted } = snapshots.excludedPaths?.(original) ?? {};
+  const properties = Object.fromEntries(Object.entries(original).filter(([key]) => !(key in omitted)));
+  return { properties, omitted };
 }
 
 async function planVolumes(
@@ -99,7 +119,7 @@ async function planVolumes(
   const { file } = readGuest(services.store, driver.type, services.settings.node, vmid);
   assertGuestUnlocked(file.properties, driver.type);
   const original = snapname === undefined ? file.properties : snapshotProperties(file, snapname);
-  const properties = withSize(original, request);
+  const { properties, omitted } = withoutHostMounts(driver, withSize(original, request));
   const template = file.properties.template === '1';
   const full = request.full ?? !template;
   const disks = driver.config.disksOf(properties);
@@ -113,7 +133,7 @@ async function planVolumes(
       }
     }
     for (const disk of disks) await assertLinkable(services, driver, disk, snapname);
-    return { properties, template, full, disks, copies: [] };
+    return { properties, omitted, template, full, disks, copies: [] };
   }
   const copies: CopyPlan[] = [];
   for (const disk of disks) {
@@ -122,7 +142,7 @@ async function planVolumes(
     copies.push(await planCopy(services, driver, disk, request));
   }
   await assertSpaceForCopies(services, copies);
-  return { properties, template, full, disks, copies };
+  return { properties, omitted, template, full, disks, copies };
 }
 
 /**

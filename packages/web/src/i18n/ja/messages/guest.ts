@@ -57,6 +57,7 @@ export const guest = {
     '実行中のゲストには反映できませんでした: {0} 変更は保存済みで、ゲストの再起動後に反映されます。',
   'guest.ignoredMembers': '{0}: 「{1}」はこのバージョンにはないため、反映されません',
   'guest.invalidValues': '{0} の設定に正しくない値があります: {1}',
+  'guest.mountNotCloned': '「{1}」はノードのものであるため、{0} はクローンに含まれません',
   'guest.linkedCloneOption':
     'リンククローンはテンプレートと同じストレージに作成されるため、「{0}」は指定できません。',
   'guest.restoreAnother': 'または、別のバックアップをリストアしてください',
