@@ -27,6 +27,8 @@ export interface RecordedAction {
   readonly time: number;
   /** The task that has written, if any. */
   readonly upid: string | undefined;
+  /** The IDs of the API methods that have written. */
+  readonly operations: Set<string>;
   /** Newest first. */
   readonly writes: ActionWrite[];
   /** The writes of reversible operations, newest first. */
@@ -37,7 +39,7 @@ export interface RecordedAction {
 }
 
 /** Returns the actions that this node's history retains, newest first. */
-function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): RecordedAction[] {
+export function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): RecordedAction[] {
   const actions = new Map<string, RecordedAction>();
   const undone = new Set<string>();
   for (const write of store.historyIndex?.actionWrites() ?? []) {
@@ -49,6 +51,7 @@ function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): RecordedActi
       user: write.author,
       time: write.time,
       upid: tag.upid,
+      operations: new Set<string>(),
       writes: [],
       configWrites: [],
       reverts,
@@ -56,6 +59,7 @@ function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): RecordedActi
     };
     actions.set(id, action);
     action.writes.push(write);
+    action.operations.add(tag.operation);
     if (isReversibleOperation(tag.operation)) action.configWrites.push(write);
     if (reverts !== undefined && !tag.isPartial && !action.isUndone) undone.add(reverts);
   }
@@ -95,7 +99,13 @@ export function actionsWithTrash<Entry extends Trashed>(
     .reverse();
   for (const entry of unclaimed.values()) {
     const { id, user, upid } = entry;
-    const history = { writes: [], configWrites: [], reverts: undefined, isUndone: false };
+    const history = {
+      operations: new Set<string>(),
+      writes: [],
+      configWrites: [],
+      reverts: undefined,
+      isUndone: false,
+    };
     const position = all.findLastIndex(({ time }) => time > entry.time * 1000) + 1;
     all.splice(position, 0, { id, user, upid, time: entry.time * 1000, ...history, trash: [entry] });
   }

@@ -13,6 +13,7 @@ import { shownChanges } from '../node/logs/timeline-config.ts';
 import { guestVisibility } from '../node/logs/timeline-query.ts';
 import { type ActionWithTrash, actionsWithTrash, isSpent } from './actions.ts';
 import { type ConfigUndo, planConfigUndo } from './config-undo.ts';
+import { describeIrreversible, type Irreversible, ownIrreversibles, type TaskRow } from './irreversible.ts';
 import type { UndoRequest } from './objects.ts';
 import { revisionOfEntry } from './timeline.ts';
 
@@ -53,9 +54,37 @@ function withPlan(store: ConfigStore, candidate: Candidate, all: readonly Candid
 }
 
 /** Returns the caller's newest actions. Undos and what they have reverted are left out, so each undo goes further back. */
-export async function ownUndoables(context: UndoContext, limit: number): Promise<Undoable[]> {
-  const found: Undoable[] = [];
+export async function ownActions(
+  context: UndoContext,
+  limit: number,
+  tasks: readonly TaskRow[],
+): Promise<UndoableAction[]> {
+  const { store, node, caller } = context;
   const all = candidates(context);
+  const trashed = new Set(all.filter(({ trash }) => trash.length > 0).map(({ id }) => id));
+  const undoables = await ownUndoables(context, all, limit);
+  const irreversibles = ownIrreversibles(store, caller.user, trashed, tasks).filter(
+    ({ id }) => !undoables.some((undoable) => undoable.id === id),
+  );
+  // Undoable actions keep the order of the history, which does not depend on the clocks of the nodes.
+  const merged: (Undoable | Irreversible)[] = [...undoables];
+  for (const action of irreversibles.slice(0, limit))
+    merged.splice(merged.findLastIndex(({ time }) => time > action.time) + 1, 0, action);
+  return merged
+    .slice(0, limit)
+    .map((action) =>
+      'trash' in action
+        ? describeUndoable(context, action)
+        : describeIrreversible(action, { user: caller.user, node }),
+    );
+}
+
+async function ownUndoables(
+  context: UndoContext,
+  all: readonly Candidate[],
+  limit: number,
+): Promise<Undoable[]> {
+  const found: Undoable[] = [];
   for (const candidate of all) {
     if (found.length >= limit) break;
     if (candidate.user !== context.caller.user || candidate.reverts !== undefined) continue;

@@ -29,7 +29,7 @@ export const undoList = defineMethod({
   verb: 'GET',
   path: '/cluster/undo',
   description:
-    "The caller's reversible actions that have not been undone, newest first. With id, that action of any user.",
+    "The caller's reversible actions that have not been undone, newest first. Destructive ones that cannot be undone are listed as blocked. With id, that action of any user.",
   params: Type.Object({
     id: Optional(id),
     limit: Optional(Type.Integer({ minimum: 1, maximum: 100, default: 20 })),

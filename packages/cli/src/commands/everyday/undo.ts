@@ -39,7 +39,7 @@ const undo: LocalCommand = {
     'Reverts your last removal, rollback, restore, or change of a guest, firewall, job or permission. Repeat it to go further back.',
   paramHelp: {
     id: { description: "An action of any user, as 'ryokan timeline' or 'ryokan list --trash' shows it." },
-    list: { description: 'Only list your actions that can be undone, newest first.' },
+    list: { description: 'Only list your actions with their IDs, newest first.' },
     yes,
   },
   plain: true,
@@ -67,7 +67,10 @@ const undo: LocalCommand = {
       );
     if (!output.quiet || !isConfirmed(parsed)) system.err(describe(action));
     if (action.blocked)
-      throw new ApiError(500, `${action.blocked}. 'ryokan undo --list' shows earlier actions`);
+      throw new ApiError(
+        500,
+        `${action.blocked}. 'ryokan undo --list' shows earlier actions, and 'ryokan undo ID' reverts one`,
+      );
     const path = `/nodes/${encodeURIComponent(action.node)}/undo`;
     if (!isConfirmed(parsed)) {
       if (system.askLine)

@@ -1,6 +1,7 @@
 /** Handlers that list and undo actions. See undo/README.md. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
+import { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import { undoList, undoRun } from '@ryokan/api/methods/node/undo.ts';
 import { trashList, trashRestore } from '@ryokan/api/methods/storage/trash.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -9,12 +10,13 @@ import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { runDryRun } from '../../../config-store/dry-run.ts';
 import { firewallTrialRemainingMs } from '../../../network/firewall/trial.ts';
 import { unusedVolumes, withVolume } from '../../../undo/guest-objects.ts';
+import type { TaskRow } from '../../../undo/irreversible.ts';
 import type { UndoRequest } from '../../../undo/objects.ts';
 import {
   describeUndoable,
   findUndoable,
   nodeOfUndo,
-  ownUndoables,
+  ownActions,
   requireRequests,
   type TrashRow,
   type Undoable,
@@ -26,10 +28,14 @@ import type { DaemonServices } from '../../daemon-services.ts';
 import { dryRunEntry } from '../../dry-run.ts';
 import { type Call, type HandlerTable, NestedRequests, type SendNested } from '../../handler-table.ts';
 
+async function listOf<Row>(table: HandlerTable, id: string, call: Call): Promise<Row[]> {
+  const entry = table.get(id);
+  if (entry?.kind !== 'call') throw new Error(`no handler for ${id}`);
+  return (await entry.handle({}, call)) as Row[];
+}
+
 async function undoContext(table: HandlerTable, services: DaemonServices, call: Call): Promise<UndoContext> {
-  const entry = table.get(trashList.id);
-  if (entry?.kind !== 'call') throw new Error('the trash has no handler');
-  const trash = (await entry.handle({}, call)) as TrashRow[];
+  const trash = await listOf<TrashRow>(table, trashList.id, call);
   return { store: services.store, caller: call, trash, node: services.settings.node };
 }
 
@@ -45,8 +51,10 @@ export function undoHandlers(table: HandlerTable, services: DaemonServices): voi
     // The last action may have gone through another node a moment ago. Without quorum, the replica has to do.
     await membership.catchUp().catch(() => undefined);
     const context = await undoContext(table, services, call);
-    const found = id === undefined ? await ownUndoables(context, limit) : [await findUndoable(context, id)];
-    return found.flatMap((undoable) => (undoable ? describeUndoable(context, undoable) : []));
+    if (id === undefined)
+      return ownActions(context, limit, await listOf<TaskRow>(table, clusterTasks.id, call));
+    const undoable = await findUndoable(context, id);
+    return undoable ? [describeUndoable(context, undoable)] : [];
   });
 
   async function prepare({ id }: ParamsOf<typeof undoRun>, call: Call) {
