@@ -1,4 +1,7 @@
 /** Undoes a mistaken rollback and removal of a container on an untouched node, with the command line only. */
+import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../packages/server/src/host/process/exec.ts';
 import { ensureTiny } from '../support/images/built-in-image.ts';
@@ -68,4 +71,37 @@ test('lists, restores and empties the trash', { timeout }, async () => {
   await ryokan('remove wiki --yes');
   await ryokan('remove --from-trash all --yes');
   expect(await ryokan('list --trash')).toBe('');
+});
+
+test("undoes the restore of another container's backup, with the snapshots", { timeout }, async () => {
+  await launch('mail');
+  await ryokan('backup mail');
+  await ryokan('remove mail --yes');
+  await launch('shop');
+  await write(100, 'first');
+  await ryokan('pct snapshot 100 one');
+  await write(100, 'second');
+  await ryokan('pct stop 100');
+  const config = await ryokan('pct config 100');
+  const [backup] = /local:backup\S+/.exec(await ryokan('pvesm list local --content backup --vmid 100')) ?? [];
+  expect(await ryokan(`pct restore 100 ${backup} --force 1`)).toMatch(/in the trash until .*\(shop\)/);
+  await ryokan('undo --yes');
+  expect(await ryokan('pct config 100')).toBe(config);
+  await ryokan('start shop');
+  expect(await newestRecord(100)).toBe('second');
+  await ryokan('rollback shop one --yes');
+  expect(await newestRecord(100)).toBe('first');
+});
+
+test('clones a running container without its directory of the node', { timeout }, async ({
+  onTestFinished,
+}) => {
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-mount-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  await chmod(folder, 0o755);
+  await ryokan('pct stop 100');
+  await ryokan(`pct set 100 --mp1 ${folder},mp=/srv`);
+  await ryokan('pct start 100');
+  expect(await ryokan('pct clone 100 102')).toContain('mp1 is left out of the clone');
+  expect(await ryokan('pct config 102')).not.toContain('mp1');
 });

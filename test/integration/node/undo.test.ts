@@ -250,3 +250,68 @@ test('does not apply the change of a removed guest to the next guest with its VM
   await create();
   await expect(undo(admin, id)).rejects.toThrow('is not an action that can be undone');
 });
+
+test('stops at a destructive action that cannot be undone, and reverts an older one by its ID', async () => {
+  const other = `${node.path}/qemu/300`;
+  const cli = (line: string) => node.cli(...line.split(' '));
+  const refusal = async () => (await node.cliWith({ okCodes: [255] }, 'ryokan', 'undo', '--yes')).stderr;
+  await cli('qm set 100 --vga std');
+  const [, id = ''] = /^(\w+) .*change of VM 100/m.exec((await cli('ryokan undo --list')).stdout) ?? [];
+  await cli('qm create 300 --memory 64 --scsi0 local:0.01,format=qcow2');
+  await cli('qm snapshot 300 one');
+  await cli('qm rollback 300 one --permanent 1');
+  expect(await refusal()).toContain('the rollback of VM 300 cannot be undone');
+  await cli('qm delsnapshot 300 one');
+  expect(await refusal()).toContain('the removal of a snapshot of VM 300 cannot be undone');
+  // A removal that has been taken back is not in the way.
+  await cli('qm set 300 --cores 2');
+  await cli('qm destroy 300');
+  await cli('ryokan restore 300');
+  await cli('ryokan undo --yes');
+  expect(await admin.get(`${other}/config`)).not.toHaveProperty('cores');
+  await cli('vzdump 300 --storage local');
+  const [backup] = await admin.get<{ volid: string }[]>(`${node.path}/storage/local/content`, {
+    content: 'backup',
+  });
+  await cli(`qmrestore ${backup?.volid} 300 --force 1 --keep-replaced 0`);
+  expect(await refusal()).toContain('the restore of VM 300 cannot be undone');
+  await cli(`pvesm free ${backup?.volid}`);
+  expect(await refusal()).toContain("the task 'imgdel' cannot be undone");
+  expect(await config()).toMatchObject({ vga: 'std' });
+  await cli(`ryokan undo ${id} --yes`);
+  expect(await config()).not.toHaveProperty('vga');
+});
+
+test("brings back a guest that another guest's backup has replaced", async () => {
+  const other = `${node.path}/qemu/402`;
+  const create = (name: string) =>
+    admin.run('POST', `${node.path}/qemu`, { vmid: 402, name, memory: 64, scsi0: 'local:0.01,format=qcow2' });
+  const state = async () => {
+    const { digest: _digest, ...settings } = await admin.get<Record<string, unknown>>(`${other}/config`);
+    const rules = await admin.get<{ dport: string }[]>(`${other}/firewall/rules`);
+    return { settings, ports: rules.map(({ dport }) => dport) };
+  };
+  await create('db');
+  await admin.call('POST', `${other}/firewall/rules`, { ...rule, dport: '5432' });
+  await admin.run('POST', `${node.path}/vzdump`, { vmid: 402, storage: 'local' });
+  await admin.run('DELETE', other);
+  await create('wiki');
+  await admin.call('POST', `${other}/firewall/rules`, { ...rule, dport: '443' });
+  await admin.run('POST', `${other}/snapshot`, { snapname: 'one' });
+  const wiki = await state();
+  const [backup] = await admin.get<{ volid: string }[]>(`${node.path}/storage/local/content`, {
+    content: 'backup',
+    vmid: 402,
+  });
+  const { stdout } = await node.cli('qmrestore', backup?.volid ?? '', '402', '--force', '1');
+  expect(stdout).toMatch(/in the trash until .*VM 402 \(wiki\)/);
+  await node.cli('ryokan', 'undo', '--yes');
+  expect(await state()).toEqual(wiki);
+  await admin.run('POST', `${other}/snapshot/one/rollback`, { permanent: 1 });
+  const entries = await admin.get<{ id: string; kind: string; name: string }[]>('/cluster/trash', {
+    vmid: 402,
+  });
+  const replaced = entries.find(({ kind }) => kind === 'restore');
+  await admin.run('POST', `${node.path}/trash/${replaced?.id}`);
+  expect(await state()).toMatchObject({ settings: { name: 'db' }, ports: ['5432'] });
+});

@@ -61,6 +61,8 @@ export interface TrashEntry {
   readonly heldIn: readonly string[];
   /** The snapshots that the action has deleted from volumes outside the entry, as `VOLID@NAME`. */
   readonly lostSnapshots: readonly string[];
+  /** The backup of another guest has replaced the entry's guest. */
+  readonly isOfReplacedGuest: boolean;
   /** The guest and the detached volumes as they were before the action that added the entry. */
   readonly guest: Guest;
   readonly detached: ReadonlyMap<string, { readonly content: Content }>;

@@ -6,6 +6,7 @@ import { type LocalCommand, singleParam } from '../local-command.ts';
 import type { Session } from '../session.ts';
 import { withSavedInput } from '../standard-input.ts';
 import { followAndReport, upidNode } from '../task-follow.ts';
+import { confirmConsequences } from './operations/consequences.ts';
 
 const params = {
   vmid: { type: 'integer', format: 'pve-vmid' },
@@ -75,7 +76,9 @@ async function restoreFrom(
   const { archive: _archive, ...options } = parsed.params;
   const source: ParamValues = kind === 'qemu' ? { archive } : { ostemplate: archive, restore: '1' };
   const path = `/nodes/${encodeURIComponent(session.localNode)}/${kind}`;
-  const { data } = await session.api.call('POST', path, { ...options, ...source });
+  const request = { ...options, ...source };
+  await confirmConsequences(session, { verb: 'POST', path, params: {} }, path, request);
+  const { data } = await session.api.call('POST', path, request);
   if (upidNode(data) === undefined) return exitCode.ok;
   return followAndReport(session, data as string, session.output.quiet ? () => {} : session.system.out);
 }

@@ -82,6 +82,7 @@ export function checkTrash(
         heldIn: found.holdersOf(entry.id),
         lostSnapshots,
         guest: former,
+        isOfReplacedGuest: entry.kind === 'restore' && model.guests.get(former.vmid)?.uid !== former.uid,
         detached: before.detached,
       });
   }

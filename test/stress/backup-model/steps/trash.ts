@@ -120,7 +120,8 @@ async function changeOf(simulation: Simulation, entry: TrashEntry): Promise<Gues
     return guestReturns(model, entry, vmid);
   }
   const present = presentGuest(model, entry);
-  if (!present) return undefined;
+  // The model does not describe the exchange of identities.
+  if (!present || entry.isOfReplacedGuest) return undefined;
   if (entry.kind === 'disk') return diskReturns(entry, present);
   // The undo overwrites these images, so the guest must still have them.
   if (!entry.heldIn.every((volid) => Object.values(present.volids).includes(volid))) return undefined;

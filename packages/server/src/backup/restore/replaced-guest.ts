@@ -205,7 +205,7 @@ export async function trashOldVolumes(
   services: GuestServices,
   vmid: number,
   volids: readonly string[],
-  before: Pick<EntryContent, 'config' | 'firewall'>,
+  before: Pick<EntryContent, 'config' | 'firewall' | 'guest'>,
   task: TaskContext,
 ): Promise<void> {
   const notRemoved = (volid: string, error: unknown) =>
@@ -222,7 +222,16 @@ export async function trashOldVolumes(
     }
   }
   try {
-    const content = { kind: 'restore', ...before, guest: entryGuest(services, vmid) } as const;
+    // The entry shows the name from before, and finds its recipient by the identity that the guest has now.
+    const now = entryGuest(services, vmid);
+    const content = {
+      kind: 'restore',
+      ...before,
+      guest: now && { ...now, name: before.guest?.name },
+      // The disks of another guest stay as unused disks, but only the entry has its config.
+      keepsConfig:
+        before.guest && now && !isSameGuest({ uid: undefined, ...before.guest }, { uid: undefined, ...now }),
+    } as const;
     await discardVolumes(services, await planDisposal(services, removable), content, task);
   } catch (error) {
     notRemoved(removable.join(', '), error);

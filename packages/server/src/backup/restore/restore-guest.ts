@@ -154,7 +154,8 @@ export async function commitRestore(
   );
   const content = guestContent(services, strategy.driver.type, vmid);
   const trimmed = replacement.isOtherGuest ? undefined : configForTrash(strategy, vmid, replacement);
-  const before = { ...content, config: trimmed ?? content.config };
+  const isNew = present.file.properties.lock === 'create';
+  const before = { ...content, guest: isNew ? undefined : content.guest, config: trimmed ?? content.config };
   const replacedGuest = describeGuest(strategy.driver.type, present.file.properties);
   await services.beforeRestore?.(vmid, replacedGuest, task);
   await clearStandbyPoint(store, vmid, task.user);
@@ -184,8 +185,7 @@ export async function commitRestore(
       destinations: undefined,
     });
   // If the replaced disks are gone already, a refusal would leave the guest without any.
-  const recordsFact =
-    present.file.properties.lock !== 'create' && restoreRecords(store, vmid).restoringFrom !== undefined;
+  const recordsFact = !isNew && restoreRecords(store, vmid).restoringFrom !== undefined;
   await recordRestore(services, vmid, identityOf(properties), identity ?? identityOf(config.properties));
   await writeGuest(store, present, { ...kept, properties }, task.user, { recordsFact });
   if (firewall !== undefined)
@@ -207,7 +207,8 @@ export async function commitRestore(
         liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
       });
   }
-  if (keepReplaced === undefined && !isLive) await trashOldVolumes(services, vmid, old, before, task);
+  if (keepReplaced === undefined && (!isLive || replacement.isOtherGuest))
+    await trashOldVolumes(services, vmid, old, before, task);
   else await removeOldVolumes(services, vmid, old, task);
   if (!replacement.isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }

@@ -51,6 +51,7 @@ import { entryEnd, heldSnapshot } from '../../storage/trash/held.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { presentVmid } from './access.ts';
 import { deleteDiscarded } from './cleanup.ts';
+import { forgetBackupRecords, returningGuest, withRecipient } from './identity.ts';
 import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
 
 /** Returns the local guest that gets the entry, or undefined for a disk that returns without a guest. Throws if it cannot. */
@@ -191,7 +192,11 @@ async function replaceState(
   );
   const names = new Map([...(await moveOut(services, moved)), ...heldNames]);
   const restored = salvageConfigFile(withImages(savedText, names, lost)).file;
-  const next = nextConfig(present, restored, kind === 'rollback');
+  const other = returningGuest(store, entry, present.properties, restored.properties);
+  if (other) await forgetBackupRecords(store, vmid);
+  const next = other
+    ? { ...restored, properties: other }
+    : nextConfig(present, restored, kind === 'rollback');
 
   const stillAttached = new Set(
     attachedVolumesIn(next.properties, driver.config).map(({ volid }) => withoutBase(volid)),
@@ -217,7 +222,8 @@ async function replaceState(
     services,
     removals.map(({ volid }) => volid),
   );
-  const content = { kind, ...guestContent(services, driver.type, vmid) };
+  const leaving = guestContent(services, driver.type, vmid);
+  const content = { kind, ...leaving, guest: withRecipient(leaving.guest, next.properties) };
   const isKept =
     copies.usesTrash && copies.deleted.length === 0 && (kept.length > 0 || removals.length === 0);
   // Even without the trash, the overwritten disks need a way back until the config is stored.

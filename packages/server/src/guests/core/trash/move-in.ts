@@ -224,16 +224,16 @@ export async function deleteUnkept(
 
 /**
  * Discards volumes that no config refers to. The caller must have checked that they may be removed. If this is
- * interrupted, the remaining volumes stay on their storage.
+ * interrupted, the remaining volumes stay on their storage. With `keepsConfig`, there is an entry even without volumes.
  */
 export async function discardVolumes(
   services: TrashHost,
   disposal: Disposal,
-  content: Omit<EntryContent, 'volumes'>,
+  { keepsConfig, ...content }: Omit<EntryContent, 'volumes'> & { readonly keepsConfig?: boolean | undefined },
   context: TrashContext,
 ): Promise<void> {
   announceDisposal(disposal, context);
-  if (disposal.kept.length > 0) {
+  if (disposal.kept.length > 0 || (keepsConfig && disposal.usesTrash)) {
     const entry = newEntry(services, { ...content, volumes: [...disposal.kept] }, context);
     await moveToTrash(services, entry);
     context.log(inTrashUntil(entry));
