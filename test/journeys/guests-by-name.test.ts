@@ -60,4 +60,7 @@ test('restarts, backs up, removes and restores a guest on another node', { timeo
   expect(await ryokan('list')).not.toContain('box');
   await ryokan('restore box --start');
   expect(await ryokan('ssh box -- cat note')).toBe('kept\n');
+  await ryokan('remove box --yes');
+  await ryokan('restore box --from-trash 0 --start');
+  expect(await ryokan('ssh box -- cat note')).toBe('kept\n');
 });

@@ -29,7 +29,12 @@ async function run(line: string, responses: Record<string, unknown> = {}, system
         ? 'stopped'
         : guests.find((guest) => String(guest.vmid) === vmid)?.status;
       const key = `${path} ${params.type ?? params.volume ?? ''}`.trim();
-      return { data: responses[key] ?? (key === '/cluster/resources vm' ? [...guests] : { status }) };
+      const response = key === '/cluster/trash' ? (responses[key] ?? []) : responses[key];
+      return {
+        data:
+          (typeof response === 'function' ? response(changes) : response) ??
+          (key === '/cluster/resources vm' ? [...guests] : { status }),
+      };
     }
   }
   return { ...(await runTest(line.split(' '), { connect: () => new Cluster(''), ...system })), changes };
@@ -178,6 +183,40 @@ test('restores a guest whose VMID has been reused under a new one', async () => 
     'POST /nodes/pve2/qemu archive=old&vmid=105',
   ]);
 });
+
+const trashed = { id: 'e1', node: 'pve1', kind: 'guest', vmid: 100, name: 'mail', uid: 'm', text: 'mail' };
+
+test.each([
+  ['mail', 'POST /nodes/pve1/trash/e1'],
+  ['100', 'POST /nodes/pve1/trash/e1'],
+  ['mail --from-trash 0', 'POST /nodes/pve2/qemu archive=old&vmid=105'],
+  ['mail --storage fast', 'POST /nodes/pve2/qemu storage=fast&archive=old&vmid=105'],
+])('ryokan restore %s of a guest in the trash sends %s', async (words, request) => {
+  const entries = [trashed, { ...trashed, id: 'e0', name: 'earlier', uid: 'e' }];
+  const { changes } = await run(`ryokan restore ${words}`, { ...backups, '/cluster/trash': entries });
+  expect(changes).toEqual([request]);
+});
+
+test('starts a guest from the trash under its new VMID', async () => {
+  const restored = { type: 'qemu', vmid: 106, node: 'pve1', uid: 'm' };
+  const { changes } = await run('ryokan restore mail --start', {
+    '/cluster/trash': [trashed],
+    '/cluster/resources vm': (sent: string[]) => [...guests, ...(sent.length > 0 ? [restored] : [])],
+  });
+  expect(changes).toEqual(['POST /nodes/pve1/trash/e1', 'POST /nodes/pve1/qemu/106/status/start']);
+});
+
+test.each(['pct restore 100 local:backup/b --force 1', 'qmrestore local:backup/b 100 --force 1'])(
+  '%s asks before it replaces another guest',
+  async (line) => {
+    const detail = 'the backup is of another guest (db2)';
+    const consequences = [{ action: 'overwrite', kind: 'guest', id: '100', name: 'CT 100 (wiki)', detail }];
+    const reports = new Proxy({}, { get: () => ({ consequences }) });
+    const { err, changes } = await run(line, reports, { stdoutIsTerminal: true, askLine: async () => 'no' });
+    expect(err).toMatch(/wiki.*db2/);
+    expect(changes).toEqual([]);
+  },
+);
 
 test('restores the newest backup of a guest that has had two VMIDs, with its MAC addresses', async () => {
   const { changes } = await run('ryokan restore mail', {

@@ -215,7 +215,7 @@ export const restoreCommand: LocalCommand = {
     start: { type: 'boolean' },
   }),
   description:
-    "Restores a removed guest from its newest backup. 'qmrestore' and 'pct restore' take any backup, and can replace a guest.",
+    "Restores a removed guest from the trash, or else from its newest backup. 'qmrestore' and 'pct restore' take any backup, and can replace a guest.",
   paramHelp: {
     guest: { description: 'Name or VMID that the guest had.' },
     storage: { description: 'Storage for all disks.', default: 'the original storages' },

@@ -9,7 +9,7 @@ import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
 import { printRows } from '../template-commands.ts';
 import { ask, isConfirmed } from './confirm.ts';
-import { foldName } from './find-guest.ts';
+import { foldName, guestPath, listGuests } from './find-guest.ts';
 import { note, runTask } from './guest-command.ts';
 
 type Entry = ResultOf<typeof trashList>[number];
@@ -52,8 +52,12 @@ const list: Run = async (session, parsed) => {
   });
 };
 
+/** Returns an option that only the restore of a backup supports. */
+const backupOptionOf = ({ params }: ParsedArguments): string | undefined =>
+  Object.keys(params).find((name) => name !== 'guest' && name !== 'start');
+
 const restore: Run = async (session, parsed) => {
-  const [option] = Object.keys(parsed.params).filter((name) => name !== 'guest');
+  const option = backupOptionOf(parsed);
   if (option) throw new UsageError(`--${option} cannot be combined with --from-trash`, 'ryokan restore');
   const [typed = ''] = namesIn(parsed);
   // A name means the removed guest. Another entry replaces a present state, so it must be named by its ID.
@@ -63,8 +67,24 @@ const restore: Run = async (session, parsed) => {
   if (found.length === 0) throw notInTrash(typed);
   if (!entry || exact.length > 1)
     throw new ApiError(400, `nothing was restored. Use the ID of an entry:\n${found.map(lineOf).join('\n')}`);
-  note(session, `Restoring ${printable(entry.text)}`);
-  return runTask(session, 'POST', pathOf(entry));
+  const starts = singleParam(parsed, 'start') === '1';
+  if (starts && (entry.kind !== 'guest' || session.rawOptions.detach === '1'))
+    throw new UsageError(
+      '--start needs a removed guest, and cannot be combined with --detach',
+      'ryokan restore',
+    );
+  note(session, `Restoring ${printable(entry.text)} from the trash`);
+  const before = starts ? await listGuests(session) : [];
+  const code = await runTask(session, 'POST', pathOf(entry));
+  if (code !== exitCode.ok || !starts) return code;
+  // The guest may have got another VMID than the list announced.
+  const restored = (await listGuests(session)).find(
+    ({ vmid, uid }) =>
+      !before.some((guest) => guest.vmid === vmid) &&
+      (entry.uid === undefined ? vmid === entry['restore-vmid'] : uid === entry.uid),
+  );
+  if (!restored) throw new ApiError(500, "the guest is restored, but was not started. Use 'ryokan start'");
+  return runTask(session, 'POST', `${guestPath(restored)}/status/start`);
 };
 
 const remove: Run = async (session, parsed) => {
@@ -95,26 +115,42 @@ export const withTrashList = (command: LocalCommand): LocalCommand =>
   withSwitch(command, 'trash', 'List the trash instead.', list);
 
 /** The trash has the last state of a guest, and a backup only an earlier one. */
-const mentioningTrash = (command: LocalCommand): LocalCommand => ({
-  ...command,
-  async run(session, parsed) {
-    const [typed = ''] = namesIn(parsed);
-    const entry = await listEntries(session)
-      .then((entries) => entries.find((other) => other.kind === 'guest' && matches(other, typed)))
-      .catch(() => undefined);
-    if (entry)
-      note(session, `The trash has its last state. To restore that: ryokan restore ${entry.id} --from-trash`);
-    return command.run(session, parsed);
-  },
-});
-
-export const withTrashRestore = (command: LocalCommand): LocalCommand =>
-  withSwitch(
-    mentioningTrash(command),
-    'from-trash',
-    'Restore the guest, or the entry with this ID, from the trash.',
-    restore,
+async function restoreNewest(fromBackup: Run, session: Session, parsed: ParsedArguments): Promise<number> {
+  const [typed = ''] = namesIn(parsed);
+  // A node of the previous release has no trash.
+  const entries = await listEntries(session).catch((error: unknown) => {
+    if (error instanceof ApiError && [404, 501].includes(error.status)) return [];
+    throw error;
+  });
+  const removed = entries.filter((entry) => entry.kind === 'guest' && matches(entry, typed));
+  const [newest] = removed;
+  if (!newest) return fromBackup(session, parsed);
+  const isBack = (await listGuests(session)).some(
+    ({ uid, name, template }) =>
+      (uid !== undefined && uid === newest.uid) ||
+      (!template && name !== undefined && foldName(name) === foldName(newest.name ?? '')),
   );
+  if (isBack || backupOptionOf(parsed) !== undefined) {
+    note(session, `The trash has its last state. To restore that: ryokan restore ${newest.id} --from-trash`);
+    return fromBackup(session, parsed);
+  }
+  // A VMID means the last guest that had it, as it does for backups.
+  const guest = String(newest.vmid) === foldName(typed) ? newest.id : typed;
+  return restore(session, { ...parsed, params: { ...parsed.params, guest } });
+}
+
+export function withTrashRestore(command: LocalCommand): LocalCommand {
+  const description =
+    'Restore only from the trash, which also takes the ID of an entry. With 0, restore the newest backup.';
+  const explicit = withSwitch(command, 'from-trash', description, restore);
+  return {
+    ...explicit,
+    run: (session, parsed) =>
+      'from-trash' in parsed.params
+        ? explicit.run(session, parsed)
+        : restoreNewest(command.run, session, parsed),
+  };
+}
 
 export const withTrashRemoval = (command: LocalCommand): LocalCommand =>
   withSwitch(
