@@ -187,7 +187,9 @@ afterAll(async () => {
 
 test('has sent a marker in every declared secret', () => {
   // These keys are hexadecimal, and pass only between the nodes of a cluster.
-  expect(planted.missing()).toEqual(['storage.volumeFetch key', 'backup.fetch key']);
+  const betweenNodes = ['storage.volumeFetch key', 'backup.fetch key'];
+  // Only a paired site may call this method.
+  expect(planted.missing()).toEqual([...betweenNodes, 'partner.relink pairing-code']);
 });
 
 test('refuses a malformed request with every declared secret, without repeating the secret', async () => {

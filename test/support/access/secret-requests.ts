@@ -106,6 +106,7 @@ export function secretAttempts(node: string, server: string, port: number): Requ
     ['POST', '/cluster/config/join-check', peer],
     ['POST', '/cluster/config/preview', { addresses: server }],
     ['POST', '/cluster/sites/other/pair', {}],
+    ['POST', `${node}/standby-failback`, { site: 'other' }],
     ['POST', '/cluster/sites/old/pve', { address: `${server}:${port}`, token: `a@pve!b=${marker('site')}` }],
     ['POST', '/cluster/sdn/ipams', { ipam: 'netbox', type: 'netbox', url, 'lock-token': undefined }],
     ['POST', '/cluster/sdn/dns', { dns: 'powerdns', type: 'powerdns', url, 'lock-token': undefined }],
