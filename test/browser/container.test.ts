@@ -25,7 +25,7 @@ let browser: Browser;
 let page: Page;
 let problems: string[];
 const vmid = 200;
-/** VMID of a container on a storage that supports snapshots. */
+/** VMID of a container on btrfs. */
 const snapshotVmid = 201;
 let pool: Awaited<ReturnType<typeof mountBtrfs>> | undefined;
 
@@ -251,11 +251,10 @@ test('edits DNS settings and options, and offers no editor for immutable options
   expect(await row('Unprivileged container').getByRole('button').count()).toBe(0);
 });
 
-test('explains why snapshots are unavailable on a storage that does not support them', async () => {
+test('offers snapshots for a container on a folder storage', async () => {
   await open('snapshots');
-  await page.getByText('Snapshots are not supported').waitFor();
-  await page.getByText(/rootfs.*'local'/).waitFor();
-  expect(await page.getByRole('button', { name: 'Take snapshot' }).count()).toBe(0);
+  await page.getByRole('button', { name: 'Take snapshot' }).waitFor();
+  expect(await page.getByText('Snapshots are not supported').count()).toBe(0);
 });
 
 test('takes a snapshot and rolls back to it', async () => {
@@ -269,7 +268,7 @@ test('takes a snapshot and rolls back to it', async () => {
   await waitForLastTask('vzsnapshot');
   await lab.inside(snapshotVmid, 'rm /bin/busybox');
   await page.getByRole('button', { name: 'Roll back to before' }).click();
-  await dialog().getByText(`pool:${snapshotVmid}/`).waitFor();
+  await dialog().getByText(`the present state of box${snapshotVmid}`).waitFor();
   await press('Roll back');
   await waitForLastTask('vzrollback');
   await waitForStatus('running', snapshotVmid);

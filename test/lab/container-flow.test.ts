@@ -118,7 +118,6 @@ async function createWithSnapshot(
   await client.command(vmid, request, apt, /Hello, world!/);
   expect(await lab.inside(vmid, 'echo mine > /root/mine; hello')).toBe('Hello, world!');
   if (request.storage !== 'pool') {
-    expect(await client.snapshotError(vmid)).toMatch(/'rootfs' on storage 'local'.*type btrfs/s);
     await client.stop(vmid);
     await client.move(vmid, 'pool');
     expect(await keyOf(vmid, 'rootfs')).toMatch(/^pool:/);

@@ -115,11 +115,6 @@ export function browserDriver(lab: ContainerLab, page: Page, template: string): 
       await open(vmid, 'console');
       await typeInConsole(page, request, command, expectedOutput);
     },
-    snapshotError: async (vmid) => {
-      await open(vmid, 'snapshots');
-      await page.getByRole('heading', { name: 'Snapshots are not supported' }).waitFor();
-      return (await page.locator('.ry-page-body').textContent()) ?? '';
-    },
     move: (vmid, storage) =>
       task('move_volume', async () => {
         await open(vmid, 'resources');

@@ -29,8 +29,6 @@ export interface ContainerDriver {
    * until the output matches `expected`.
    */
   command(vmid: number, request: ContainerCreateRequest, command: string, expected: RegExp): Promise<void>;
-  /** Returns the error message that explains why the container does not support snapshots. */
-  snapshotError(vmid: number): Promise<string>;
   /** Moves the root file system to `storage` and deletes the old volume. */
   move(vmid: number, storage: string): Promise<void>;
   snapshot(vmid: number, name: string): Promise<void>;
@@ -52,16 +50,6 @@ const createParams = (request: ContainerCreateRequest, template: string) => ({
   features: 'nesting=1',
   net0: 'name=eth0,bridge=vmbr0,ip=dhcp',
 });
-
-/** Returns the error message of a call that is expected to fail. Throws if the call succeeds. */
-async function expectFailure(call: Promise<unknown>): Promise<string> {
-  return call.then(
-    (expected) => {
-      throw new Error(`it was accepted: ${JSON.stringify(expected)}`);
-    },
-    (error: unknown) => (error as Error).message,
-  );
-}
 
 /** Logs in as root on a container's terminal and runs a command. */
 async function runOnTerminal(
@@ -102,7 +90,6 @@ export function pctDriver({ node }: ContainerLab, template: string): ContainerDr
       const output = await node.namespace.run(program, ...words);
       if (!expected.test(output)) throw new Error(`${command}: ${output}`);
     },
-    snapshotError: (vmid) => expectFailure(pct('snapshot', vmid, 'no')),
     move: (vmid, storage) => pct('move-volume', vmid, 'rootfs', storage, '--delete', 1),
     snapshot: (vmid, name) => pct('snapshot', vmid, name),
     rollback: (vmid, name) => pct('rollback', vmid, name, '--start', 1),
@@ -125,8 +112,6 @@ export function restDriver(lab: ContainerLab, template: string): ContainerDriver
     stop: (vmid) => task('POST', lab.path(vmid, '/status/stop')),
     command: async (vmid, request, command, expected) =>
       runOnTerminal(await openTerminal(lab.admin, lab.path(vmid)), request, command, expected),
-    snapshotError: (vmid) =>
-      expectFailure(lab.admin.call('POST', lab.path(vmid, '/snapshot'), { snapname: 'no' })),
     move: (vmid, storage) =>
       task('POST', lab.path(vmid, '/move_volume'), { volume: 'rootfs', storage, delete: 1 }),
     snapshot: (vmid, snapname) => task('POST', lab.path(vmid, '/snapshot'), { snapname }),
@@ -156,10 +141,6 @@ export function proxmoxerDriver(lab: ContainerLab, template: string): ContainerD
     command: async (vmid, request, command, expected) => {
       const proxy = await runStep<ConsoleProxyResponse>(vmid, 'terminal');
       await runOnTerminal(await openTerminal(lab.admin, lab.path(vmid), proxy), request, command, expected);
-    },
-    snapshotError: async (vmid) => {
-      const extraArgs = { params: { snapname: 'no' }, refused: true };
-      return (await runStep<{ reason: string }>(vmid, 'snapshot', extraArgs)).reason;
     },
     move: (vmid, storage) => task(vmid, 'move', { volume: 'rootfs', storage, delete: 1 }),
     snapshot: (vmid, snapname) => task(vmid, 'snapshot', { snapname }),
