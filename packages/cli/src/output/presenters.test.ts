@@ -15,6 +15,7 @@ it('prints the raw LXC lines of a container after its options, as in the file', 
 it.each([
   ['qm status', { status: 'running', qmpstatus: 'paused' }, 'paused'],
   ['qm status', { status: 'running', qmpstatus: '' }, 'running'],
+  ['pct status', { status: 'running', frozen: 1 }, 'paused'],
   ['pct status', { status: 'stopped' }, 'stopped'],
 ])('%s prints the run state of %j', (command, data, state) => {
   const context = { session: { output: {} } } as PresenterContext;

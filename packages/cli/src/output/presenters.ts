@@ -143,6 +143,8 @@ const guestStatus: Presenter = (data, { session, method }) => {
   // Scripts compare the status line, and mail whatever else is printed. Only a terminal gets a past freeze.
   if (data['ha-frozen'] === 1 || (data['ha-frozen'] === 0 && session.system.stderrIsTerminal))
     session.system.err(freezeLine(data, `${data.type === 'lxc' ? 'CT' : 'VM'} ${text(data.vmid)}`));
+  // The API reports a paused container as running. A freeze by HA has the warning above instead.
+  if (data.frozen === 1 && data['ha-frozen'] !== 1) return 'status: paused\n';
   // Like Proxmox VE, `qm status` prints the run state of QEMU, such as `paused`.
   return `status: ${text(data.qmpstatus) || text(data.status)}\n`;
 };

@@ -187,15 +187,19 @@ export async function backUpBeforeRelease(
   await runBackups(services.store, clusterClient(services, { user: task.user, pollMs }), plan, task);
 }
 
+/** Marks the backups of a failback, so that standby/transfers.ts can clean them up. */
+export const transferNotes = (uid: string): string => `failback of ${uid}`;
+
 async function runBackups(
   store: ConfigStore,
   client: ClusterClient,
-  { vmids, storage }: ReleasePlan,
+  { site, vmids, storage }: ReleasePlan,
   task: TaskContext,
 ): Promise<void> {
+  const notes = requirePartner(store, site).failback && { 'notes-template': transferNotes('{{uid}}') };
   const runs = [...groupBy(vmids, (vmid) => requireGuestOwner(store, vmid).node)].map(
     async ([node, guests]) => {
-      const params = { node, storage, vmid: guests.join(','), remove: false };
+      const params = { node, storage, vmid: guests.join(','), remove: false, ...notes };
       const upid = await client.send(node, backupRun, params);
       // If the request fails, the backup runs to its end.
       const stop = () => void client.send(node, taskStop, { node, upid }).catch(() => {});

@@ -36,6 +36,7 @@ import type { StandbyJobConfig } from './job.ts';
 import {
   backUpOriginal,
   lostVolumes,
+  sourceHasSameData,
   storagesOf,
   volumesToPark,
   withDetached,
@@ -101,16 +102,21 @@ export class Standby {
     return true;
   }
 
-  /** Backs up an original before its first update, because its disks may have data that no backup has. */
-  async keepOriginal(incoming?: StoredBackup): Promise<void> {
+  /**
+   * Backs up an original before its first update, because its disks may have data that no backup has. `vmidAtSource` is
+   * given only while the source responds.
+   */
+  async keepOriginal(incoming?: StoredBackup, vmidAtSource?: number): Promise<void> {
     const { services, job, locked, task } = this;
     if (this.guest.state !== 'original') return;
     await this.prepareOriginal();
-    const { mark, type, vmid } = this.guest;
+    const { mark, type, vmid, sourceKey } = this.guest;
     if (mark?.needsNewVolumes || (mark?.kept !== undefined && !(await isLost(services, mark.kept)))) return;
-    const kept = await backUpOriginal(services, job, locked, incoming, task);
+    const kept = await backUpOriginal(services, job, locked, { incoming, sourceKey }, task);
     // The other site has the final backup of a released guest, so this one is not the only copy of anything.
-    const isOnlyCopy = !mark?.isReleased;
+    const isOnlyCopy =
+      !mark?.isReleased &&
+      (vmidAtSource === undefined || !(await sourceHasSameData(services, job, vmidAtSource, kept)));
     await services.storage.setAttributes(kept, {
       protected: isOnlyCopy,
       notes: `standby ${job.id}: original`,

@@ -25,6 +25,7 @@ import { removeDefinition } from '../storage/core/config/definitions.ts';
 import { contentOf, isForNode, isOn } from '../storage/core/config/storage-config.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { HeldBack } from './held-back.ts';
 import { requireStandbyJob, type StandbyJobConfig, siteOfJob, standbyJobsOf } from './job.ts';
 import { removeStandbyJob, saveFailbackJob } from './job-changes.ts';
 import { guestRecords, guestsOfJob } from './records.ts';
@@ -191,10 +192,17 @@ async function failBackHere(
   const uids = guests.map(({ uid }) => uid);
   const away = uids.filter((uid) => !active.includes(uid));
   // With a fresh backup, the guests are stopped only for the changes that they make during its transfer.
-  if (status.failback && away.length > 0)
-    await backUpAtSite(services, services.storage.config(job.source), away, task);
+  const heldBack = new HeldBack(task);
+  const backUp = (group: readonly string[]) =>
+    backUpAtSite(services, services.storage.config(job.source), group, task);
+  const ready = status.failback ? await heldBack.together(away, backUp) : away;
+  const returning = uids.filter((uid) => active.includes(uid) || ready.includes(uid));
+  if (returning.length + active.length === 0) heldBack.assertNone();
   const params = { node: settings.node, id: job.id, start: request.start !== false };
-  await runSwitch(services, job, params, task, uids);
+  await runSwitch(services, job, params, task, { uids: returning, heldBack }).catch((error: unknown) =>
+    heldBack.add(error),
+  );
+  heldBack.assertNone();
   await removeJobIfDone(services, job, task);
 }
 

@@ -1,4 +1,7 @@
-/** Tracks the guests that a paired main site has stopped or deleted, so that a failover does not start them. */
+/**
+ * Tracks the guests that a paired main site has stopped or deleted, so that a failover does not start them, and those
+ * that have another VMID there, so that a new guest can take the former one.
+ */
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -11,7 +14,7 @@ import { type FollowedGuest, guestsOfJob, type IdleReason, nowSeconds, updateRec
 const minIdleSeconds = 3600;
 
 /** Changes nothing if the source is not a paired site, or if that site does not respond. */
-export async function recordIdleGuests(
+export async function recordSourceStates(
   services: GuestServices,
   job: StandbyJobConfig,
   task: TaskContext,
@@ -23,12 +26,18 @@ export async function recordIdleGuests(
     task.log(textOf(error));
   });
   if (!states) return;
-  for (const { key, state, identity, idle } of guestsOfJob(services.store, job, () => {})) {
+  for (const { key, state, identity, idle, sourceVmid } of guestsOfJob(services.store, job, () => {})) {
     if (state === 'active' || identity.uid === undefined) continue;
     const remote = states.get(identity.uid);
     const reason = !remote ? 'deleted' : remote.isRunning || remote.isLocked ? undefined : 'stopped';
     const since = idle && idle.reason === reason ? idle.since : nowSeconds();
-    await updateRecord(services.store, job, key, { idle: reason && { reason, since } });
+    const present = remote?.vmid ?? sourceVmid;
+    // A VMID that the job does not select would leave the guest out of a failover.
+    const place =
+      present === sourceVmid || job.selects(present)
+        ? { sourceVmid: present, movedTo: undefined }
+        : { movedTo: present };
+    await updateRecord(services.store, job, key, { idle: reason && { reason, since }, ...place });
   }
 }
 

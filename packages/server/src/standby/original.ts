@@ -7,8 +7,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { beginSnapshot } from '../backup/core/new-backup.ts';
 import { volumesIn } from '../backup/core/replaced-volumes.ts';
 import { planRun } from '../backup/core/run-plan.ts';
+import { withStoredBackup } from '../backup/core/source.ts';
 import type { SiteFacts } from '../backup/core/standby-blobs.ts';
 import { backsUpEncryptedDisk, requireAutomaticKey } from '../backup/keep/encryption.ts';
+import { receivedKey } from '../backup/keep/failback-key.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { ConfigProperties, GuestConfigFile } from '../guests/core/config/config-file.ts';
@@ -62,7 +64,7 @@ export async function backUpOriginal(
   services: GuestServices,
   job: StandbyJobConfig,
   guest: LockedGuest,
-  incoming: StoredBackup | undefined,
+  { incoming, sourceKey }: { readonly incoming: StoredBackup | undefined } & Pick<FollowedGuest, 'sourceKey'>,
   task: TaskContext,
 ): Promise<string> {
   const { store } = services;
@@ -70,7 +72,7 @@ export async function backUpOriginal(
   const { writer } = backupStrategies[type];
   const storage = job.points;
   const datastore = await pointsDatastore(services, job);
-  const inherited = incoming && encryptionKeyOf(incoming);
+  const inherited = (incoming && encryptionKeyOf(incoming)) ?? receivedKey(store, sourceKey);
   const fallbackKey =
     inherited ?? (backsUpEncryptedDisk(store, vmid) ? requireAutomaticKey(store, storage) : undefined);
   if (fallbackKey) await retainKey(store, fallbackKey, 'standby');
@@ -87,6 +89,33 @@ export async function backUpOriginal(
     )
     .finally(() => backup.close());
   return formatVolumeId(storage, `backup/${backup.name}`);
+}
+
+/** Each comparison costs a request to the source. The other site's recovery points are among its newest backups. */
+const maxComparisons = 30;
+
+/** Returns true if the source has a backup of its guest `vmid` with exactly the volumes of the local backup `volid`. */
+export async function sourceHasSameData(
+  { storage }: GuestServices,
+  job: StandbyJobConfig,
+  vmid: number,
+  volid: string,
+): Promise<boolean> {
+  const checksumsOf = (backup: string) =>
+    withStoredBackup(storage, backup, async ({ files }) =>
+      files.flatMap(({ filename, csum }) => (filename.endsWith('idx') ? `${filename} ${csum}` : [])),
+    );
+  const own = await checksumsOf(volid);
+  // A backup that cannot be read proves nothing.
+  const offered = await storage.list(job.source, { content: 'backup', vmid }).catch(() => []);
+  const candidates = offered
+    .filter(({ unreadable, verified }) => !unreadable && verified !== 'failed')
+    .sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0));
+  for (const candidate of candidates.slice(0, maxComparisons)) {
+    const theirs = await checksumsOf(candidate.volid).catch(() => undefined);
+    if (theirs && own.every((checksum) => theirs.includes(checksum))) return true;
+  }
+  return false;
 }
 
 /**

@@ -46,6 +46,8 @@ export const notDeduplicating = (storage: string): RyokanError =>
     msg`[standby.pointsNeedDatastore] recovery points need a storage for deduplicated backups. Set 'deduplicate' on '${storage}', or choose another storage`,
   );
 
+export const pointNotes = ({ id }: StandbyJobConfig, name: string): string => `standby ${id}: ${name}`;
+
 /** Copies an open backup of the source, whose chunks are verified as they are read, and records it as the newest point. */
 export async function receivePoint(
   services: GuestServices,
@@ -98,7 +100,7 @@ export async function receivePoint(
     await cache.save(isComplete).catch((error: unknown) => task.warn(textOf(error)));
   }
   // Protection keeps the retention of backup jobs and of the storage away from the point.
-  await storage.setAttributes(volid, { protected: true, notes: `standby ${job.id}: ${name ?? offer.name}` });
+  await storage.setAttributes(volid, { protected: true, notes: pointNotes(job, name ?? offer.name) });
   const point: StoredPoint = {
     ...{ volid, source: offer.name, time: offer.time, received: nowSeconds(), transferred },
     rtime: identity.rtime,
@@ -108,6 +110,7 @@ export async function receivePoint(
     identity: { ...identity, uid: identity.uid ?? record.identity.uid },
     name,
     sourceVmid: offer.vmid,
+    sourceKey: fallbackKey?.fingerprint ?? record.sourceKey,
     incoming: undefined,
     points: [point, ...record.points.filter((other) => other.volid !== volid)],
   }));

@@ -50,6 +50,12 @@ export interface GuestRecord extends Problem {
   readonly points: StoredPoint[];
   /** A copy that has begun and is not a point yet. */
   readonly incoming?: string | undefined;
+  /** Fingerprint of the key of the last encrypted backup that was received. */
+  readonly sourceKey?: string | undefined;
+  /** The VMID that the guest now has at the paired site, if the job does not select that VMID. */
+  readonly movedTo?: number | undefined;
+  /** The backups of a failback have yet to be cleaned up. See transfers.ts. */
+  readonly mayHaveTransfers?: boolean | undefined;
   readonly omitted?: readonly string[];
   /** The keys of the volumes that had data of the source at the failover. */
   readonly received?: readonly string[] | undefined;

@@ -129,7 +129,9 @@ export const keyOf = ({ type, vmid }: Offer, { uid, fingerprint }: GuestIdentity
 export const otherGuestError = (job: StandbyJobConfig, offer: Offer, guest: FollowedGuest): RyokanError =>
   new RyokanError(
     'state',
-    msg`[standby.otherGuest] the backup '${offer.name}' belongs to another guest than the earlier ones. If the guest was replaced on purpose, run 'ryokan standby forget ${job.id} ${guest.vmid}'`,
+    guest.movedTo !== undefined
+      ? msg`[standby.sourceVmidChanged] the guest of the standby ${guest.vmid} now has the VMID ${guest.movedTo} at the source, and '${offer.name}' belongs to a new guest. Select that VMID with 'ryokan standby set ${job.id}'`
+      : msg`[standby.otherGuest] the backup '${offer.name}' belongs to another guest than the earlier ones. If the guest was replaced on purpose, run 'ryokan standby forget ${job.id} ${guest.vmid}'`,
   );
 
 /** Returns the VMID for a new standby. It leaves the VMIDs in `reserved` to the guests that have them at the source. */

@@ -11,6 +11,7 @@ import { releaseAtSite, remoteGuestStates, reportNow } from '../sites/standby-in
 import type { TaskContext } from '../tasks/task.ts';
 import { requireFollowed } from './apply.ts';
 import { assertHasPoint, assertNotActiveSince, failOver, pointsUntil } from './failover.ts';
+import { HeldBack } from './held-back.ts';
 import { idleReasons } from './idle.ts';
 import { type StandbyJobConfig, siteOfJob } from './job.ts';
 import {
@@ -140,16 +141,17 @@ export function requirePairedSite(services: BackupServices, job: StandbyJobConfi
 
 /**
  * Can be repeated after any failure. The guests keep running at the main site until their standbys are up to date.
- * `returning` has the uids of the guests that a failback must bring back.
+ * `failback` has the uids of the guests that a failback must bring back. It continues without those that fail.
  */
 export async function runSwitch(
   services: BackupServices,
   job: StandbyJobConfig,
   params: ParamsOf<typeof standbySwitch>,
   task: TaskContext,
-  returning?: readonly string[],
+  failback?: { readonly uids: readonly string[]; readonly heldBack: HeldBack },
 ): Promise<void> {
   const { store } = services;
+  const { uids: returning, heldBack = new HeldBack(task, { isAllOrNothing: true }) } = failback ?? {};
   const site = requirePairedSite(services, job);
   await withJobLock(services, job, task, async () => {
     const update = new Update(services, job, task);
@@ -159,17 +161,23 @@ export async function runSwitch(
     const earlier = guestsOfJob(store, job, () => {});
     const isBack = (uid: string) =>
       earlier.some(({ identity, state }) => identity.uid === uid && state === 'active');
-    if (!returning?.every(isBack)) await update.run(named && new Set(named.map(({ key }) => key)));
+    if (!returning?.every(isBack))
+      await update.run(named && new Set(named.map(({ key }) => key))).catch((error: unknown) => {
+        if (!update.hasGuestProblems) throw error;
+        heldBack.add(error);
+      });
     const known = guestsOfJob(store, job, () => {}).map(({ identity }) => identity.uid);
     const lacking = returning?.filter((uid) => !known.includes(uid)) ?? [];
     if (lacking.length > 0)
-      throw new RyokanError(
-        'state',
-        msg`[standby.noBackupAtSite] site '${site}' shares no backup of these guests: ${listOf(lacking.map((uid) => remote.get(uid)?.vmid ?? uid))}. Back them up there, then repeat the command`,
+      heldBack.add(
+        new RyokanError(
+          'state',
+          msg`[standby.noBackupAtSite] site '${site}' shares no backup of these guests: ${listOf(lacking.map((uid) => remote.get(uid)?.vmid ?? uid))}. Back them up there, then repeat the command`,
+        ),
       );
-    const selected = requireGuests(store, job, params.guests, (error) => {
-      throw error;
-    });
+    const selected = requireGuests(store, job, params.guests, (error) => heldBack.add(error)).filter(
+      ({ state, identity }) => state === 'active' || (returning?.includes(identity.uid ?? '') ?? true),
+    );
     const isThere = ({ identity }: FollowedGuest) => remote.has(identity.uid ?? '');
     const gone = notActive(selected).filter((guest) => !isThere(guest));
     if (gone.length > 0)
@@ -182,16 +190,23 @@ export async function runSwitch(
       .map(([, { vmid }]) => vmid);
     if (staying.length > 0)
       task.log(msg`[standby.staying] these guests of site '${site}' keep running there: ${listOf(staying)}`);
-    for (const { key, identity } of notActive(selected)) {
+    const ready = await heldBack.each(notActive(selected), async ({ key, identity }) => {
+      update.assertFetched(key);
       const isFailback = returning !== undefined || remote.get(identity.uid ?? '')?.isFailback;
       await updateRecord(store, job, key, { isFailback: isFailback || undefined });
       await update.prepareTakeover(key);
-    }
+    });
     await report(services, job, task);
-    const finals = await receiveFinalBackups(services, job, update, notActive(selected), task);
+    const finals = new Map<string, string>();
+    const received = await heldBack.together(ready, async (group) => {
+      for (const [key, name] of await receiveFinalBackups(services, job, update, group, task))
+        finals.set(key, name);
+    });
     const pointsOf = ({ key, points }: FollowedGuest) =>
       points.filter(({ source }) => source === finals.get(key));
-    const guests = selected.map(({ key }) => requireFollowed(services, job, key));
+    const guests = selected
+      .filter((guest) => guest.state === 'active' || received.includes(guest))
+      .map(({ key }) => requireFollowed(services, job, key));
     const idleReason = (guest: FollowedGuest) => (guest.wasStopped ? 'stopped' : undefined);
     try {
       await failOver(services, job, guests, { pointsOf, idleReason, starts: params.start !== false }, task);

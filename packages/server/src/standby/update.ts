@@ -15,7 +15,7 @@ import { bridgeOf } from '../placement/start-checks.ts';
 import { collectStorageGarbage } from '../storage/datastore/free-space.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { conflictError, requireFollowed, Standby } from './apply.ts';
-import { recordIdleGuests } from './idle.ts';
+import { recordSourceStates } from './idle.ts';
 import { jobLockName, requireStandbyJob, type StandbyJobConfig } from './job.ts';
 import { prunePoints, receivePoint } from './points.ts';
 import {
@@ -41,6 +41,7 @@ import {
   otherGuestError,
   skipReason,
 } from './source.ts';
+import { retireTransfers } from './transfers.ts';
 import { assertPrivilegesAllowed } from './trusted-view.ts';
 
 /** A hostile source must not be able to fill the config store or take every VMID. */
@@ -111,7 +112,7 @@ export class Update {
     const isWanted = ({ key, sourceVmid }: FollowedGuest) => only?.has(key) ?? job.selects(sourceVmid);
     await this.clearInterruptedFailovers();
     const listing = await this.list(only);
-    if (listing.contact !== undefined) await recordIdleGuests(services, job, task);
+    if (listing.contact !== undefined) await recordSourceStates(services, job, task);
     const finished = new Set<string>();
     const finish = async (key: string) => {
       finished.add(key);
@@ -225,7 +226,9 @@ export class Update {
           const { key } = guest;
           // The backup of an original also stores the chunks that the source need not send.
           if (guest.state === 'original' && supersedes(services, guest, { ...offer, ...offered.identity }))
-            await Standby.with(services, job, key, task, (standby) => standby.keepOriginal(backup));
+            await Standby.with(services, job, key, task, (standby) =>
+              standby.keepOriginal(backup, offer.vmid),
+            );
           isCopying = true;
           await receivePoint(
             services,
@@ -285,7 +288,10 @@ export class Update {
       if (!newest || standby.guest.state === 'active') return;
       try {
         if (!supersedes(services, standby.guest, newest)) return;
+        if (standby.guest.state === 'original' && standby.guest.takenFrom !== undefined)
+          await updateRecord(services.store, job, key, { mayHaveTransfers: true });
         await standby.apply(newest);
+        if (standby.guest.mayHaveTransfers) await retireTransfers(services, job, standby.guest, task);
         assertBridgesExist(job, standby.guest.vmid, standby.locked.config.properties);
       } finally {
         if (!task.signal.aborted) await prunePoints(services, job, standby.guest, task);
@@ -310,6 +316,10 @@ export class Update {
       backup === undefined ? text : msg`[standby.notReceived] '${backup}' was not received: ${text}`;
     this.problems.set(key, problem);
     this.task.warn(problem);
+  }
+
+  get hasGuestProblems(): boolean {
+    return this.problems.size > 0;
   }
 
   /** Throws the reason why `fetch` has failed for this guest, if it has. */

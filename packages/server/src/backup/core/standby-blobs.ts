@@ -38,9 +38,11 @@ interface Takeover extends Pick<SiteFacts, 'received' | 'omitted'> {
   readonly localUid?: string;
   readonly activeSince?: number;
   readonly isFailback?: boolean;
+  readonly sourceKey?: string;
 }
 
-function volumeOrigins(store: ConfigStore, uid: string): Pick<SiteFacts, 'received' | 'omitted'> {
+/** Returns the record of the last failover or switch that has made the guest active here. */
+export function lastTakeover(store: ConfigStore, uid: string): Takeover | undefined {
   const records = catalog.standbyGuest.as<Takeover & StoredRecord>();
   const [last] = store
     .list('standby/')
@@ -50,6 +52,11 @@ function volumeOrigins(store: ConfigStore, uid: string): Pick<SiteFacts, 'receiv
     )
     .filter(({ activeSince, localUid, identity }) => activeSince && (localUid ?? identity.uid) === uid)
     .sort((a, b) => (b.activeSince ?? 0) - (a.activeSince ?? 0));
+  return last;
+}
+
+function volumeOrigins(store: ConfigStore, uid: string): Pick<SiteFacts, 'received' | 'omitted'> {
+  const last = lastTakeover(store, uid);
   // A guest that has failed back is the original again, so all of its volumes count.
   if (!last || last.isFailback) return {};
   return last.received ? { received: last.received } : last.omitted ? { omitted: last.omitted } : {};

@@ -21,6 +21,7 @@ import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { backsUpEncryptedDisk, FallbackKeys, plainArchiveText } from '../../keep/encryption.ts';
+import { keyForReturn } from '../../keep/failback-key.ts';
 import { assertNoInheritedDamage, knownDamage } from '../../keep/known-damage.ts';
 import { storeNodeCopy } from '../../keep/node-config/node-copy.ts';
 import { pruneBackups } from '../../keep/prune.ts';
@@ -54,7 +55,8 @@ export function storageDestination(
     throw new RyokanError('unsupported', plainArchiveText(vmid));
   };
   const fallbackKey = async (vmid: number, task: TaskContext) =>
-    mustEncrypt(vmid) ? keys.forDisks(vmid, task) : undefined;
+    (settings.decrypts ? undefined : keyForReturn(store, id, vmid)) ??
+    (mustEncrypt(vmid) ? keys.forDisks(vmid, task) : undefined);
   const quotaRequest = (vmid: number, { user }: TaskContext) => ({ user, storage: id, vmid, isBackup: true });
   let releaseMount: (() => Promise<void>) | undefined;
   return {

@@ -110,6 +110,8 @@ export const standby = {
   'standby.sourceEmpty': 'ストレージ「{0}」に、選択したゲストの重複排除バックアップがありません。',
   'standby.sourceLacks': 'ストレージ「{0}」に、次のゲストの重複排除バックアップがありません: {1}',
   'standby.sourceUnreadable': 'ストレージ「{0}」の一覧を取得できません: {1}',
+  'standby.sourceVmidChanged':
+    'スタンバイ {0} のゲストは、取得元での VMID が {1} に変わりました。「{2}」は新しいゲストのものです。「ryokan standby set {3}」で、変更後の VMID を対象に加えてください。',
   'standby.staying': 'サイト「{0}」の次のゲストは、そのサイトで実行を続けます: {1}',
   'standby.stillRunning':
     'サイト「{0}」で次のゲストがまだ実行されています: {1}。データを失わずに移すには「ryokan standby switch {2}」を実行してください。--force 1 を付けると、そのサイトのゲストは一時停止します。',
