@@ -19,7 +19,8 @@ type BackingRule = (layer: string, below: string) => boolean | Promise<boolean>;
 
 /**
  * Returns the paths of the files below a volume, or below one of its snapshots. Throws 'forbidden' unless they are the
- * volume's own snapshot layers and the base that its ID names. With 'any-base', that may be any template on the storage.
+ * volume's own snapshot layers and the base that its ID names. If it names none, or with 'any-base', that may be any
+ * template on the storage.
  */
 export async function requireVolumeChain(
   volid: string,
@@ -33,10 +34,12 @@ export async function requireVolumeChain(
   if (volume.kind !== 'image') return requireFileChain(filename);
   const folder = dirname(filename);
   const base = volume.base && resolve(folder, '..', String(volume.base.vmid), volume.base.file);
+  // A linked clone may be attached by its ID without the base.
+  const acceptsAnyBase = volume.folder && (bases === 'any-base' || !base);
   return followChain(filename, (layer, below) => {
     // No QEMU can write to the disk of a template, which may itself be a linked clone.
     if (dirname(layer) !== folder) return layer.endsWith('.qcow2') && isSiblingBase(layer, below);
-    if (below === base || (bases === 'any-base' && volume.folder && isSiblingBase(layer, below))) return true;
+    if (below === base || (acceptsAnyBase && isSiblingBase(layer, below))) return true;
     return dirname(below) === folder && isLayerName(basename(below), volume.file) && isQcow2(below);
   });
 }
@@ -112,5 +115,5 @@ async function isPublicFile(path: string): Promise<boolean> {
 const foreignFileError = (image: string, name: string): RyokanError =>
   new RyokanError(
     'forbidden',
-    msg`[storage.foreignBackingFile] the image '${image}' refers to '${JSON.stringify(name).slice(1, -1)}', which is not part of this disk. If it is a linked clone, attach it by the full volume ID that 'pvesm list' shows. If you have set up the reference yourself, merge the files with 'qemu-img convert'. Otherwise, restore the disk from a backup`,
+    msg`[storage.foreignBackingFile] the image '${image}' refers to '${JSON.stringify(name).slice(1, -1)}', which is not part of this disk. If you have set up the reference yourself, merge the files with 'qemu-img convert'. Otherwise, restore the disk from a backup`,
   );
