@@ -20,6 +20,7 @@ import { createRbdDriver } from '../../../packages/server/src/storage/drivers/rb
 import { imageOptions, keyObjects } from '../../../packages/server/src/storage/images/qemu-img.ts';
 import {
   driverConformance,
+  trashChecks,
   twoNodeChecks,
 } from '../../../packages/server/src/storage/testing/driver-conformance.ts';
 import { waitFor } from '../../support/node/wait.ts';
@@ -51,7 +52,10 @@ const createDriver = (options: Record<string, string> = {}): StorageDriver => {
 it('stores disks, snapshots and linked clones in a pool', () =>
   checkDiskLifecycle(storageSubject(createDriver, async () => {})));
 
-driverConformance('rbd', async () => storageSubject(createDriver, async () => {}), [twoNodeChecks]);
+driverConformance('rbd', async () => storageSubject(createDriver, async () => {}), [
+  trashChecks,
+  twoNodeChecks,
+]);
 
 it('stores the data of a linked clone in the data pool and measures a single image', async () => {
   await cluster.ceph('osd', 'pool', 'create', 'bulk', '1');
@@ -134,6 +138,7 @@ it('reports the watcher of a disk that another host has open, and refuses its re
     what: 'the watcher',
   });
   await expect(driver.remove(disk)).rejects.toThrow(/use|open/);
+  await expect(driver.rename(disk, 131, { onlyIfClosed: true })).rejects.toThrow(/in use/);
   client.stdin.end();
   await once(client, 'exit');
   expect((await activity()).user).toBeUndefined();

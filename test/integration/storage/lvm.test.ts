@@ -10,9 +10,9 @@ import { testCacheDir } from '../../support/images/asset-cache.ts';
 import { runTestsOnHostRoot } from '../../support/lab/user-mode-lab.ts';
 
 it('stores disks, snapshots and clones in a volume group', async () => {
-  const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 900 });
-  expect(output.trim()).toMatch(/7 passed, 0 failed, 0 skipped$/);
-}, 930_000);
+  const output = await runTestsOnHostRoot(testCacheDir(), 'storage-lvm', { disks: [2], timeout: 1200 });
+  expect(output.trim()).toMatch(/8 passed, 0 failed, 0 skipped$/);
+}, 1_230_000);
 
 it.each(['ryokan-missing', '..'])('reports that the volume group %s does not exist', async (name) => {
   await expect(thinPools(name)).rejects.toThrow(`'${name}' does not exist`);

@@ -8,6 +8,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { createLvmDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm.ts';
 import { createLvmThinDriver } from '../../../packages/server/src/storage/drivers/lvm/lvm-thin.ts';
+import { checkTrashRoundTrip } from '../../../packages/server/src/storage/testing/conformance-trash.ts';
 import { checkReplicaStaging } from '../../support/storage/replica-staging.ts';
 import { checkDiskLifecycle } from '../../support/storage/short-conformance.ts';
 import { servicesWithStorages } from '../../support/storage/storage-services.ts';
@@ -51,6 +52,18 @@ it('preserves disk data on thick volumes with snapshots as volume chains', () =>
       async () => {},
     ),
   );
+});
+
+it('returns thin, thick and layered disks from the trash', async () => {
+  const subjectOf = (create: typeof createLvmDriver, type: string, properties: Record<string, string>) =>
+    storageSubject(
+      () => create(config(type, properties), host),
+      async () => {},
+    );
+  await checkTrashRoundTrip(subjectOf(createLvmThinDriver, 'lvmthin', { thinpool: 'pool' }), 'raw');
+  const properties = { shared: '1', 'snapshot-as-volume-chain': '1', saferemove: '1' };
+  for (const format of ['qcow2', 'raw'] as const)
+    await checkTrashRoundTrip(subjectOf(createLvmDriver, 'lvm', properties), format);
 });
 
 it('stages the changes to a replica on thick and thin volumes', async () => {

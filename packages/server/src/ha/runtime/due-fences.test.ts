@@ -119,6 +119,18 @@ describe('a volume whose fence is due', () => {
     expect(due()).toEqual([]);
   });
 
+  test('takes a failed fence along to the trash, and is fenced before it returns', async () => {
+    const aside = 'vm-100-aside-0123abcd';
+    denyFences();
+    await services.storage.rename(volid, 100, { name: aside });
+    expect(due()).toEqual([`ceph:${aside}`]);
+    const restore = () => services.storage.rename(`ceph:${aside}`, 101);
+    await expect(restore()).rejects.toThrow(/could not be locked out/);
+    listClients = async () => {};
+    await restore();
+    expect([events, due()]).toEqual([['rename', 'fence', 'rename'], []]);
+  });
+
   test.each(['open', 'rename', 'rollback'] as const)('refuses %s if the fence fails', async (event) => {
     denyFences();
     await expect(uses[event]()).rejects.toThrow(/could not be locked out.*access denied/);

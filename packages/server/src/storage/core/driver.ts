@@ -250,6 +250,8 @@ export interface RenameOptions extends Pick<AllocateRequest, 'onPlaced' | 'reser
   readonly name?: string;
   /** Renames the snapshots too. Without this option, a driver may refuse an image that has snapshots. */
   readonly withSnapshots?: boolean;
+  /** Rejects with 'state' if a block device is open, as its removal would. */
+  readonly onlyIfClosed?: boolean;
 }
 
 /**

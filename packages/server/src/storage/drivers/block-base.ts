@@ -7,6 +7,7 @@ import { type ImageName, tryParseVolumeName } from '@ryokan/api/schema/volume-id
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { clearOperationCache } from '../../util/operation-cache.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 import type { ByteSink, SentState, StreamFormat } from '../copy/streams/format.ts';
 import type { SnapshotStreams } from '../copy/streams/snapshot-streams.ts';
 import type {
@@ -27,6 +28,7 @@ import type {
   VolumeFormat,
   VolumeInfo,
 } from '../core/driver.ts';
+import { imageInUseError } from '../core/errors.ts';
 import { withVolumeRules } from '../core/volumes.ts';
 import { freeDiskNumber, imagePrefix, type Naming } from '../images/image-names.ts';
 import { diskSizeIn, volumeSizeFor } from '../images/luks.ts';
@@ -77,6 +79,8 @@ export interface FlatBackend {
   /** See `StorageDriver.resize`. */
   resize(file: string, size: number, isOpen: boolean): Promise<void>;
   rename(file: string, to: string): Promise<boolean>;
+  /** Returns true if the image is open or mounted. Needed if `remove` refuses such an image and `rename` does not. */
+  isOpen?(file: string): Promise<boolean>;
   /** See `StorageDriver.leftovers`. `remove` must accept their names. */
   leftovers?(): Promise<Leftover[]>;
   prepare?(file: string): Promise<void>;
@@ -115,6 +119,9 @@ export interface FlatStreams {
 
 /** Cloud-init, EFI and TPM volumes may be regenerated instead of copied in full, and zeroing them costs nothing. */
 const smallImageBytes = 16 * 1024 ** 2;
+
+/** udev probes a device after a writer has closed it, and a stopped container's mounts go away in the background. */
+const closing = { intervalMs: 200, timeoutMs: 5000 };
 
 export interface FlatSnapshots {
   /** Returns the snapshot names, oldest first. */
@@ -331,6 +338,7 @@ class FlatDriver implements StorageDriver {
     const { onPlaced, withSnapshots } = options;
     const { file, format } = this.parse(name);
     if (!withSnapshots) await this.assertNoSnapshots(name, file);
+    if (options.onlyIfClosed) await this.assertClosed(file);
     const { parent } = await this.info(name);
     const named = (ownName: string) => (parent === undefined ? ownName : `${parent}/${ownName}`);
     const move = (ownName: string) => this.backend.rename(file, ownName);
@@ -438,6 +446,15 @@ class FlatDriver implements StorageDriver {
     const { file } = this.parse(name);
     if (!(await this.snapshots.list(file)).includes(snapshot)) throw noSnapshot(snapshot);
     return file;
+  }
+
+  private async assertClosed(file: string): Promise<void> {
+    const isClosed = async () => {
+      if (!(await this.backend.isOpen?.(file))) return true;
+      clearOperationCache();
+      return false;
+    };
+    if (!(await waitUntil(isClosed, closing))) throw imageInUseError(undefined);
   }
 
   private async assertNoSnapshots(name: string, file: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { mkdtemp, rename, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
@@ -65,4 +65,16 @@ test('keeps a renamed image readable if it refers to its snapshot by an absolute
   await rename(from.path, image.path);
   await snapshots.followRename(from, image);
   await expect(io('read -P 7 0 4k')).resolves.toBeDefined();
+});
+
+test('renames the snapshots of an image whose header is damaged', async () => {
+  await snapshots.create(image, 'one');
+  await writeFile(image.path, 'damaged');
+  const to = { name: 'trashed', path: join(folder, 'vm-100-aside-0123abcd.qcow2') };
+  await rename(image.path, to.path);
+  await snapshots.followRename(image, to);
+  expect((await readdir(folder)).sort()).toEqual([
+    'snap-one-vm-100-aside-0123abcd.qcow2',
+    'vm-100-aside-0123abcd.qcow2',
+  ]);
 });

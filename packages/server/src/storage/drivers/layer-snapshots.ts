@@ -39,8 +39,11 @@ export interface Merge {
 }
 
 export interface LayerStore {
-  /** Returns the current state and all snapshots of an image. Rejects with 'failed' if a layer is corrupt. */
-  layers(image: SnapshotImage): Promise<Layer[]>;
+  /**
+   * Returns the current state and all snapshots of an image. Rejects with 'failed' if a layer is corrupt,
+   * unless `allowsCorrupt` is set. Such a layer then has no size and no backing file.
+   */
+  layers(image: SnapshotImage, options?: { readonly allowsCorrupt?: boolean }): Promise<Layer[]>;
   layerPath(image: SnapshotImage, snapshot: string): string;
   source(path: string): QemuBlockSource;
   /** Renames the current state to `snapshot` and creates an empty overlay in its place. */
@@ -97,10 +100,12 @@ export class LayerSnapshots implements DirSnapshots {
   /** Renames the snapshots after their image has been renamed, and updates the backing file names. Idempotent. */
   async followRename(from: SnapshotImage, to: SnapshotImage): Promise<void> {
     const { store } = this;
-    for (const layer of await store.layers(from))
+    // A damaged disk must be able to go to the trash.
+    const options = { allowsCorrupt: true };
+    for (const layer of await store.layers(from, options))
       if (layer.snapshot !== undefined) await store.move(layer, store.layerPath(to, layer.snapshot));
     // Derive the former names from the present layers, because an interrupted call may have moved some of them.
-    const layers = await store.layers(to);
+    const layers = await store.layers(to, options);
     const renamed = new Map<string, string>();
     for (const { snapshot, path } of layers)
       if (snapshot !== undefined) renamed.set(basename(store.layerPath(from, snapshot)), basename(path));

@@ -197,7 +197,8 @@ class CephPool implements FlatBackend {
       return void (await this.rbd(['trash', 'rm', '--no-progress', this.nameOf(trashId)]));
     await this.unmapWithSnapshots(file);
     const snapshots = await this.allSnapshots(file);
-    if (snapshots.length > 0) await this.assertNotOpen(file);
+    // `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed.
+    if (snapshots.length > 0 && (await this.isOpen(file))) throw imageInUseError(undefined);
     for (const { name: snapshot, protected: isProtected } of snapshots) {
       const name = `${this.nameOf(file)}@${snapshot}`;
       // An interrupted conversion or removal leaves the snapshot unprotected, and rbd would refuse to unprotect it.
@@ -303,11 +304,12 @@ class CephPool implements FlatBackend {
     return { clients, lockHolders: addressesOf(await this.clients.lockHolders(file)), lastWrite };
   }
 
-  /** `rbd rm` refuses an image that a client has open, but only after its snapshots have been removed. */
-  private async assertNotOpen(file: string): Promise<void> {
-    if ((await this.clients.watchers(file)).length === 0) return;
+  /** Ignores the mappings of this node, because the kernel refuses to unmap one that is open. */
+  async isOpen(file: string): Promise<boolean> {
+    const own = await this.mappings.addressesOf(file);
+    if ((await this.clients.watchers(file)).every(({ address }) => own.includes(address))) return false;
     // rbd-mirror watches every mirrored image, and `rbd rm` ignores its watch.
-    if ((await this.imageInfo(file)).mirroring?.state !== 'enabled') throw imageInUseError(undefined);
+    return (await this.imageInfo(file)).mirroring?.state !== 'enabled';
   }
 
   get path(): ((file: string) => string) | undefined {

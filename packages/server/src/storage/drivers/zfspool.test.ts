@@ -20,7 +20,7 @@ case "$1 $5" in
   "list name"|"list name,createtxg") cat ${home}/snapshots 2>/dev/null ;;
   receive*) echo "cannot restore: destination already exists" >&2; exit 1 ;;
   list*) cat ${home}/list ;;
-  destroy*) mkdir ${home}/once 2>/dev/null && echo "cannot destroy: dataset is busy" >&2 && exit 1 ;;
+  destroy*|rename*) mkdir ${home}/once 2>/dev/null && echo "cannot destroy: dataset is busy" >&2 && exit 1 ;;
 esac
 exit 0
 `;
@@ -44,13 +44,21 @@ afterEach(async () => {
 });
 
 const changes = async () =>
-  (await readFile(join(folder, 'calls'), 'utf8')).split('\n').filter((call) => /^(clone|destroy)/.test(call));
+  (await readFile(join(folder, 'calls'), 'utf8'))
+    .split('\n')
+    .filter((call) => /^(clone|destroy|rename)/.test(call));
 
 it('gives a cloned subvolume the quota of its base and the ACL and xattr options', async () => {
   expect(await driver.linkedClone('basevol-100-disk-0', 101)).toBe('basevol-100-disk-0/subvol-101-disk-0');
   expect(await changes()).toEqual([
     `clone -o acltype=posixacl -o xattr=sa -o snapdir=hidden -o refquota=${gib} tank/basevol-100-disk-0@__base__ tank/subvol-101-disk-0`,
   ]);
+});
+
+it('retries renaming a subvolume that is temporarily busy', async () => {
+  const name = 'basevol-100-aside-0123abcd';
+  await driver.rename('basevol-100-disk-0', 100, { name, withSnapshots: true, onlyIfClosed: true });
+  expect(await changes()).toEqual(Array(2).fill(`rename tank/basevol-100-disk-0 tank/${name}`));
 });
 
 it('retries removing a volume that is temporarily busy', async () => {

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { runTool } from '../../host/process/tools.ts';
-import { retryWhile } from '../../util/wait-until.ts';
+import { retryWhile, waitUntil } from '../../util/wait-until.ts';
 import { isSyncPoint } from '../copy/streams/snapshot-streams.ts';
 import { isOn } from '../core/config/storage-config.ts';
 import type {
@@ -15,6 +15,8 @@ import type {
   StorageDriver,
   StorageStatus,
 } from '../core/driver.ts';
+import { indexLocalHolders } from '../deletion/local-holders.ts';
+import { isHeldExclusively } from '../hardware/disks/read.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
 import {
   createFlatDriver,
@@ -24,7 +26,7 @@ import {
   type FlatVolume,
   unlessTaken,
 } from './block-base.ts';
-import { grantDeviceToGuestUser } from './device.ts';
+import { deviceExists, grantDeviceToGuestUser } from './device.ts';
 import {
   assertSnapshotMounted,
   mountVolume,
@@ -57,10 +59,11 @@ const fileSystemOptions = (size: number): string[] => [
 const quota = (size: number): string => (size === 0 ? 'none' : String(size));
 
 /**
- * How long to retry removing or unmounting a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
+ * How long to retry removing, renaming or unmounting a busy volume, in ms. udev probes new devices, and QEMU's devices are closed
  * shortly after it exits.
  */
 const busyTimeoutMs = 5000;
+const linkRemoval = { intervalMs: 20, timeoutMs: 10_000 };
 
 async function retryWhileBusy(work: () => Promise<unknown>): Promise<void> {
   const isBusy = (error: unknown) => failedWith(error, /is busy/i);
@@ -194,7 +197,18 @@ class ZfsPool implements FlatBackend {
 
   async rename(file: string, to: string): Promise<boolean> {
     if (isFileSystem(file)) await dropSyncPoints(this.nameOf(file));
-    return unlessTaken(zfs('zfs', ['rename', this.nameOf(file), this.nameOf(to)]));
+    const rename = () => zfs('zfs', ['rename', this.nameOf(file), this.nameOf(to)]);
+    if (!(await unlessTaken(retryWhileBusy(rename)))) return false;
+    // Until udev has moved the link, a new volume with the former name would open the renamed one.
+    if (!isFileSystem(file)) await waitUntil(async () => !(await deviceExists(this.path(file))), linkRemoval);
+    return true;
+  }
+
+  /** ZFS itself refuses to rename a file system that is busy. */
+  async isOpen(file: string): Promise<boolean> {
+    const path = this.path(file);
+    if (isFileSystem(file) || !(await deviceExists(path))) return false;
+    return (await isHeldExclusively(path)) || (await (await indexLocalHolders())(path)).length > 0;
   }
 
   async prepare(file: string): Promise<void> {

@@ -14,9 +14,10 @@ import { fileChecks } from './conformance-files.ts';
 import { imageChecks } from './conformance-images.ts';
 import { lunChecks } from './conformance-luns.ts';
 import { snapshotChecks } from './conformance-snapshots.ts';
+import { trashChecks } from './conformance-trash.ts';
 import { twoNodeChecks } from './conformance-two-nodes.ts';
 
-export { type ConformanceSubject, imageChecks, lunChecks, twoNodeChecks };
+export { type ConformanceSubject, imageChecks, lunChecks, trashChecks, twoNodeChecks };
 
 type Part = (getBench: () => Bench) => void;
 
@@ -27,7 +28,15 @@ type Part = (getBench: () => Bench) => void;
 export function driverConformance(
   name: string,
   createSubject: () => Promise<ConformanceSubject>,
-  parts: readonly Part[] = [stateChecks, imageChecks, snapshotChecks, fileChecks, nameChecks, twoNodeChecks],
+  parts: readonly Part[] = [
+    stateChecks,
+    imageChecks,
+    snapshotChecks,
+    trashChecks,
+    fileChecks,
+    nameChecks,
+    twoNodeChecks,
+  ],
 ): void {
   describe(`storage driver ${name}`, () => {
     let bench: Bench;

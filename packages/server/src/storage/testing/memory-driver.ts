@@ -32,6 +32,7 @@ import type {
   VolumeFormat,
   VolumeInfo,
 } from '../core/driver.ts';
+import { hasSetAsideName } from '../deletion/set-aside-records.ts';
 import {
   assertImageName,
   assertSnapshotName,
@@ -249,12 +250,13 @@ export class MemoryDriver implements StorageDriver {
   }
 
   async rename(name: string, vmid: number, options: RenameOptions = {}): Promise<string> {
-    const { volume } = this.writable(name);
-    const { format } = volume.name as ImageName;
-    if (options.name !== undefined) assertImageName(options.name, vmid, `.${format}`);
+    const isSetAside = [name, options.name ?? ''].some(hasSetAsideName);
+    const { volume, image } = isSetAside ? this.image(name) : this.writable(name);
+    const { format, isBase } = image;
+    if (options.name !== undefined && !isSetAside) assertImageName(options.name, vmid, `.${format}`);
     const added = this.addImage(vmid, format, volume.size, options.name, volume.parent);
     const { name: own } = this.find(added);
-    this.backend.volumes.set(keyOf(own), { ...volume, name: own });
+    this.backend.volumes.set(keyOf(own), { ...volume, name: { ...(own as ImageName), isBase } });
     this.backend.volumes.delete(keyOf(volume.name));
     return placed(added, options);
   }

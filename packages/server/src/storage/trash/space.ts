@@ -12,9 +12,10 @@ export interface SpaceRules {
   readonly isThin: boolean;
 }
 
-export const spaceRulesOf = (driver: StorageDriver, { properties }: StorageConfig): SpaceRules => ({
+export const spaceRulesOf = (driver: StorageDriver, { type, properties }: StorageConfig): SpaceRules => ({
   fillLimit: driver.isNearlyFull ? Number(properties['fill-limit'] ?? 90) / 100 : undefined,
-  isThin: driver.capabilities.thin,
+  // The subvolumes and snapshots of ZFS grow even if its block devices are reserved in full.
+  isThin: driver.capabilities.thin || type === 'zfspool',
 });
 
 /** Returns true if the storage would have too little space for a trash once `bytes` more have been written. */

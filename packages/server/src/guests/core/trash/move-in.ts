@@ -10,6 +10,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type PlannedConsequence, reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
+import type { StorageDriver } from '../../../storage/core/driver.ts';
 import type { Volume } from '../../../storage/core/manager.ts';
 import { assertNoLinkedClones } from '../../../storage/core/volumes.ts';
 import { setAsideFileName } from '../../../storage/deletion/set-aside-records.ts';
@@ -89,8 +90,7 @@ export async function planDisposal(
     }
     const id = storageOf(volume);
     if (usesTrash && !reasons.has(id)) reasons.set(id, await findNoRoom(services, id));
-    const { thin } = (await services.storage.driver(id)).capabilities;
-    const bytes = thin ? volume.used : Math.max(volume.size, volume.used);
+    const bytes = await bytesHeldBy(await services.storage.driver(id), volume);
     const clones = await trashedClonesOf(services, from);
     const [aside, reason] = [asideIdFor(volume), reasons.get(id)];
     if (usesTrash && aside !== undefined && !reason) {
@@ -103,6 +103,16 @@ export async function planDisposal(
   const gone = deleted.map(({ volid }) => volid);
   const lostStates = gone.length > 0 ? heldConsequences(services, gone) : [];
   return { usesTrash, kept, deleted, missing, dependents, lostStates };
+}
+
+/** Returns the space that the deletion of a volume frees. */
+async function bytesHeldBy(driver: StorageDriver, { name, format, size, used }: Volume): Promise<number> {
+  const { thin, liveSnapshot } = driver.capabilities;
+  if (thin || format === 'subvol') return used;
+  // On thick storage, each snapshot layer is as large as the disk.
+  const hasLayers = liveSnapshot === 'layers' && format === 'qcow2';
+  const layers = hasLayers ? await driver.snapshotList(name).catch(() => []) : [];
+  return Math.max(size, used) * (1 + layers.length);
 }
 
 async function trashedClonesOf({ storage }: TrashHost, volid: string): Promise<string[]> {

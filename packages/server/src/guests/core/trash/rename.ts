@@ -35,8 +35,10 @@ export async function renameTrashed(
   to: string,
 ): Promise<string> {
   const { vmid, file, folder } = imageOf(to);
+  // A guest of another host would otherwise lose its disk. An undo must never be refused.
+  const onlyIfClosed = from === volume.from && volume.to === undefined;
   const rename = (withSnapshots: boolean) =>
-    services.storage.rename(from, vmid, { name: file, withSnapshots });
+    services.storage.rename(from, vmid, { name: file, withSnapshots, onlyIfClosed });
   // A rename with snapshots costs four commits, and a folder tells at no cost that an image has some.
   const renamed = await rename(!folder).catch((error: unknown) => {
     if (folder && error instanceof RyokanError && error.code === 'state') return rename(true);

@@ -19,6 +19,7 @@ import { isForNode, isOn, mountsItself, storageConfigPath } from '../config/stor
 import type { StorageConfig, StorageDriver } from '../driver.ts';
 import { driverHost, type HostContext, secretsRevision } from '../driver-host.ts';
 import { findStorageType, type StorageTypes } from '../registry.ts';
+import { renameWithDueFences } from './due-fence-records.ts';
 import { type FenceGate, withFenceGate } from './fence-gate.ts';
 import { networkFileSystemOf } from './network-paths.ts';
 
@@ -134,7 +135,9 @@ export class DriverCache {
         : type.create(config, host);
     const running: CachedDriver = {
       definition,
-      driver: withFenceGate(type.create(config, host), config, this.context.fenceGate),
+      driver: withFenceGate(type.create(config, host), config, this.context.fenceGate, (...args) =>
+        renameWithDueFences(this.context.store, ...args),
+      ),
       ...(type.createOnNetwork ? { createFor } : {}),
       activatedAt: 0,
     };

@@ -77,6 +77,28 @@ export function dueFenceWrites(
   return [{ path, text: textOf([...others, ...[...fenced].map(lineOf)]) }];
 }
 
+/** Implements `FenceFollower`. Both IDs have an entry during the rename, so that a crash cannot lose the fence. */
+export async function renameWithDueFences<T>(
+  store: ConfigStore,
+  from: string,
+  to: string,
+  rename: () => Promise<T>,
+): Promise<T> {
+  const fences = dueFencesOf(store, from);
+  const record = async (keepsFormer: boolean) => {
+    for (const { line, volid, record } of fences) {
+      const renamed = to + line.slice(volid.length);
+      const isKept = (other: string) => other !== renamed && (keepsFormer || other !== line);
+      const edit = (text?: string) => textOf([...linesOf(text).filter(isKept), renamed]);
+      await update(store, record.path, edit, { author: 'ha' });
+    }
+  };
+  await record(true);
+  const result = await rename();
+  await record(false);
+  return result;
+}
+
 /** Removes entries that were read before their fence began. Never rejects: an entry that remains only causes another fence. */
 export async function completeDueFences(
   { store, log }: { readonly store: ConfigStore; readonly log: Logger },

@@ -9,6 +9,9 @@ export type VolumeUse = 'data' | 'space';
 /** A rejection cancels the operation. */
 export type FenceGate = (volid: string, use: VolumeUse) => Promise<void>;
 
+/** Runs the rename of a volume, and passes a fence that is still due on to the new ID. */
+export type FenceFollower = <T>(from: string, to: string, rename: () => Promise<T>) => Promise<T>;
+
 /** The storage types on which the writes of a failed node can be rejected. */
 export const fencedTypes: readonly string[] = ['rbd', 'lvm'];
 
@@ -23,6 +26,7 @@ export function withFenceGate(
   driver: StorageDriver,
   { storage, type }: StorageConfig,
   gate: FenceGate | undefined,
+  follow: FenceFollower,
 ): StorageDriver {
   if (!gate || !fencedTypes.includes(type)) return driver;
   for (const use of ['data', 'space'] as const)
@@ -30,11 +34,13 @@ export function withFenceGate(
       const work = driver[operation] as ((name: string, ...rest: unknown[]) => Promise<unknown>) | undefined;
       if (!work) continue;
       const gated = async (name: string, ...rest: unknown[]) => {
+        const volid = formatVolumeId(storage, name);
+        const to = (operation === 'rename' && (rest[1] as RenameOptions | undefined)?.name) || '';
         // Setting a volume aside hands it to nobody.
-        const isSetAside =
-          operation === 'rename' && hasSetAsideName((rest[1] as RenameOptions | undefined)?.name ?? '');
-        await gate(formatVolumeId(storage, name), isSetAside ? 'space' : use);
-        return work.call(driver, name, ...rest);
+        const isSetAside = hasSetAsideName(to);
+        await gate(volid, isSetAside ? 'space' : use);
+        const call = () => work.call(driver, name, ...rest);
+        return isSetAside ? follow(volid, formatVolumeId(storage, to), call) : call();
       };
       Object.assign(driver, { [operation]: gated });
     }

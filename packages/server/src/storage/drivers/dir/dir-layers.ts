@@ -22,7 +22,7 @@ export class FileLayers implements LayerStore {
 
   constructor(private readonly owner: Owner | undefined) {}
 
-  async layers(image: SnapshotImage): Promise<Layer[]> {
+  async layers(image: SnapshotImage, { allowsCorrupt = false } = {}): Promise<Layer[]> {
     const folder = dirname(image.path);
     const suffix = `-${basename(image.path)}`;
     const layers: Layer[] = [];
@@ -31,13 +31,13 @@ export class FileLayers implements LayerStore {
       if (!isSnapshot && file !== basename(image.path)) continue;
       const path = join(folder, file);
       const [stats, header] = await Promise.all([lstat(path), readImageHeader(path, 'qcow2')]);
-      if (!header) throw corruptImageError(path);
+      if (!header && !allowsCorrupt) throw corruptImageError(path);
       layers.push({
         path,
-        size: header.virtualSize,
+        size: header?.virtualSize ?? 0,
         born: stats.birthtimeMs,
         ...(isSnapshot ? { snapshot: file.slice('snap-'.length, -suffix.length) } : {}),
-        ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
+        ...(header?.backingFile === undefined ? {} : { backing: header.backingFile }),
       });
     }
     return layers;

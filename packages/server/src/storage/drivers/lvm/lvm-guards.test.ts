@@ -90,6 +90,21 @@ it('keeps the snapshots of a thin disk that cannot be removed', async () => {
   expect(await calls()).toBe(`lvremove --force test/${disk}\n`);
 });
 
+it('does not move a disk to the trash while it is open', async () => {
+  await setVolumes([{ lv_name: disk, lv_attr: 'Vwi-aotz--' }]);
+  const options = { name: 'vm-100-aside-0123abcd', withSnapshots: true, onlyIfClosed: true };
+  await expect(thin().rename(disk, 100, options)).rejects.toThrow(/in use/);
+  expect(await calls()).toBe('');
+}, 20_000);
+
+it('removes the outgoing volume of an interrupted swap before it renames the image', async () => {
+  const [file, name] = [`${disk}.qcow2`, 'vm-100-aside-0123abcd.qcow2'];
+  const row = { lv_attr: '-wi-------', pool_lv: '', lv_tags: 'pve-vm-100' };
+  await setVolumes([file, `old_${file}`].map((volume) => ({ ...row, lv_name: volume })));
+  await thick().rename(file, 100, { name, withSnapshots: true });
+  expect(await calls()).toBe(`lvremove --force test/old_${file}\nlvrename test ${file} ${name}\n`);
+});
+
 it('fails a snapshot whose volume name is taken', async () => {
   await setVolumes([{ lv_name: disk }]);
   await fake('lvcreate', 'echo "already exists" >&2; exit 5');

@@ -67,7 +67,7 @@ function snapshotIn(name: string, image: string, names: Iterable<string> = []): 
 export class VolumeLayers implements LayerStore {
   constructor(private readonly group: LayerVolumes) {}
 
-  async layers({ path }: SnapshotImage): Promise<Layer[]> {
+  async layers({ path }: SnapshotImage, { allowsCorrupt = false } = {}): Promise<Layer[]> {
     const image = basename(path);
     const { volumes, names } = await this.settledVolumes(image);
     await this.group.activateVolumes(volumes.map((row) => row.lv_name));
@@ -77,16 +77,16 @@ export class VolumeLayers implements LayerStore {
       const snapshot = snapshotIn(name, image);
       const volumePath = join(dirname(path), name);
       const header = await readImageHeader(volumePath, 'qcow2');
-      if (!header) throw corruptImageError(volumePath);
+      if (!header && !allowsCorrupt) throw corruptImageError(volumePath);
       layers.push({
         path: volumePath,
-        size: header.virtualSize,
+        size: header?.virtualSize ?? 0,
         born: Number(born),
         ...(snapshot === undefined ? {} : { snapshot }),
-        ...(header.backingFile === undefined ? {} : { backing: header.backingFile }),
+        ...(header?.backingFile === undefined ? {} : { backing: header.backingFile }),
       });
       // A backing layer belongs to this image, even if its name also fits an image with a longer name.
-      const backing = volumes.find((row) => row.lv_name === basename(header.backingFile ?? ''));
+      const backing = volumes.find((row) => row.lv_name === basename(header?.backingFile ?? ''));
       if (backing && !own.includes(backing)) own.push(backing);
     }
     return layers;

@@ -191,13 +191,15 @@ export class VolumeGroup implements FlatBackend {
 
   /** lvremove refuses a volume that is open, but only after it has been renamed and zeroed. */
   private async assertNotOpen(files: readonly string[]): Promise<void> {
-    const isOpen = async () =>
-      (await this.volumes()).some((row) => files.includes(row.lv_name) && row.lv_attr[5] === 'o');
-    if (!(await isOpen())) return;
+    if (!(await this.isOpen(...files))) return;
     // udev briefly opens a device after a writer has closed it.
     await waitForUdev();
     clearOperationCache();
-    if (await isOpen()) throw imageInUseError(undefined);
+    if (await this.isOpen(...files)) throw imageInUseError(undefined);
+  }
+
+  async isOpen(...files: readonly string[]): Promise<boolean> {
+    return (await this.volumes()).some((row) => files.includes(row.lv_name) && row.lv_attr[5] === 'o');
   }
 
   /**
@@ -278,7 +280,9 @@ export class VolumeGroup implements FlatBackend {
     );
   }
 
-  rename(file: string, to: string): Promise<boolean> {
+  async rename(file: string, to: string): Promise<boolean> {
+    // The volume of an interrupted swap would stay behind, and be listed as the image.
+    if (isQcow2(file)) await this.chains.settledVolumes(file);
     return this.exclusive(async () => {
       if (!(await unlessTaken(this.renameVolume(file, to)))) return false;
       if (tagOf(file) !== tagOf(to))
