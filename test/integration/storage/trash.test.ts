@@ -359,6 +359,27 @@ test('the trash counts as free space, and its oldest entry goes when the space i
   await rm(join(small(), 'more'));
 });
 
+test('the removal of a snapshot takes the space for its merge from the trash', async () => {
+  await rm(join(small(), 'other'));
+  const path = join(small(), 'chains');
+  await lab.node.addStorage({
+    storage: 'chains',
+    type: 'dir',
+    path,
+    content: 'images',
+    'snapshot-as-volume-chain': 1,
+  });
+  await create(185, 'chains:0.04,format=qcow2');
+  await post('qemu/185/snapshot', { snapname: 'empty' });
+  await write(185, 1, '35M');
+  await create(186, 'chains:0.045,format=raw');
+  await write(186, 1, '40M');
+  await remove('qemu/186');
+  expect((await newest()).vmid).toBe(186);
+  expect((await remove('qemu/185/snapshot/empty')).log.join()).toContain('deleted from the trash early');
+  await io(185, 'read -P 1 0 35M');
+});
+
 test('emptying the trash leaves no volume behind, and trash-days 0 turns it off', async () => {
   await emptyTrash(lab.admin);
   await lab.admin.call('PUT', '/cluster/options', { 'trash-days': 0 });

@@ -31,6 +31,7 @@ import { templateHandlers } from '../api/handlers/storage/templates.ts';
 import { volumeHandlers } from '../api/handlers/storage/volumes.ts';
 import { backupUndos } from '../backup/backup-undos.ts';
 import { releaseRestoredBackups } from '../backup/core/guest-state.ts';
+import { makeRoomIn } from '../backup/core/space/shared-file-system.ts';
 import { endExclusions } from '../backup/take/job-changes.ts';
 import { Membership } from '../cluster/membership.ts';
 import { clusterTls } from '../cluster/pki/cluster-certificates.ts';
@@ -156,7 +157,11 @@ export async function createCore(options: CoreOptions): Promise<Core> {
     logEviction: (line) => clusterLog.add('root@pam', String(line), 'warning'),
     removeHeldSnapshot: (request) => removeHeldSnapshot(services, guestDrivers.qemu, request),
     admitFile: (file, adopt) => admitFile(services, file, adopt),
-    reservations: new SpaceReservations(locks, () => temporaryCharge(services, currentTask()?.user)),
+    reservations: new SpaceReservations(
+      locks,
+      () => temporaryCharge(services, currentTask()?.user),
+      (folder, bytes) => makeRoomIn(services, folder, bytes),
+    ),
     fenceGate: (volid, use) => fenceBeforeUse(services, volid, use),
     async forgetMissingVolumes(storageId, vmid) {
       await forgetMissingReplicaVolumes(services, storageId, vmid);

@@ -5,6 +5,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { bed, content, useTestbed } from '../../api/handlers/storage/testing/local-storage-testbed.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
+import { deleteAbandoned } from '../../storage/trash/abandoned.ts';
 import { entryWrite, trashEntries } from '../../storage/trash/entries.ts';
 import { isShort } from '../../storage/trash/space.ts';
 import { expireEntries } from './cleanup.ts';
@@ -55,6 +56,19 @@ test('gives the volumes their names back if the task of a removal has died', asy
   await bed.services.store.commit([], [entryWrite({ ...(await trashDisk()), unfinished })]);
   await cleanUpAfter(0);
   expect([await files(), entries()]).toEqual([['vm-100-disk-0.raw'], []]);
+});
+
+test.each([
+  ['deletes the trash of a removed storage with its volume group', [], 0],
+  ['keeps that trash if the volume group has another volume', ['vm-101-disk-0'], 1],
+])('%s', async (_title, others, remainingEntries) => {
+  const name = 'vm-100-aside-0123abcd';
+  const volumes = [{ from: 'gone:vm-100-disk-0', volid: `gone:${name}`, bytes: 1 }];
+  await bed.services.store.commit([], [entryWrite({ ...(await trashDisk()), volumes })]);
+  const group = new Set([name, `snap_${name}_one`, ...others]);
+  const pool = { list: async () => [...group], remove: async (volume: string) => group.delete(volume) };
+  await deleteAbandoned(bed.services, pool, { user: 'root@pam', log() {} });
+  expect([group.size, entries().length]).toEqual([3 * remainingEntries, remainingEntries]);
 });
 
 test('gives up the trash of a thin pool before the pool refuses volumes', () => {

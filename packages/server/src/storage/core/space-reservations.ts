@@ -20,6 +20,8 @@ export class SpaceReservations {
     readonly locks: Locks,
     /** Returns undefined if no quota applies to the current task. */
     readonly newCharge: () => TemporaryCharge | undefined = () => undefined,
+    /** Lets the trash free `bytes` in the file system of `folder`. */
+    readonly makeRoomIn: (folder: string, bytes: number) => Promise<void> = async () => {},
   ) {}
 
   /** Reserve first and check the free space afterwards, so that of two tasks at least one sees the other. */

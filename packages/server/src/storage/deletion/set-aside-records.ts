@@ -143,7 +143,7 @@ export class SetAsideRecords {
   private trashedNames(): ReadonlyMap<string, TrashEntry> {
     this.trashed ??= new Map(
       trashEntries(this.store, this.node).flatMap((entry) =>
-        entry.volumes.map(({ volid }) => [volid.match(uniquePart)?.at(-1) ?? volid, entry] as const),
+        entry.volumes.map(({ volid }) => [uniquePartOf(volid) ?? volid, entry] as const),
       ),
     );
     return this.trashed;
@@ -192,6 +192,9 @@ export const setAsideRecordId = (storage: string, name: string): string =>
   createHash('sha256').update(`${storage}:${name}`).digest('hex').slice(0, 32);
 
 const uniquePart = /-\d+-aside-[0-9a-f]{8}/g;
+
+/** Returns the part of a set-aside name that no other volume has. The names of its snapshots contain it too. */
+export const uniquePartOf = (text: string): string | undefined => text.match(uniquePart)?.at(-1);
 
 const recordOf = (entry: TrashEntry): SetAsideRecord => ({
   reason: msg`[trash.reason] it is in the trash: ${describeEntry(entry)}`,

@@ -70,6 +70,13 @@ import { thinPoolReport, volumeGroupTree, zfsPoolReport } from '../../../storage
 import { readSmart, type SmartState } from '../../../storage/hardware/disks/smart.ts';
 import { assertNoStoredData } from '../../../storage/hardware/disks/stored-data.ts';
 import { zfs } from '../../../storage/tools/zfs.ts';
+import {
+  abandonedVolumes,
+  datasetsOf,
+  deleteAbandoned,
+  logicalVolumesOf,
+  type VolumePool,
+} from '../../../storage/trash/abandoned.ts';
 import { describeEntry } from '../../../storage/trash/entries.ts';
 import { emptyTrashOn, entriesBlocking } from '../../../storage/trash/trash.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -323,14 +330,18 @@ function removeHandlers(table: HandlerTable, services: Services): void {
       .configs()
       .filter(uses)
       .map(({ storage }) => storage);
-  const plan = async (cleanup: Cleanup, uses: Uses, call: Call) => {
-    for (const entry of await entriesBlocking(services, storageIds(uses)))
+  const plan = async (cleanup: Cleanup, uses: Uses, call: Call, pool?: VolumePool) => {
+    const abandoned = pool ? (await abandonedVolumes(services, pool)).keys() : [];
+    for (const entry of new Set([...(await entriesBlocking(services, storageIds(uses))), ...abandoned]))
       reportConsequences([{ action: 'delete', kind: 'volume', id: entry.id, name: describeEntry(entry) }]);
     for (const { storage } of services.storage.configs().filter(uses))
       reportConsequences(storageDependents(store, storage, settings.node));
     if (cleanup['cleanup-config']) await removeStorages(uses, call.user);
   };
-  const emptyTrash = (uses: Uses, task: TaskContext) => emptyTrashOn(services, storageIds(uses), task);
+  const emptyTrash = async (uses: Uses, task: TaskContext, pool?: VolumePool) => {
+    await emptyTrashOn(services, storageIds(uses), task);
+    if (pool) await deleteAbandoned(services, pool, task);
+  };
   const finish = async (cleanup: Cleanup, disks: readonly string[], uses: Uses, task: TaskContext) => {
     if (cleanup['cleanup-config']) {
       for (const storage of await removeStorages(uses, task.user))
@@ -361,9 +372,9 @@ function removeHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksLvmRemove, {
     check: checkRemoval,
-    plan: (params, call) => plan(params, inVolumeGroup(params), call),
+    plan: (params, call) => plan(params, inVolumeGroup(params), call, logicalVolumesOf(params.name)),
     async run(params, task) {
-      await emptyTrash(inVolumeGroup(params), task);
+      await emptyTrash(inVolumeGroup(params), task, logicalVolumesOf(params.name));
       const disks = await removeVolumeGroup(params.name, task);
       await finish(params, disks, inVolumeGroup(params), task);
     },
@@ -371,10 +382,11 @@ function removeHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksThinRemove, {
     check: checkRemoval,
-    plan: (params, call) => plan(params, inThinPool(params), call),
+    plan: (params, call) =>
+      plan(params, inThinPool(params), call, logicalVolumesOf(params['volume-group'], params.name)),
     async run(params, task) {
-      await emptyTrash(inThinPool(params), task);
       const { name, 'volume-group': group } = params;
+      await emptyTrash(inThinPool(params), task, logicalVolumesOf(group, name));
       const disks = await removeThinPool(group, name, task);
       await finish(params, disks, inThinPool(params), task);
     },
@@ -382,9 +394,9 @@ function removeHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksZfsRemove, {
     check: checkRemoval,
-    plan: (params, call) => plan(params, inZfsPool(params), call),
+    plan: (params, call) => plan(params, inZfsPool(params), call, datasetsOf(params.name)),
     async run(params, task) {
-      await emptyTrash(inZfsPool(params), task);
+      await emptyTrash(inZfsPool(params), task, datasetsOf(params.name));
       const { name } = params;
       const disks = await removePool(name, (point) => assertNoStoredData(services, point, true), task);
       await finish(params, disks, inZfsPool(params), task);

@@ -1,6 +1,7 @@
 /** Removes guest snapshots. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { removeGuestVolume } from '../../../storage/deletion/guest-volumes.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -64,7 +65,8 @@ export async function removeSnapshot(
       for (const disk of currentKeys(driver, file, disks)) {
         task.signal.throwIfAborted();
         const conflict = conflicts.get(disk.then.volid);
-        await (conflict ? Promise.reject(conflict) : remove(disk.now, name)).catch(async (error: unknown) => {
+        const removeWithRoom = () => retryWithRoom(services, disk.then.volid, () => remove(disk.now, name));
+        await (conflict ? Promise.reject(conflict) : removeWithRoom()).catch(async (error: unknown) => {
           // Once another disk has lost its part, the snapshot is incomplete and must stay marked.
           if (!force && parts !== -1 && disk.then === disks[0] && leftSnapshotIntact(error))
             await updateGuestConfigFile(services, vmid, task.user, (now) =>
@@ -90,6 +92,23 @@ export async function removeSnapshot(
     task.keep();
     await measureSnapshotData(services, vmid);
   });
+}
+
+/** Repeats a merge that the storage has refused beforehand, if the trash can free the space that it needs. */
+async function retryWithRoom(
+  { storage }: GuestServices,
+  volid: string,
+  merge: () => Promise<void>,
+): Promise<void> {
+  for (;;) {
+    try {
+      return await merge();
+    } catch (error) {
+      const bytes = error instanceof RyokanError ? error.context.neededBytes : undefined;
+      if (bytes === undefined || !(await storage.makeRoom(parseVolumeId(volid).storage, Number(bytes))))
+        throw error;
+    }
+  }
 }
 
 /** Returns true if the storage refused a removal before it wrote to the snapshot. */

@@ -11,17 +11,22 @@ test.each([
   ['still has space', 200, { available: 60 }, 100, false],
   ['is about to fill up', 200, { available: 40 }, 100, true],
   ['is about to run out of metadata space', 200, { metadata: 0.96 }, 100, true],
+  ['has enough space in its trash', 200, { available: 40, trash: 30 }, 100, false],
   ['was almost full before the backup', 40, { available: 35 }, 100, false],
   ['can hold both images completely', 200, { available: 40 }, 15, false],
   ['can hold only one of the images', 200, { available: 40 }, 30, true],
 ])('judges a thin pool that %s', async (_title, available, change, size, isLow) => {
-  let status = { total: 1000, available, metadata: 0.1 };
+  let status = { total: 1000, available, metadata: 0.1, trash: 0 };
   const services = testServices({
     storage: {
       info: async () => ({ size }),
       driver: async () => ({ capabilities: { thin: true }, status: async () => status }),
       allocate: async () => 'pool:vm-100-disk-9',
       imageSource: async () => ({}),
+      async makeRoom() {
+        status = { ...status, available: status.available + status.trash, trash: 0 };
+        return true;
+      },
     },
   });
   const targets = new FleecingTargets(services, 100, 2, testTask());
@@ -76,6 +81,7 @@ test('puts each image on the storage of its disk, and names only the storage tha
       }),
       allocate: async (id: string) => `${id}:vm-100-disk-9`,
       imageSource: async () => ({}),
+      makeRoom: async () => false,
     },
   });
   const targets = new FleecingTargets(services, 100, 2, testTask());

@@ -2,6 +2,7 @@
 
 import { stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -15,11 +16,13 @@ import type { GuestDisk } from '../../core/driver.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import type { JsonObject } from '../qmp/client.ts';
 import { OverwriteBuffer } from './overwrite-buffer.ts';
-import { fileSpaceCheck, PoolSpaceCheck, type SpaceCheck } from './space-checks.ts';
+import { FileSpaceCheck, PoolSpaceCheck, type SpaceCheck } from './space-checks.ts';
 
 /** Initial size of a file-based fleecing image. The file grows as data is written to it. */
 const initialImageBytes = 1024 ** 2;
 const imageTimeoutSeconds = 45;
+/** The guest keeps filling the storage while the trash gives up its space. */
+const evictionTimeoutMs = 1000;
 /** Memory for the buffers of all disks of a VM. */
 const bufferBytes = 128 * 1024 ** 2;
 /** Well below the 30 seconds after which Linux guests give up on a disk request. */
@@ -101,9 +104,13 @@ export class FleecingTargets {
   }
 
   get spaceChecks(): SpaceCheck[] {
-    return [...this.fileChecks, ...this.poolChecks].map(([storage, check]) => ({
+    const checks: [string, SpaceCheck][] = [...this.fileChecks, ...this.poolChecks];
+    return checks.map(([storage, check]) => ({
       intervalMs: check.intervalMs,
       isLow: async () => {
+        if (!(await check.isLow())) return false;
+        const eviction = this.services.storage.makeRoom(storage, check.wantedBytes).catch(() => {});
+        await Promise.race([eviction, sleep(evictionTimeoutMs, undefined, { ref: false })]);
         const isLow = await check.isLow();
         if (isLow) this.lowStorages.add(storage);
         return isLow;
@@ -159,7 +166,7 @@ export class FleecingTargets {
         if (errorCode(error) !== 'EFBIG' || !canUseQcow2) throw error;
         return this.addQcow2Image(storageId, size);
       }
-      this.fileChecks.push([storageId, fileSpaceCheck(path, size)]);
+      this.fileChecks.push([storageId, new FileSpaceCheck(path, size)]);
     } else if (capabilities.thin) {
       if (grows && size > initialImageBytes) await storage.resize(allocated, size);
       const check = this.poolChecks.get(storageId) ?? new PoolSpaceCheck(driver, await driver.status());
@@ -177,7 +184,7 @@ export class FleecingTargets {
     // A resize does not preallocate, whatever the storage is set to.
     const volid = await this.allocate(storageId, 'qcow2', initialImageBytes);
     await storage.resize(volid, size);
-    this.fileChecks.push([storageId, fileSpaceCheck(await storage.path(volid), size)]);
+    this.fileChecks.push([storageId, new FileSpaceCheck(await storage.path(volid), size)]);
     const { source } = await storage.imageSource(volid);
     return { source: { driver: 'qcow2', file: { ...source } }, timeoutSeconds: imageTimeoutSeconds };
   }

@@ -6,6 +6,8 @@ export interface SpaceCheck {
   readonly intervalMs: number;
   /** Returns true once most of the space that was left is gone, and fleecing could take the rest. */
   isLow(): Promise<boolean>;
+  /** The free space that the last call of `isLow` has asked for. Absent if the margin of the trash is wider. */
+  readonly wantedBytes?: number;
 }
 
 /** Free space that lasts a busy guest until fleecing has been stopped. */
@@ -14,15 +16,24 @@ const lowFileSystemBytes = 1024 ** 3;
 const lowPoolFraction = 0.05;
 
 /** `size` is the virtual size of the image, in bytes. */
-export const fileSpaceCheck = (path: string, size: number): SpaceCheck => ({
-  intervalMs: 250,
-  async isLow() {
+export class FileSpaceCheck implements SpaceCheck {
+  readonly intervalMs = 250;
+  wantedBytes = 0;
+
+  constructor(
+    private readonly path: string,
+    private readonly size: number,
+  ) {}
+
+  async isLow(): Promise<boolean> {
+    const { path, size } = this;
     const [image, { blocks, bavail, bsize }] = await Promise.all([stat(path), statfs(path)]);
     const used = image.blocks * 512;
+    this.wantedBytes = Math.min(lowFileSystemBytes, used, size - used);
     // Some FUSE file systems report no size.
-    return blocks > 0 && bavail * bsize < Math.min(lowFileSystemBytes, used, size - used);
-  },
-});
+    return blocks > 0 && bavail * bsize < this.wantedBytes;
+  }
+}
 
 /** Watches the whole pool, because not every driver reports how much space an image uses. */
 export class PoolSpaceCheck implements SpaceCheck {

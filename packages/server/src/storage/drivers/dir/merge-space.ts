@@ -22,7 +22,7 @@ export function mergeRefusal(path: string, needed: number, available: number): R
   return new RyokanError(
     'no-space',
     msg`[storage.mergeNoSpace] removing the snapshot temporarily needs ${readableSize(needed)} for '${path}', but only ${readableSize(available)} are free. Free some space, then remove the snapshot again`,
-    { context: { snapshotState: 'intact' } },
+    { context: { snapshotState: 'intact', neededBytes: needed } },
   );
 }
 

@@ -6,7 +6,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename } from 'node:path';
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { volumeRemovalFields } from '@ryokan/api/schema/storage-options.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -349,8 +349,14 @@ export class VolumeGroup implements FlatBackend {
 
   async ensureCapacity(file: string, size: number): Promise<void> {
     const present = (await this.volumes()).find((row) => row.lv_name === file);
-    if (Number(present?.lv_size ?? 0) >= qcow2VolumeSize(size)) return;
-    await lvm('lvextend', ['--size', `${qcow2VolumeSize(size)}b`, this.nameOf(file)]);
+    const neededBytes = qcow2VolumeSize(size) - Number(present?.lv_size ?? 0);
+    if (neededBytes <= 0) return;
+    await lvm('lvextend', ['--size', `${qcow2VolumeSize(size)}b`, this.nameOf(file)]).catch(
+      (cause: unknown) => {
+        if (!(cause instanceof RyokanError) || cause.code !== 'no-space') throw cause;
+        throw new RyokanError('no-space', textOf(cause), { cause, context: { neededBytes } });
+      },
+    );
   }
 
   async renameVolume(file: string, to: string): Promise<void> {

@@ -48,10 +48,13 @@ export class ScratchSpace {
     this.endReservation = this.reservations?.reserve(place, bytes + step) ?? endPrevious;
     endPrevious();
     const others = this.reservations?.reserved(place).others ?? 0;
-    const { bavail, bsize } = await statfs(this.folder);
     this.grantedBytes = this.usedBytes + step;
     // One more step stays free for writers that reserve nothing.
-    if (bavail * bsize - others - bytes - 2 * step >= reserve) return;
+    const needed = others + bytes + 2 * step + reserve;
+    const fits = () => statfs(this.folder).then(({ bavail, bsize }) => bavail * bsize >= needed);
+    if (await fits()) return;
+    await this.reservations?.makeRoomIn(this.folder, needed);
+    if (await fits()) return;
     this.wasContended = others > 0;
     throw new RyokanError(
       'no-space',
