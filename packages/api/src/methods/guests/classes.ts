@@ -198,7 +198,7 @@ const removalScope = {
   ),
   'other-guests': Optional(
     Type.Boolean({
-      description: "Also delete the guests in the members' pools that the class has not created.",
+      description: "Also remove the guests in the members' pools that the class has not created.",
     }),
   ),
 };

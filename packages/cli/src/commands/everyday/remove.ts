@@ -97,7 +97,8 @@ async function remove(session: Session, guest: GuestRow): Promise<number> {
 
 export const removeCommand: LocalCommand = {
   spec,
-  description: 'Deletes guests with their disks and snapshots, after a confirmation. Backups are kept.',
+  description:
+    'Moves guests to the trash with their disks and snapshots, after a confirmation. Backups are kept.',
   paramHelp: { ...guestHelp, yes: { description: 'Do not ask.' } },
   async run(session, parsed) {
     const guests = await namedGuests(session, parsed, { withTemplates: true });

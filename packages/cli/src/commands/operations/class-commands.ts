@@ -177,7 +177,7 @@ async function remove({ session, params, confirm }: Invocation): Promise<number>
       .map(({ kind, id, name }) => `  ${kind} ${id}${name ? ` (${printable(name)})` : ''}\n`)
       .join('');
   session.system.err(
-    `This deletes the following, with all disks and snapshots. Backups are kept.\n${linesOf(0)}`,
+    `This removes the following, with all disks and snapshots. Backups are kept.\n${linesOf(0)}`,
   );
   if (linesOf(1))
     session.system.err(`These are kept, because they do not belong to the class alone:\n${linesOf(1)}`);
@@ -280,8 +280,8 @@ export const classCommands: readonly LocalCommand[] = [
   action('shutdown', 'Shuts down the guests of some members, or of all.'),
   action(
     'reset',
-    'Deletes the guests of some members, or of all, and creates them again from the images.',
-    'Delete all data in the guests of',
+    'Moves the guests of some members, or of all, to the trash, and creates them again from the images.',
+    'Remove and recreate the guests of',
   ),
   action('extend', 'Changes the end date of some members, or of the class.', undefined, ['end']),
   action(

@@ -44,7 +44,7 @@ export const classes = {
   'classes.none': 'No classes',
   'classes.noneBody': 'A class gives each member an account, guests and, optionally, a private network.',
   'classes.nothingToDelete': 'There is nothing to delete.',
-  'classes.otherGuests': 'Also delete the guests that the class has not created',
+  'classes.otherGuests': 'Also remove the guests that the class has not created',
   'classes.ownNetworks': 'Give each member a private network',
   'classes.password': 'Replace passwords',
   'classes.passwordBody':
@@ -60,7 +60,7 @@ export const classes = {
   'classes.removeMembers': 'Remove members',
   'classes.reset': 'Reset to image',
   'classes.resetBody':
-    'All data and snapshots in the guests are deleted. The guests are created again from the images.',
+    'The guests are removed with their data and snapshots, and created again from the images.',
   'classes.roster': 'Roster file',
   'classes.rosterErrors': 'Correct the errors in the roster, and choose the file again.',
   'classes.rosterHelp': 'A CSV file with one member per row. Each member gets a new account.',

@@ -23,7 +23,7 @@ export const reclaim = {
   'reclaim.noneBody':
     'Unused and set-aside disks, snapshots older than 30 days, and backups that no retention covers appear here.',
   'reclaim.noneChecked': 'Nothing found in what could be checked',
-  'reclaim.removeTitle': 'Remove permanently?',
+  'reclaim.removeTitle': 'Remove this item?',
   'reclaim.total':
     'These disks and backups take up to {{size}}. Deduplicated backups free less, because they share data.',
   'reclaim.useProposal': 'Keep 7 daily, 4 weekly and 6 monthly backups',

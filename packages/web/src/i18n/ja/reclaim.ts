@@ -24,7 +24,7 @@ export const reclaim = {
   'reclaim.noneBody':
     '未使用または退避されたディスク、30 日以上前のスナップショット、保持ポリシーの対象外のバックアップがここに表示されます。',
   'reclaim.noneChecked': '確認できた範囲には見つかりませんでした',
-  'reclaim.removeTitle': '完全に削除しますか?',
+  'reclaim.removeTitle': 'この項目を削除しますか?',
   'reclaim.total':
     'これらのディスクとバックアップは最大 {{size}} を使用しています。重複排除されたバックアップはデータを共有するため、解放される容量は少なくなります。',
   'reclaim.useProposal': '日次 7 件、週次 4 件、月次 6 件を保持する',

@@ -10,6 +10,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
+import { planDisposal, reportDisposal } from '../../../guests/core/trash/move-in.ts';
 import type { Services } from '../../../node/services.ts';
 import { adopt, planAdoption } from '../../../reclaim/adoption.ts';
 import { uncoveredBackups } from '../../../reclaim/backups.ts';
@@ -60,8 +61,11 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
     async plan(params, call) {
       const { volid } = volumeIdOf(params);
       if (isLeftoverId(volid))
-        reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid }]);
-      else await reportVolumeDeletion(services, await services.storage.info(volid), call.signal);
+        return void reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid }]);
+      const volume = await services.storage.info(volid);
+      if (volume.content === 'backup' || volume.setAside)
+        return reportVolumeDeletion(services, volume, call.signal);
+      reportDisposal(await planDisposal(services, [volid]), volume.vmid);
     },
     async run(params, task) {
       const { volid } = volumeIdOf(params);
