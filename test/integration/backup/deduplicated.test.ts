@@ -17,6 +17,7 @@ import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { killWorker } from '../../support/node/kill-worker.ts';
 import { projectRoot, startNode, type TestNode } from '../../support/node/node.ts';
 import { waitFor } from '../../support/node/wait.ts';
+import { emptyTrash } from '../../support/storage/trash.ts';
 import { qmp } from '../../support/vm/qmp.ts';
 import {
   findRecordViolations,
@@ -357,7 +358,10 @@ test('restores a single disk or only the config, and keeps the old disks of an o
   expect(await config(444)).toMatchObject({ memory: '32' });
   expect(await config(444)).not.toHaveProperty('name');
   await post('qemu', { vmid: 444, archive: volume, force: 1, 'keep-replaced': 2 });
-  expect(pathOf((await config(444)).unused0 ?? '')).toBe(before);
+  const [entry] = await admin.get<{ kind: string; vmid: number; expires: number }[]>('/cluster/trash');
+  expect(entry).toMatchObject({ kind: 'restore', vmid: 444 });
+  expect(((entry?.expires ?? 0) - Date.now() / 1000) / 86_400).toBeCloseTo(2, 1);
+  await emptyTrash(admin);
 });
 
 test('copies backups to a second storage, where they are encrypted and temporarily immutable', async () => {

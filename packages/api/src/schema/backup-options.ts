@@ -16,7 +16,7 @@ export const keepReplaced = Optional(
     minimum: 0,
     maximum: 365,
     description:
-      'Keep the disks of the replaced guest for so many days, as unused disks. 0 deletes them at once. Default: move them to the trash (extension).',
+      'Days for which the trash keeps the disks of the replaced guest. 0 deletes them at once. Default: the datacenter option trash-days (extension).',
   }),
 );
 

@@ -39,8 +39,7 @@ const paramHelp = {
     description: 'With --force, verify the backup and remove the replaced disks before restoring.',
   },
   'keep-replaced': {
-    description:
-      'With --force, keep the replaced disks as unused disks for this many days, not in the trash. 0 deletes them.',
+    description: 'With --force, keep the replaced disks in the trash for this many days. 0 deletes them.',
   },
   'allow-identity-mismatch': {
     description: 'With --force, remove the replaced disks even if the backup belongs to another guest.',

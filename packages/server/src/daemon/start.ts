@@ -8,7 +8,7 @@ import { watchLogins } from '../access/auth/login-watch.ts';
 import { realmSyncJobType } from '../access/realms/sync-job.ts';
 import type { DaemonServices } from '../api/daemon-services.ts';
 import { replicationParts } from '../api/handlers/migration/replication.ts';
-import { startReplacedDiskExpiry } from '../backup/restore/replaced-guest.ts';
+import { startLiveRestoreCleanup } from '../backup/restore/replaced-guest.ts';
 import { watchDefaultJob } from '../backup/take/default-job-storage.ts';
 import { withRunRecords } from '../backup/take/job-runs/records.ts';
 import { backupJobType } from '../backup/take/jobs.ts';
@@ -209,7 +209,7 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     fromStarter('index cache cleanup', () => removeUnusedIndexCaches({ store, paths })),
     fromStarter('device access', () => watchDeviceAccess(services)),
     fromStarter('trash cleanup', () => startTrashCleanup(services)),
-    fromStarter('replaced disk expiry', () => startReplacedDiskExpiry(services)),
+    fromStarter('live restore cleanup', () => startLiveRestoreCleanup(services)),
     fromStarter('unpacked disk cleanup', () => startUnpackedDiskCleanup(paths.run)),
     fromComponent('notifications', new Outbox(store, paths.root, log)),
     fromStarter('system mail', () => startSystemMail(services, log)),

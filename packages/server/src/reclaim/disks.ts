@@ -2,7 +2,6 @@
 import { textOf } from '@ryokan/api/errors.ts';
 import type { ReclaimableItem, ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
-import { inspectState } from '../backup/core/guest-state.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
 import type { Volume } from '../storage/core/manager.ts';
@@ -114,13 +113,7 @@ function unusedDisks(
     // Another storage may list the same volume. Only the ID in the config can be removed through the guest.
     const owner = users.find(({ key, text }) => text.includes(`${key}: ${storage}:`));
     if (!owner || !isUnused) return [];
-    const until = inspectState(services.store, owner.vmid).value?.replaced?.find(
-      ({ volume }) => volume === volid,
-    )?.until;
-    const reason =
-      until === undefined
-        ? msg`[reclaim.unusedDisk] The guest keeps this disk as '${owner.key ?? ''}'. Backups do not include it.`
-        : msg`[reclaim.replacedDisk] A restore has replaced this disk. It expires at ${readableTime(until)}.`;
+    const reason = msg`[reclaim.unusedDisk] The guest keeps this disk as '${owner.key ?? ''}'. Backups do not include it.`;
     return [
       {
         kind: 'unused-disk',

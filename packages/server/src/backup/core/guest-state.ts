@@ -80,8 +80,16 @@ export interface BackupState {
   readonly lastCopies?: Readonly<Record<string, readonly string[]>>;
   readonly adopted?: Adoption | undefined;
   readonly lineage?: Lineage;
-  /** Disks replaced by a restore, with the time at which they will be removed (seconds since the epoch). */
-  readonly replaced?: readonly { readonly volume: string; readonly until: number }[];
+  /** The unused disks that a restore has replaced. */
+  readonly replaced?: readonly {
+    readonly volume: string;
+    /** No node may remove the disk before this time except through the trash. Seconds since the epoch. */
+    readonly until: number;
+    /** The disk goes to the trash for so many days when the live restore is complete. Without this, it stays. */
+    readonly trashDays?: number;
+    /** The request has asked to keep the disk, so it stays if the trash has no space. */
+    readonly mustKeep?: boolean;
+  }[];
   /** Volume IDs of the backups for which an unfinished restore may have removed or overwritten the guest's disks. */
   readonly restoringFrom?: readonly string[] | undefined;
   /** Set while the guest's disks depend on a backup: its volume ID, its `disksDigest`, and the overlays that it backs. */

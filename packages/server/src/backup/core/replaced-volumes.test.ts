@@ -72,7 +72,14 @@ test('a restore fails if no unusedN key is free for a volume that it must keep',
   const unused = strategy.driver.config.unusedKeys.map((key, index) => [key, disk(index + 2)]);
   const before = newConfigFile({ scsi1: disk(1), ...Object.fromEntries(unused) });
   const replacement = { before, restored: newConfigFile({}), backedUp: {} };
-  const kept = keepOldVolumes({} as GuestServices, strategy, 100, replacement, undefined, { log() {} });
+  const kept = keepOldVolumes(
+    {} as GuestServices,
+    strategy,
+    100,
+    replacement,
+    { days: undefined, isLive: false },
+    { log() {} },
+  );
   await expect(kept).rejects.toThrow(/cannot hold more unused disks/);
 });
 

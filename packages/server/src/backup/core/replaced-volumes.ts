@@ -12,7 +12,7 @@ export interface Replacement {
   readonly restored: GuestConfigFile;
   /** Entries of the backed-up config for the disks whose data is in the backup. */
   readonly backedUp: ConfigProperties;
-  /** Volumes that an earlier restore replaced and kept for a limited time. */
+  /** Volumes that an earlier restore replaced and kept as unused disks. */
   readonly replacedEarlier?: readonly string[];
 }
 

@@ -157,7 +157,7 @@ export interface RestoreOptions {
   readonly isolated?: boolean;
   /** Restores only the VM disks with these keys, and returns a config with nothing else. */
   readonly onlyDisks?: readonly string[];
-  /** Number of days to keep the volumes of the replaced guest. */
+  /** Number of days for which the trash keeps the volumes of the replaced guest. */
   readonly keepReplaced?: number | undefined;
   /** Treats the replaced guest as the one in the backup, even if their identities differ. */
   readonly allowsIdentityMismatch?: boolean | undefined;

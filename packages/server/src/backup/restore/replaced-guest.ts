@@ -15,13 +15,15 @@ import {
   entryGuest,
   planDisposal,
   type TrashContext,
+  type TrashHost,
 } from '../../guests/core/trash/move-in.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import { every } from '../../host/every.ts';
 import { checkRemovals, removeGuestVolume } from '../../storage/deletion/guest-volumes.ts';
+import { trashDays } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { type BackupState, inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
+import { inspectState, restoreRecords, updateBackupState } from '../core/guest-state.ts';
 import { classifyOldVolumes, type Replacement, volumesIn } from '../core/replaced-volumes.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { BackupStrategy, RestoreOptions } from '../core/strategy.ts';
@@ -58,25 +60,42 @@ export const isLost = ({ storage }: Pick<GuestServices, 'storage'>, volid: strin
     (error: unknown) => error instanceof RyokanError && error.code === 'not-found',
   );
 
+/** `days` is how long the trash keeps the replaced disks, if the request says so. 0 deletes them. */
+export interface Retention {
+  readonly days: number | undefined;
+  readonly isLive: boolean;
+}
+
+/** Returns the volumes that the trash cannot take although the user has asked to keep them. They become unused disks. */
+export async function keptOutsideTrash(
+  services: TrashHost,
+  volids: readonly string[],
+  days: number | undefined,
+): Promise<string[]> {
+  if (!days) return [];
+  return (await planDisposal(services, volids, false, days)).deleted.map(({ volid }) => volid);
+}
+
 /**
  * Returns the config to store and the volumes to remove afterward. Volumes that the backup does not replace
- * become unused disks. If `days` is set, the replaced volumes are also kept as unused disks for that many
- * days.
+ * become unused disks. So do the replaced ones until a live restore is complete.
  */
 export async function keepOldVolumes(
-  { store, storage }: Pick<GuestServices, 'store' | 'storage'>,
+  services: TrashHost,
   strategy: BackupStrategy,
   vmid: number,
   replacement: Replacement,
-  days: number | undefined,
+  { days, isLive }: Retention,
   task: Pick<TaskContext, 'log'>,
 ): Promise<{ readonly kept: GuestConfigFile; readonly old: readonly string[] }> {
+  const { store } = services;
   const { driver } = strategy;
   const { replaced, savedStates, preserved } = classifyOldVolumes(strategy, vmid, replacement);
-  const expiring: string[] = [];
-  for (const volid of days === undefined ? [] : replaced)
-    if (!(await isLost({ storage }, volid))) expiring.push(volid);
-  const kept = [...preserved, ...expiring].reduce(
+  const waiting: string[] = [];
+  for (const volid of isLive ? replaced : []) if (!(await isLost(services, volid))) waiting.push(volid);
+  const spared = isLive ? [] : await keptOutsideTrash(services, replaced, days);
+  for (const volid of spared) task.log(keptAsUnused(volid));
+  const kept = [...preserved, ...spared, ...waiting].reduce(
     (file, volid) => addUnused(driver.config, file, volid),
     replacement.restored,
   );
@@ -86,48 +105,40 @@ export async function keepOldVolumes(
     );
   const { replaced: earlier = [] } = restoreRecords(store, vmid);
   const unused = driver.config.unusedKeys.map((key) => replacement.before.properties[key]);
-  const permanent = preserved.filter((volid) => !earlier.some(({ volume }) => volume === volid));
+  const isWaiting = (volid: string) =>
+    earlier.some(({ volume, trashDays }) => volume === volid && trashDays !== undefined);
+  const permanent = preserved.filter((volid) => !isWaiting(volid));
   warnIfDisksPileUp(task, vmid, permanent, unused);
-  if (earlier.length > 0 || expiring.length > 0) {
-    // Drop the expiry time of disks that the user has reattached since an earlier restore. They must not
-    // expire, even if this restore makes them unused again.
+  if (earlier.length > 0 || waiting.length > 0) {
+    // A disk that the user has reattached since an earlier restore stays, even if this restore makes it unused again.
     const stillUnused = earlier.filter(({ volume }) => unused.includes(volume));
-    const until = Math.floor(Date.now() / 1000) + (days ?? 0) * 86_400;
+    const keptDays = days ?? trashDays(store);
+    const retention = {
+      until: Math.floor(Date.now() / 1000) + keptDays * 86_400,
+      trashDays: keptDays,
+      ...(days && { mustKeep: true }),
+    };
     await updateBackupState(store, vmid, {
-      replaced: [...stillUnused, ...expiring.map((volume) => ({ volume, until }))],
+      replaced: [...stillUnused, ...waiting.map((volume) => ({ volume, ...retention }))],
     });
   }
-  return { kept, old: days !== undefined ? savedStates : [...replaced, ...savedStates] };
+  const removed = isLive ? [] : replaced.filter((volid) => !spared.includes(volid));
+  return { kept, old: [...removed, ...savedStates] };
 }
+
+const keptAsUnused = (volid: string) =>
+  msg`[backup.keptOutsideTrash] the trash cannot take '${volid}', so it is kept as an unused disk until you remove it`;
 
 const checkIntervalMs = 3600_000;
 
-/** Periodically removes replaced disks that have expired. Returns a function that stops the timer. */
-export function startReplacedDiskExpiry(services: BackupServices): () => Promise<void> {
+/** Periodically cleans up after live restores whose task has not done so. Returns a function that stops the timer. */
+export function startLiveRestoreCleanup(services: BackupServices): () => Promise<void> {
   const log = {
     log: (line: AnyText) => services.log.info(String(line)),
     warn: (line: AnyText) => services.log.warn(String(line)),
   };
-  const expire = () => removeExpired(services, log);
-  return every('the expiry of replaced disks', checkIntervalMs, expire, { log: services.log }).stop;
-}
-
-type Replaced = NonNullable<BackupState['replaced']>;
-
-/**
- * Splits replaced disks into those still within their retention period and those that have expired. A disk
- * that has been attached again is in neither list and is kept permanently.
- */
-export function partitionReplacedDisks(
-  replaced: Replaced,
-  unused: readonly (string | undefined)[],
-  now: number,
-): { readonly waiting: Replaced; readonly due: Replaced } {
-  const present = replaced.filter(({ volume }) => unused.includes(volume));
-  return {
-    waiting: present.filter(({ until }) => until > now),
-    due: present.filter(({ until }) => until <= now),
-  };
+  const cleanUp = () => settleLiveRestores(services, log);
+  return every('the cleanup of live restores', checkIntervalMs, cleanUp, { log: services.log }).stop;
 }
 
 /** Returns true if the user has removed all incomplete disks of a live restore, which can then never be resumed. */
@@ -141,19 +152,15 @@ async function isLiveRestoreAbandoned(services: GuestServices, vmid: number): Pr
   return true;
 }
 
-/**
- * Removes the replaced disks whose retention period has expired. With `usesTrash`, they go to the trash, for a live
- * restore that has kept them only until it was complete.
- */
-export async function removeExpired(
+/** Moves the disks that a complete live restore has replaced to the trash, and releases an abandoned restore's backup. */
+export async function settleLiveRestores(
   services: GuestServices,
   log: TrashContext,
   vmids: Iterable<number> = usedVmids(services.store),
-  { usesTrash = false } = {},
 ): Promise<void> {
   const { store, settings } = services;
   for (const vmid of vmids) {
-    // Nothing expires on the basis of a damaged record, which the health check reports.
+    // Nothing is removed on the basis of a damaged record, which the health check reports.
     const state = inspectState(store, vmid).value;
     const replaced = state?.replaced ?? [];
     const owner = replaced.length > 0 || state?.liveRestore ? guestOwner(store, vmid) : undefined;
@@ -169,25 +176,28 @@ export async function removeExpired(
       const idle = withoutForeignReferences(services, undefined, volumes, report);
       const unused = unusedIn(config).filter((volid) => volid !== undefined && idle.includes(volid));
       // Until a live restore is complete, its backup may still turn out to be damaged.
-      return partitionReplacedDisks(current, unused, liveRestore ? 0 : Date.now() / 1000);
+      const present = current.filter(({ volume }) => unused.includes(volume));
+      const due = liveRestore ? [] : present.filter(({ trashDays }) => trashDays !== undefined);
+      return { waiting: present.filter((disk) => !due.includes(disk)), due };
     };
     const context = { ...log, undo: () => {}, signal: new AbortController().signal, user: 'backup' };
     const work = async () => {
-      // This releases the backup. Nothing has replaced the old disks after all, so they must not expire.
+      // This releases the backup. Nothing has replaced the old disks after all, so they stay.
       if (await isLiveRestoreAbandoned(services, vmid))
         await updateBackupState(store, vmid, { liveRestore: undefined, replaced: [] });
       const { waiting, due } = sort(log);
-      for (const { volume } of due) {
+      for (const { volume, trashDays: days, mustKeep } of due) {
+        if (mustKeep && (await keptOutsideTrash(services, [volume], days)).length > 0) {
+          log.log(keptAsUnused(volume));
+          continue;
+        }
         const [removal] = await checkRemovals(services, [volume], log);
         await updateGuestConfigFile(services, vmid, 'backup', (file) =>
           dropVolume(driver.config, file, volume),
         );
-        if (withoutForeignReferences(services, vmid, [volume], log).length === 0) continue;
-        if (removal && usesTrash) {
-          const content = { kind: 'disk', guest: entryGuest(services, vmid) } as const;
-          await discardVolumes(services, await planDisposal(services, [volume]), content, log);
-        } else if (await removal?.remove())
-          log.log(`removed '${volume}', which a restore had replaced in guest ${vmid}`);
+        if (!removal || withoutForeignReferences(services, vmid, [volume], log).length === 0) continue;
+        const content = { kind: 'disk', guest: entryGuest(services, vmid) } as const;
+        await discardVolumes(services, await planDisposal(services, [volume], false, days), content, log);
       }
       await updateBackupState(store, vmid, { replaced: waiting });
     };
@@ -206,6 +216,7 @@ export async function trashOldVolumes(
   vmid: number,
   volids: readonly string[],
   before: Pick<EntryContent, 'config' | 'firewall' | 'guest'>,
+  days: number | undefined,
   task: TaskContext,
 ): Promise<void> {
   const notRemoved = (volid: string, error: unknown) =>
@@ -232,7 +243,7 @@ export async function trashOldVolumes(
       keepsConfig:
         before.guest && now && !isSameGuest({ uid: undefined, ...before.guest }, { uid: undefined, ...now }),
     } as const;
-    await discardVolumes(services, await planDisposal(services, removable), content, task);
+    await discardVolumes(services, await planDisposal(services, removable, false, days), content, task);
   } catch (error) {
     notRemoved(removable.join(', '), error);
   }

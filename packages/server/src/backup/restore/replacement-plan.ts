@@ -12,7 +12,7 @@ import { classifyOldVolumes, volumesIn } from '../core/replaced-volumes.ts';
 import { withBackup } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
 import { configToRestore } from './preflight.ts';
-import { planReplacement } from './replaced-guest.ts';
+import { keptOutsideTrash, planReplacement } from './replaced-guest.ts';
 import { snapshotsOnRetained } from './replaced-snapshots.ts';
 
 interface Params {
@@ -56,15 +56,16 @@ export async function reportReplacedDisks(
     silent,
   );
   const { replaced, savedStates } = classifyOldVolumes(strategy, vmid, replacement);
+  const spared = await keptOutsideTrash(services, replaced, days);
   const removable: string[] = [];
   for (const volid of withoutForeignReferences(
     services,
     vmid,
-    days ? savedStates : [...replaced, ...savedStates],
+    [...replaced.filter((volid) => !spared.includes(volid)), ...savedStates],
     silent,
   ))
     if (!(await mayBelongToOriginal(services, volid))) removable.push(volid);
-  reportDisposal(await planDisposal(services, removable, days !== undefined || params['remove-first']), vmid);
+  reportDisposal(await planDisposal(services, removable, params['remove-first'], days), vmid);
   if (replacement.isOtherGuest) return;
   const { before } = replacement;
   const restored = newConfigFile(strategy.restorer.retainedVolumes?.(before.properties, saved) ?? {});

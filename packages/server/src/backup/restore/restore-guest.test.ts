@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { newConfigFile } from '../../guests/core/config/config-file.ts';
 import { dropVolume } from '../../guests/core/copy/volume-switch.ts';
@@ -16,6 +16,7 @@ import { provisionContainer } from '../../guests/lxc/lifecycle/create.ts';
 import { mergeChange } from '../../guests/qemu/config-change.ts';
 import { run } from '../../host/process/exec.ts';
 import { testTask } from '../../node/testing/services.ts';
+import { trashEntries } from '../../storage/trash/entries.ts';
 import { archiveContainer } from '../container/archive-container.ts';
 import { restoredMounts } from '../container/replaced-mounts.ts';
 import { containerRestorer } from '../container/restore-container.ts';
@@ -25,7 +26,7 @@ import { withBackup } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
 import { backupGuest } from '../take/backup-guest.ts';
 import { destinationOf } from '../take/destination/destinations.ts';
-import { removeExpired } from './replaced-guest.ts';
+import { settleLiveRestores } from './replaced-guest.ts';
 import { restoreConfig } from './restore-config.ts';
 import { commitRestore, withRestoreOptions } from './restore-guest.ts';
 
@@ -112,19 +113,19 @@ test('releases the backup of an abandoned live restore, and keeps the old disk',
   const [old, overlay] = [await allocate(), await allocate()];
   await registerGuest(store, 'qemu', 'pve1', 100, `unused0: ${old}\n`, 'test');
   await updateBackupState(store, 100, {
-    replaced: [{ volume: old, until: 1 }],
+    replaced: [{ volume: old, until: 1, trashDays: 3 }],
     liveRestore: { archive, digest: '', volumes: [overlay] },
   });
-  await removeExpired(bed.services, task);
+  await settleLiveRestores(bed.services, task);
   expect(backupsInUse(store).inUse).toEqual([archive]);
   await storage.remove(overlay, 'requested');
-  await removeExpired(bed.services, task);
+  await settleLiveRestores(bed.services, task);
   expect(backupsInUse(store).inUse).toEqual([]);
   expect(restoreRecords(store, 100).replaced).toEqual([]);
   await expect(storage.info(old)).resolves.toBeDefined();
 });
 
-test('removes an expired disk unless a pending change or another guest attaches it', async () => {
+test('trashes the disk that a live restore has replaced, unless a pending change or another guest attaches it', async () => {
   const { store, storage } = bed.services;
   const allocate = () => storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
   const [pending, lent, idle] = [await allocate(), await allocate(), await allocate()];
@@ -132,17 +133,53 @@ test('removes an expired disk unless a pending change or another guest attaches 
   await registerGuest(store, 'qemu', 'pve1', 100, config, 'test');
   await registerGuest(store, 'qemu', 'pve1', 101, `scsi0: ${lent}\n`, 'test');
   await updateBackupState(store, 100, {
-    replaced: [pending, lent, idle].map((volume) => ({ volume, until: 1 })),
+    replaced: [pending, lent, idle].map((volume) => ({ volume, until: 1, trashDays: 30 })),
   });
   const change = { set: { sata0: pending }, delete: [], revert: [], force: false };
   await updateGuestConfigFile(bed.services, 100, 'test', (file) => mergeChange(file, change, true, 100));
-  await removeExpired(bed.services, { log() {}, warn() {} });
+  await settleLiveRestores(bed.services, { log() {}, warn() {} });
   const volumes = await storage.list('local', { content: 'images' });
   expect(volumes.map(({ volid }) => volid).sort()).toEqual([pending, lent]);
   const { file } = readGuest(store, 'qemu', 'pve1', 100);
   expect(file.properties).toEqual({ unused0: pending, unused1: lent });
   expect(file.pending.properties).toEqual({ sata0: pending });
   expect(restoreRecords(store, 100).replaced).toEqual([]);
+  const [{ expires = 0, timeMs } = expect.unreachable()] = trashEntries(store, 'pve1');
+  expect((expires - timeMs / 1000) / 86_400).toBeCloseTo(30);
+});
+
+test('leaves a replaced disk whose record names no time in the trash as an unused disk', async () => {
+  const { store, storage } = bed.services;
+  const volume = await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await registerGuest(store, 'qemu', 'pve1', 100, `unused0: ${volume}\n`, 'test');
+  await updateBackupState(store, 100, { replaced: [{ volume, until: 1 }] });
+  await settleLiveRestores(bed.services, task);
+  expect(readGuest(store, 'qemu', 'pve1', 100).file.properties).toEqual({ unused0: volume });
+  await expect(storage.info(volume)).resolves.toBeDefined();
+});
+
+test.each([
+  ['keeps a replaced disk in the trash for keep-replaced days', 90, [30], undefined],
+  [
+    'keeps it as an unused disk if the storage is too full for the trash',
+    1,
+    [],
+    'local:100/vm-100-disk-0.raw',
+  ],
+])('%s', async (_title, available, days, unused0) => {
+  const { store, storage } = bed.services;
+  const scsi0 = await storage.allocate('local', { vmid: 100, format: 'raw', size: 1024 ** 2 });
+  await registerGuest(store, 'qemu', 'pve1', 100, `scsi0: ${scsi0}\n`, 'test');
+  const summary = { ...(await storage.summary('local')), total: 100, used: 100 - available, available };
+  vi.spyOn(storage, 'summary').mockResolvedValue(summary);
+  const restored = { config: newConfigFile({}), backedUp: { scsi0 }, readFirewall: async () => undefined };
+  const options = { keepReplaced: 30, allowsIdentityMismatch: true };
+  await commitRestore(bed.services, backupStrategies.qemu, 100, restored, options, task);
+  expect(readGuest(store, 'qemu', 'pve1', 100).file.properties.unused0).toBe(unused0);
+  const entries = trashEntries(store, 'pve1');
+  expect(entries.map(({ expires = 0, timeMs }) => Math.round((expires - timeMs / 1000) / 86_400))).toEqual(
+    days,
+  );
 });
 
 test('keeps the backup of an unfinished live restore as long as a forced restore keeps its disks', async () => {

@@ -121,7 +121,7 @@ function suggestRemoveFirst(cause: unknown): never {
 
 /**
  * Stores the config and the firewall rules of a restored guest. The replaced volumes go to the trash after
- * the config is stored, or are deleted after `keepReplaced` days. Those of a different guest are kept. With `isLive`, they are
+ * the config is stored, for `keepReplaced` days if that is set. Those of a different guest are kept. With `isLive`, they are
  * kept at least until the live restore is complete. The caller must hold the guest lock.
  */
 export async function commitRestore(
@@ -164,7 +164,7 @@ export async function commitRestore(
     strategy,
     vmid,
     replacement,
-    isLive ? (keepReplaced ?? 0) : keepReplaced || undefined,
+    { days: keepReplaced, isLive },
     task,
   );
   const properties = withRestoredIdentity(
@@ -207,8 +207,8 @@ export async function commitRestore(
         liveRestore: volumes.length > 0 ? { ...liveRestore, volumes } : undefined,
       });
   }
-  if (keepReplaced === undefined && (!isLive || replacement.isOtherGuest))
-    await trashOldVolumes(services, vmid, old, before, task);
+  if (keepReplaced !== 0 && (!isLive || replacement.isOtherGuest))
+    await trashOldVolumes(services, vmid, old, before, keepReplaced, task);
   else await removeOldVolumes(services, vmid, old, task);
   if (!replacement.isOtherGuest) await removeOldSnapshots(services, strategy, vmid, replacement, task);
 }

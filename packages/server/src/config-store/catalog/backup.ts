@@ -35,7 +35,15 @@ export const backupDocuments = {
     ...ofGuest,
     pendingDeletions: [{ what: 'the expiry of replaced disks', cancel: withoutReplacedDisks }],
     schema: Type.Object({
-      replaced: Type.Optional(Type.Array(Type.Object({ volume: Type.String(), until: Type.Number() }))),
+      replaced: Type.Optional(
+        Type.Array(
+          Type.Object({
+            volume: Type.String(),
+            until: Type.Number(),
+            trashDays: Type.Optional(Type.Number()),
+          }),
+        ),
+      ),
       liveRestore: Type.Optional(Type.Object({ archive: Type.String(), volumes: Type.Array(Type.String()) })),
       restoringFrom: Type.Optional(Type.Array(Type.String())),
       lastCopies: Type.Optional(Type.Record(Type.String(), Type.Array(Type.String()))),

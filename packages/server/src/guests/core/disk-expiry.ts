@@ -1,4 +1,4 @@
-/** Cancels the expiry of disks that a restore has replaced. See `replaced` in backup/core/guest-state.ts. */
+/** Keeps a disk that a live restore has replaced out of the trash once the user has touched it. See `replaced` in backup/core/guest-state.ts. */
 
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore, Write } from '../../config-store/store.ts';

@@ -29,7 +29,7 @@ import { disksDigest } from '../../vm/stored-disks.ts';
 import { vmStrategy } from '../../vm/strategy.ts';
 import { streamDisks } from '../../vm/stream-disks.ts';
 import { configToRestore } from '../preflight.ts';
-import { removeExpired } from '../replaced-guest.ts';
+import { settleLiveRestores } from '../replaced-guest.ts';
 import { commitRestore, restoreAndCommit, restoreGuest, withRestoreOptions } from '../restore-guest.ts';
 import type { RestoreRequest } from '../restore-request.ts';
 import { findShortage } from '../target-space.ts';
@@ -80,7 +80,7 @@ export async function restoreLive(
   const streamed = canResumeLiveRestore(services, vmid, archive)
     ? await resumeLiveRestore(services, request, task)
     : await beginLiveRestore(services, request, pool, task);
-  await removeExpired(services, task, [vmid], { usesTrash: true });
+  await settleLiveRestores(services, task, [vmid]);
   await convertOverlays(services, vmid, streamed, limitFor, task);
 }
 

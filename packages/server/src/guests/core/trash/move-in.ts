@@ -41,6 +41,8 @@ export type TrashContext = Pick<ChangeContext, 'log' | 'warn' | 'user' | 'upid'>
 export interface Disposal {
   /** False if the request or the datacenter has turned the trash off. */
   readonly usesTrash: boolean;
+  /** How long the trash keeps the volumes. */
+  readonly days?: number;
   readonly kept: readonly TrashedVolume[];
   /** `reason` says why the trash cannot keep the volume. */
   readonly deleted: readonly { readonly volid: string; readonly bytes: number; readonly reason?: Text }[];
@@ -74,8 +76,9 @@ export async function planDisposal(
   services: TrashHost,
   volids: readonly string[],
   isPermanent = false,
+  days = trashDays(services.store),
 ): Promise<Disposal> {
-  const usesTrash = !isPermanent && trashDays(services.store) > 0;
+  const usesTrash = !isPermanent && days > 0;
   const kept: TrashedVolume[] = [];
   const deleted: Disposal['deleted'][number][] = [];
   const missing: string[] = [];
@@ -102,7 +105,7 @@ export async function planDisposal(
   }
   const gone = deleted.map(({ volid }) => volid);
   const lostStates = gone.length > 0 ? heldConsequences(services, gone) : [];
-  return { usesTrash, kept, deleted, missing, dependents, lostStates };
+  return { usesTrash, days, kept, deleted, missing, dependents, lostStates };
 }
 
 /** Returns the space that the deletion of a volume frees. */
@@ -194,6 +197,7 @@ export function newEntry(
   { store, settings }: TrashHost,
   content: EntryContent,
   context: TrashContext,
+  days = trashDays(store),
 ): TrashEntry {
   const timeMs = Date.now();
   return {
@@ -201,7 +205,7 @@ export function newEntry(
     id: randomBytes(4).toString('hex'),
     node: settings.node,
     timeMs,
-    expires: Math.floor(timeMs / 1000) + trashDays(store) * 86_400,
+    expires: Math.floor(timeMs / 1000) + days * 86_400,
     user: context.user ?? 'root@pam',
     upid: context.upid,
   };
@@ -244,7 +248,7 @@ export async function discardVolumes(
 ): Promise<void> {
   announceDisposal(disposal, context);
   if (disposal.kept.length > 0 || (keepsConfig && disposal.usesTrash)) {
-    const entry = newEntry(services, { ...content, volumes: [...disposal.kept] }, context);
+    const entry = newEntry(services, { ...content, volumes: [...disposal.kept] }, context, disposal.days);
     await moveToTrash(services, entry);
     context.log(inTrashUntil(entry));
   }

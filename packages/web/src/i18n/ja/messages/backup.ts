@@ -466,6 +466,7 @@ export const backup = {
   'backup.volumeNotCopied': '「{0}」をコピーできませんでした: {1}',
   'backup.volumeNotIncluded':
     '{0}: このボリュームはバックアップに含まれていないため、空のボリュームを作成しました',
+  'backup.keptOutsideTrash': '「{0}」はごみ箱に移動できないため、削除するまで未使用ディスクとして残ります',
   'backup.volumePreserved': '「{0}」はバックアップで置き換えられないため、未使用ディスクとして残します',
   'backup.waitsForMigration': 'ゲスト {0} はマイグレーション中です。完了後にバックアップします',
   'backup.originalStorageMissing':

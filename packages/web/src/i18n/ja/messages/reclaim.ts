@@ -19,7 +19,6 @@ export const reclaim = {
     'ストレージ「{0}」には、ゲスト {1} が引き継げる読み取り可能なバックアップがありません。候補は次で確認できます: pvesm reclaimable',
   'reclaim.oldSnapshot': '有効期限がなく、ジョブによる削除の対象でもありません。',
   'reclaim.renamed': '名前を変更したバックアップは保持ポリシーの対象外です。',
-  'reclaim.replacedDisk': 'リストアで置き換えられたディスクです。{0} に期限切れになります。',
   'reclaim.restoreRunning': '実行中のリストアがいずれかのバックアップを読み取っている可能性があります。',
   'reclaim.serverRetention':
     'ここでは保持ポリシーが設定されていません。バックアップサーバ側で設定されている可能性があります。',
