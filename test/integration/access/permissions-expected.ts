@@ -19,7 +19,6 @@ const backup = { volume: 'local:backup/vzdump-qemu-100-2026_01_31-23_59_59.vma.z
 /** Parameters that a method needs in order to reach its permission check. */
 export const methodSamples: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'access.sessionEnd': { id: '0123456789abcdef01234567' },
-  'access.sessionEndAll': { userid: 'admin@pve' },
   'access.sessionRenew': { id: 'current' },
   'plugins.storage.read': { type: 'dir' },
   'nodes.maintenance': { 'maintenance-mode': 'disable' },
