@@ -87,8 +87,7 @@ test('the tunnel carries data after peers without the key have sent it random re
       String(port),
       join(folder, role),
       'TLS_AES_128_GCM_SHA256',
-      '0',
-      '0',
+      ...['0', '0', '65534', folder],
     ]);
     onTestFinished(() => void end.kill('SIGKILL'));
     end.stderr.on('data', (text) => {
