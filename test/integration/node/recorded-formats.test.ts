@@ -42,6 +42,14 @@ const withCurrentTypes = (values: RecordedSamples['values']): RecordedSamples['v
     return key === 'next-id' ? { lower: '500' } : value;
   });
 
+/** These lists named only the container on a folder storage, which now supports snapshots. */
+const liftedSnapshotLimit =
+  /^\/cluster\/(?:jobs\/snapshot-limits: result|guest-protection: result\[]\.limits)\[].* is gone$/;
+
+/** The digest of a document that can hold secrets is keyed, so it differs from the recorded one. */
+const withoutDigests = (values: unknown): object =>
+  JSON.parse(JSON.stringify(values), (key, value) => (key === 'digest' ? undefined : value));
+
 /** The recorded mute has expired by now. */
 async function extendMutes(data: string): Promise<void> {
   const store = openSqliteStore(join(data, 'config.db'));
@@ -102,13 +110,14 @@ describe.each([2, 3, 4, 5])('data format %i', (format) => {
     expect(before.size).toBeGreaterThan(100);
     // Usage figures appear with the first samples after a start.
     await vi.waitFor(async () => {
-      expect(responseChanges(before, await recordResponses(api, before.keys()))).toEqual([]);
+      const changes = responseChanges(before, await recordResponses(api, before.keys()));
+      expect(changes.filter((change) => !liftedSnapshotLimit.test(change))).toEqual([]);
     }, waitOptions);
   });
 
   test('keeps the settings, snapshots, backups and guest identities', async () => {
     const after = await recordResponses(api, Object.keys(recorded.values));
-    const comparable = (values: object) => (format === 2 ? (withoutUids(values) as object) : values);
+    const comparable = (values: object) => withoutDigests(format === 2 ? withoutUids(values) : values);
     expect(comparable(Object.fromEntries(after))).toMatchObject(comparable(recorded.values));
   });
 
