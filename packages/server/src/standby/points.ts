@@ -6,6 +6,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { backupsInUse } from '../backup/core/guest-state.ts';
 import { beginSnapshot } from '../backup/core/new-backup.ts';
 import { withStoredBackup } from '../backup/core/source.ts';
+import { receivedKey } from '../backup/keep/failback-key.ts';
 import { isLost } from '../backup/restore/replaced-guest.ts';
 import { backupStrategies } from '../backup/strategies.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -69,7 +70,8 @@ export async function receivePoint(
     },
   });
   const type = backupStrategies[guest.type].writer.datastoreType;
-  const fallbackKey = encryptionKeyOf(backup);
+  // A reinstalled source has lost the key of its storage, which must not end the encryption at this site.
+  const fallbackKey = encryptionKeyOf(backup) ?? receivedKey(store, guest.sourceKey);
   if (fallbackKey) await retainKey(store, fallbackKey, 'standby');
   const request = { type, vmid: guest.vmid, time: offer.time, keepsTime: true, fallbackKey };
   const datastore = await pointsDatastore(services, job);

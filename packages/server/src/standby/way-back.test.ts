@@ -55,6 +55,22 @@ describe('the way back', { timeout: 240_000 }, () => {
     ]);
   });
 
+  test('keeps the recovery points encrypted after the source has lost its key', async () => {
+    site = await StandbyBed.make(['main']);
+    await site.backUp('abc');
+    await site.update();
+    await site.bed.call('PUT', '/storage/main', { delete: 'encryption-key' });
+    await site.backUp('abd');
+    await site.update();
+    const keysOn = async (storage: string) =>
+      (await site.services.storage.list(storage, { content: 'backup' }))
+        .toSorted((a, b) => a.volid.localeCompare(b.volid))
+        .map(({ encrypted }) => encrypted);
+    const [key, ...later] = await keysOn('main');
+    expect([key, ...later]).toEqual([expect.any(String), undefined]);
+    expect(await keysOn('points')).toEqual([key, key]);
+  });
+
   test.each([
     ['abc', false],
     ['abL', true],
