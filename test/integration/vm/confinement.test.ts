@@ -249,11 +249,11 @@ describe('a disk whose header has been rewritten', () => {
 });
 
 test('starts a linked clone that is attached by its ID without the base', async () => {
-  await qm('clone', 900, 107);
-  await qm('set', 107, '--scsi0', 'local:107/vm-107-disk-0.qcow2');
-  await qm('start', 107);
-  expect(mountsOf(107)).toContain('base-900');
-  await qm('stop', 107);
+  await qm('clone', 900, 117);
+  await qm('set', 117, '--scsi0', 'local:117/vm-117-disk-0.qcow2');
+  await qm('start', 117);
+  expect(mountsOf(117)).toContain('base-900');
+  await qm('stop', 117);
 });
 
 test('starts a linked clone of a template that is itself a linked clone', async () => {
