@@ -2,7 +2,7 @@
  * Records what refers to a removed guest by its VMID, and puts it back. The jobs that list the guest and its forwarded
  * ports return as they do after a restore from a backup (backup/restore/memberships.ts).
  */
-import { textOf } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { editAccess, readUserConfig } from '../../access/access-documents.ts';
 import { aclEntries } from '../../access/acl.ts';
@@ -29,11 +29,17 @@ import { guestOwner } from '../../guests/core/guest-store.ts';
 import type { TrashRecord } from '../../storage/trash/entries.ts';
 import { changeJob, jobs } from '../../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { waitUntil } from '../../util/wait-until.ts';
 
 export type Links = NonNullable<TrashRecord['links']>;
 type StoredSection = Links['haRules'][number];
 
 const [resourcesPath, rulesPath] = [catalog.haResources.path(), catalog.haRules.path()];
+
+/** The other nodes remove the replicas of a removed guest within this time, and then free its VMID. */
+export const replicaRemoval = { intervalMs: 500, timeoutMs: 90_000 };
+
+const isMarkedForRemoval = (job: Section): boolean => sectionValue(job, 'remove_job') !== undefined;
 
 const stored = ({ type = '', id, lines }: Section): StoredSection => ({
   type,
@@ -68,7 +74,7 @@ export function readLinks(store: ConfigStore, vmid: number): Links {
       .filter((rule) => membersOf(rule).map(vmidOf).includes(vmid))
       .map(stored),
     replication: replicationJobSections(store)
-      .filter((job) => job.vmid === vmid && sectionValue(job.section, 'remove_job') === undefined)
+      .filter((job) => job.vmid === vmid && !isMarkedForRemoval(job.section))
       .map(({ section }) => stored(section)),
   };
 }
@@ -91,7 +97,7 @@ export async function restoreLinks(
   store: ConfigStore,
   links: Links,
   { former, vmid }: { readonly former: number; readonly vmid: number },
-  task: Pick<TaskContext, 'user' | 'warn'>,
+  task: Pick<TaskContext, 'user' | 'warn' | 'signal'>,
 ): Promise<void> {
   const edit = { author: task.user };
   const attempt = (what: Text, work: Promise<unknown>) =>
@@ -120,8 +126,21 @@ export async function restoreLinks(
     ...revived(job),
     id: job.id.replace(/^\d+/, String(vmid)),
   }));
+  const restoreReplication = async () => {
+    // The jobs that the removal has marked keep their IDs until their replicas are deleted.
+    const findMarked = () =>
+      replicationJobSections(store).find((job) => job.vmid === vmid && isMarkedForRemoval(job.section));
+    await waitUntil(() => !findMarked(), { ...replicaRemoval, signal: task.signal });
+    const marked = findMarked();
+    if (marked)
+      throw new RyokanError(
+        'state',
+        msg`[trash.replicaNotRemoved] job '${marked.section.id}' is still being removed. Add it again once node '${marked.target}' has deleted the replica`,
+      );
+    await add(replicationCfg, replication);
+  };
   if (replication.length > 0)
-    await attempt(msg`[trash.replication] the replication jobs`, add(replicationCfg, replication));
+    await attempt(msg`[trash.replication] the replication jobs`, restoreReplication());
 
   const [resource] = links.haResources;
   if (!resource) return;

@@ -12,6 +12,7 @@ import {
   noEntry,
   type TrashEntry,
   type TrashedVolume,
+  trashEntries,
 } from '../../storage/trash/entries.ts';
 import { entriesWith, findVolume, storageOf, withEntryLock } from '../../storage/trash/trash.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -143,4 +144,26 @@ export async function lostImages(
     );
   }
   return lost;
+}
+
+/** Lets the guest's earlier states in the trash name its disks as they are called now that it is back. */
+export async function followRenames(
+  services: Pick<GuestServices, 'store' | 'settings'>,
+  uid: string | undefined,
+  names: ReadonlyMap<string, string>,
+  author: string,
+): Promise<void> {
+  const { store, settings } = services;
+  const states = trashEntries(store, settings.node).filter(
+    ({ kind, guest }) => kind !== 'guest' && uid !== undefined && guest?.uid === uid,
+  );
+  for (const { id } of states)
+    await withEntryLock(services, id, async (entry) => {
+      if (entry?.config === undefined || entry.unfinished) return;
+      // The entry finds its own data by these IDs.
+      const own = new Set([...entry.volumes, ...(entry.held ?? [])].map(({ from }) => from));
+      const others = [...names].filter(([from, to]) => !own.has(from) && !own.has(withoutBase(to)));
+      const config = withImages(entry.config, new Map(others));
+      if (config !== entry.config) await store.commit([], [entryWrite({ ...entry, config })], { author });
+    });
 }

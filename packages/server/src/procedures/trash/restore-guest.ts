@@ -28,13 +28,10 @@ import { isEncrypted, ownerOf } from '../../storage/images/volume-ids.ts';
 import { entryRemoval, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { restoreAccess, restoreLinks } from './links.ts';
-import { beginRestore, lostImages, moveOut, withImages } from './move-out.ts';
+import { replicaRemoval, restoreAccess, restoreLinks } from './links.ts';
+import { beginRestore, followRenames, lostImages, moveOut, withImages } from './move-out.ts';
 
 type Guest = NonNullable<TrashEntry['guest']>;
-
-/** The other nodes remove the replicas of a removed guest within this time, and then free its VMID. */
-const replicaRemoval = { intervalMs: 500, timeoutMs: 90_000 };
 
 export const isEncryptedEntry = ({ volumes }: TrashEntry): boolean =>
   volumes.some(({ volid }) => isEncrypted(volid));
@@ -117,6 +114,7 @@ export async function restoreRemovedGuest(
     task.keep();
     if (links) await restoreAccess(store, links, vmid, task.user);
     await store.commit([], [entryRemoval(entry)], { author: task.user });
+    if (twin === undefined) await followRenames(services, guest.uid, names, task.user);
   });
 
   await restoreMemberships(services, { vmid, isFromTrash: true }, task);

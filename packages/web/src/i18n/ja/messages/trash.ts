@@ -41,6 +41,8 @@ export const trash = {
   'trash.presentStateKept': '実行中のゲストは再起動され、現在の状態はごみ箱に移動します',
   'trash.protected': 'ゲスト {0} は保護されています。先に protection オプションを無効にしてください。',
   'trash.reason': 'ごみ箱にあります: {0}',
+  'trash.replicaNotRemoved':
+    'ジョブ「{0}」はまだ削除中です。ノード「{1}」がレプリカを削除してから、ジョブを追加し直してください。',
   'trash.replication': 'レプリケーションジョブ',
   'trash.startedDuringRestore':
     'ごみ箱からの復元が完了する前に {0} {1} が起動されました。ロックを解除して、もう一度復元してください。',
