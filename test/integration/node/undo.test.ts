@@ -263,7 +263,7 @@ test('stops at a destructive action that cannot be undone, and reverts an older 
   expect(await refusal()).toContain('the rollback of VM 300 cannot be undone');
   await cli('qm delsnapshot 300 one');
   expect(await refusal()).toContain('the removal of a snapshot of VM 300 cannot be undone');
-  // A removal that has been taken back is not in the way.
+  // A removal that has been undone is not in the way.
   await cli('qm set 300 --cores 2');
   await cli('qm destroy 300');
   await cli('ryokan restore 300');

@@ -251,7 +251,7 @@ async function removeJobIfDone(services: BackupServices, job: StandbyJobConfig, 
   if (guests.some(({ state }) => state !== 'active')) return;
   const { failback, storages } = await statusOfSite(store, siteOfJob(services, job) ?? '', task.signal);
   await removeStandbyJob(services, job.id, task.user, task);
-  // A record that stays is reported for ever, and would lock the guest there after its next failover.
+  // A record that stays is reported forever, and would lock the guest there after its next failover.
   for (const { key, identity } of guests) {
     const isKnownThere = failback
       ? !failback.guests.some(({ uid }) => uid === identity.uid)

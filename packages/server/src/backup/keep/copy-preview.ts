@@ -40,7 +40,7 @@ export async function expiredByCopy(
     const provenance = await source
       .open(name)
       .then((backup) => provenanceIn(backup, signal).finally(() => backup.close()))
-      // A backup that cannot be read now may still be copied later, so the preview goes on with the others.
+      // A backup that cannot be read now may still be copied later, so the preview continues with the others.
       .catch(() => undefined);
     if (provenance) upcoming.push({ ...provenance, type: guestTypeOf(name), vmid, ctime: time });
   }

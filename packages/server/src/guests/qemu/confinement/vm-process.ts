@@ -126,7 +126,7 @@ export async function allowQemu(
   if (qemu) await addEntries(qemu.pid, guestAccount().uid, shareRunFiles(qemuFolder(paths, vmid), entries));
 }
 
-/** Takes back the disks and USB devices that the running QEMU of a VM has closed. Never rejects. */
+/** Unmounts the disks and USB devices that the running QEMU of a VM has closed. Never rejects. */
 export async function takeBackClosedFiles(
   { paths, log }: Pick<GuestServices, 'paths' | 'log'>,
   vmid: number,

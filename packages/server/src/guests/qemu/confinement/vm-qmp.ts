@@ -36,7 +36,7 @@ export async function connectVmQmp(
   options?: Parameters<typeof connectQmp>[1],
 ): Promise<QmpClient> {
   const qmp = await connectQmp(qemuRunPaths(services.paths, vmid)[socket], options);
-  // One command at a time, so that a file is not taken back between being added and being opened.
+  // One command at a time, so that a file is not unmounted between being added and being opened.
   let previous: Promise<unknown> = Promise.resolve();
   return {
     greeting: qmp.greeting,
