@@ -79,6 +79,8 @@ test('launches and updates from the path of an image archive, and launches its t
   expect(await cli('logs local')).toMatch(/starting nginx.*starting nginx/s);
   const vmid = /^(\d+) +local /m.exec(await cli('list'))?.[1];
   await cli(`pct stop ${vmid}`);
+  const snapshot = /before-update-\S+/.exec(await cli(`pct listsnapshot ${vmid}`))?.[0];
+  await cli(`pct delsnapshot ${vmid} ${snapshot}`);
   await cli(`pct template ${vmid}`);
   expect(await cli('launch local copy --timeout 20 --ssh-public-keys /dev/null')).toContain('ryokan logs');
 });
