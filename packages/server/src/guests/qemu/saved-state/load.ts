@@ -1,4 +1,5 @@
 /** Loads a saved state into a QEMU that was started to wait for an incoming migration. */
+import { rm } from 'node:fs/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, Text } from '@ryokan/api/text.ts';
 import type { ChangeContext, GuestServices } from '../../core/guest-services.ts';
@@ -81,6 +82,8 @@ export async function loadState(
     );
   } finally {
     ended.abort();
+    // QEMU unlinks only its private name of the socket.
+    await rm(socket, { force: true });
   }
   context.log(msg`[qemu.memoryLoaded] loaded memory from '${state.volid}'`);
 }
