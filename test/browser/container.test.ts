@@ -268,7 +268,7 @@ test('takes a snapshot and rolls back to it', async () => {
   await waitForLastTask('vzsnapshot');
   await lab.inside(snapshotVmid, 'rm /bin/busybox');
   await page.getByRole('button', { name: 'Roll back to before' }).click();
-  await dialog().getByText(`the present state of box${snapshotVmid}`).waitFor();
+  await dialog().getByText(`the present state of CT ${snapshotVmid}`).waitFor();
   await press('Roll back');
   await waitForLastTask('vzrollback');
   await waitForStatus('running', snapshotVmid);
