@@ -41,7 +41,7 @@ export async function sharedGuests(
   return shared;
 }
 
-/** Reads the newest backup of each VMID. What cannot be read in time is tried again with the next report. */
+/** Reads the newest backup of each VMID. A read that times out is retried with the next report. */
 export const backupSearch =
   (services: Pick<GuestServices, 'store' | 'paths' | 'storage'>): BackupSearch =>
   async (storage, vmids) => {

@@ -1,4 +1,4 @@
-/** The short way to make alerts reach a person: add a target, send a test message, and confirm that it has arrived. */
+/** The short way to make alerts reach a user: add a target, send a test message, and confirm that it has arrived. */
 import { defineMethod } from '../../method.ts';
 import { Enum, Null, Type } from '../../schema/types.ts';
 import { presetCreate, webhookPresets } from './notification-extensions.ts';

@@ -7,7 +7,7 @@ import type { Session } from '../../session.ts';
 interface Question {
   readonly command: string;
   readonly verb: string;
-  /** What the user is told after a no. */
+  /** The message after the user declines. */
   readonly outcome: string;
 }
 

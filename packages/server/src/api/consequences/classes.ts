@@ -1,4 +1,4 @@
-/** Describes what the tasks of a class delete, and who loses access. Whoever manages a class sees all of it. */
+/** Describes what the tasks of a class delete, and who loses access. A manager of a class sees all of it. */
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import type { ClassChange } from '../../classes/change.ts';

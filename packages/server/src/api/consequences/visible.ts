@@ -5,7 +5,7 @@ import type { PlannedConsequence } from '../../config-store/dry-run.ts';
 import type { Call } from '../handler-table.ts';
 
 export interface Viewer extends Pick<Call, 'can'> {
-  /** The guest that an accepted request addresses. Whoever may send the request may know what it does to that guest. */
+  /** The guest that an accepted request addresses. An authorized caller may know what it does to that guest. */
   readonly ownVmid: number | undefined;
   seesRulesOn(path: string): boolean;
   guestName(vmid: number): AnyText;

@@ -15,7 +15,7 @@ const Optional = Type.Optional;
 const Port = Type.Integer({ minimum: 1, maximum: 65_535 });
 const Keys = Optional(Type.Array(Type.String({ maxLength: 40 }), { maxItems: 512 }));
 
-/** What the guest's site knows about it. The reader must check it against this schema. */
+/** Facts about the guest from its site. The reader must check it against this schema. */
 export const SiteFacts = Type.Object({
   pool: Optional(Type.String({ pattern: '[\\w.-]{1,64}(?:/[\\w.-]{1,64}){0,2}' })),
   forwards: Optional(

@@ -1,4 +1,4 @@
-/** Determines whether alerts reach a person. Only a user can know that, so the user's confirmation is recorded. */
+/** Determines whether alerts reach a user. Only that user can know that, so the user's confirmation is recorded. */
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { alertsStatus } from '@ryokan/api/methods/cluster/alerts.ts';
 import { msg } from '@ryokan/api/text.ts';

@@ -39,7 +39,7 @@ export class ScratchSpace {
     return this.queue;
   }
 
-  /** Only the next step is reserved. What has been written is already missing from the free space. */
+  /** Only the next step is reserved. Written data is already deducted from the free space. */
   private async grantStep(bytes: number): Promise<void> {
     const place = await placeOf(this.folder);
     const reserve = reserveOf(await statfs(this.folder));
