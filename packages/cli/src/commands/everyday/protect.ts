@@ -46,9 +46,7 @@ const snapshot: LocalCommand = {
     await confirmConsequences(session, { verb: 'POST', path, params: {} }, path, params);
     note(session, `Taking the snapshot ${snapname} of ${guestLabel(guest)}`);
     const code = await runTask(session, 'POST', path, params);
-    const rollback = `${guest.type === 'lxc' ? 'pct' : 'qm'} rollback ${guest.vmid} ${snapname}`;
-    const place = guest.node === session.localNode ? '' : ` on ${guest.node}`;
-    if (code === exitCode.ok) note(session, `To return to it${place}: ${rollback}`);
+    if (code === exitCode.ok) note(session, `To return to it: ryokan rollback ${guest.vmid} ${snapname}`);
     return code;
   },
 };

@@ -93,7 +93,7 @@ export async function copyPresentState(
     const plan = copies.get(volid);
     if (!plan) await services.storage.makeRoom(storageOf({ volid }), bytes);
     if (!plan || (await cloneInPlace(services, plan.source, volid))) continue;
-    task.log(msg`[trash.copying] copying ${plan.key} to the trash. The option --permanent skips this`);
+    task.log(msg`[trash.copying] copying ${plan.key} to the trash`);
     await services.storage.makeRoom(plan.storage, bytes);
     const { vmid } = imageOf(volid);
     const target = await allocateCopyTarget(

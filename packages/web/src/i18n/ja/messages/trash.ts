@@ -1,6 +1,6 @@
 /** Japanese messages about the trash. */
 export const trash = {
-  'trash.copying': '{0} をごみ箱にコピーしています。--permanent を指定すると省略できます',
+  'trash.copying': '{0} をごみ箱にコピーしています',
   'trash.damagedLine': '設定の {0} 行目は除外されました: {1}',
   'trash.deleted': 'ごみ箱から削除しました: {0}',
   'trash.diskRestored': '「{0}」をごみ箱から復元しました',
