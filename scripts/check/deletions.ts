@@ -11,7 +11,7 @@ const serverFolder = 'packages/server/src/';
 
 /** Drivers and the layers that wrap them only carry out what their caller has justified. */
 const exempt =
-  /^storage\/(?:drivers\/|core\/(?:driver|volumes|configured-storages)\.ts$)|\/testing\/|\.test\.ts$/;
+  /^storage\/(?:drivers\/|core\/(?:driver|volumes|operations\/changes)\.ts$)|\/testing\/|\.test\.ts$/;
 
 const deletingCall =
   /\.(?:snapshotDelete|snapshotRollback|removePoint|restorePoint|dropUnfinished|removeLeftover\??\.?|condemn\??\.?)\(|\b(?:dropKey|secretWrites)\(|(?:[dD]river|[dD]atastore|await \S{0,40}driver\(\w+\)\))\??\.remove\(/;

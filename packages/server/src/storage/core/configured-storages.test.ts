@@ -3,9 +3,10 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { FailedVerifications } from '../datastore/failed-verifications.ts';
 import { createMemoryDriver, type MemoryDriver } from '../testing/memory-driver.ts';
-import { createStorageManager, type StorageManagerOptions } from './configured-storages.ts';
+import { createStorageManager } from './configured-storages.ts';
 import type { DriverFactory } from './driver.ts';
 import type { StorageManager } from './manager.ts';
+import type { StorageManagerOptions } from './operations/context.ts';
 import type { StorageTypes } from './registry.ts';
 
 const MiB = 1024 * 1024;
