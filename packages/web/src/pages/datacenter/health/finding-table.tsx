@@ -185,7 +185,7 @@ function Remedy(props: { findings: Findings; onOpen: (open: Open) => void; child
   const t = useT();
   const can = useCan();
   const { rows } = useResources();
-  const page = remedyPage(props.findings, rows, useSession()?.username);
+  const page = remedyPage(props.findings, rows, useSession()?.username, can);
   const node = props.findings.find(({ action }) => action === nodeNatBridge.id)?.node;
   if (node !== undefined && can(`/nodes/${node}`, 'Sys.Modify'))
     return (

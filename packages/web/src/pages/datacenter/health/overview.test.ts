@@ -80,7 +80,14 @@ test.each([
   [[found('smart', 'unchecked-smart', { node: 'a' })], undefined],
   [[found('accelerator', 'no-kvm', { node: 'a' })], undefined],
 ])('finds the page that remedies a finding (%#)', (findings, path) => {
-  expect(remedyPage(findings, rows, 'admin@pve')?.[1]).toBe(path);
+  expect(remedyPage(findings, rows, 'admin@pve', () => true)?.[1]).toBe(path);
+});
+
+test('offers to edit the notification targets only to a user who may change them', () => {
+  const findings = [found('notification-targets', 'notification-target-mail-to-root')];
+  const labelWithout = (lacking: string) =>
+    remedyPage(findings, rows, 'ann@pve', (_path, privilege) => privilege !== lacking)?.[0];
+  expect(['Sys.Modify', 'Mapping.Modify'].map(labelWithout)).toEqual(['remedy.notifications', undefined]);
 });
 
 describe('answers per area', () => {

@@ -1,4 +1,5 @@
 /** Maps findings to the page on which an administrator remedies them. */
+import type { Can } from '../../../api/privileges.ts';
 import { isGuest, pathOf, type Resource } from '../../../api/rows.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
 import { guestsOf, localId, subjectOf } from './groups.ts';
@@ -63,11 +64,12 @@ const pages: Readonly<Record<string, RemedyPage>> = {
   'initial-password': ['account.changePassword', '/datacenter/users'],
 };
 
-/** Returns the page for findings of one kind, or undefined if the remedy lies outside the Web UI. */
+/** Returns the page for findings of one kind, or undefined if the remedy is not in the Web UI or not permitted. */
 export function remedyPage(
   findings: readonly Finding[],
   rows: readonly Resource[],
   username: string | undefined,
+  can: Can,
 ): RemedyPage | undefined {
   const [found] = findings;
   if (!found || /^(unchecked|unfinished|not-checked)-/.test(localId(found))) return undefined;
@@ -80,6 +82,8 @@ export function remedyPage(
   if (found.id.startsWith('vzdump-job-')) return ['remedy.backupJobs', '/datacenter/backups'];
   if (check === 'updates' && (findings.length > 1 || nodes.length > 1)) return updates;
   const page = subjectPage(findings, found, rows) ?? pages[check];
+  if (page?.[0] === 'remedy.notifications' && !can('/mapping/notifications', 'Mapping.Modify'))
+    return undefined;
   if (!page || page[1].startsWith('/')) return page;
   return node === undefined ? undefined : [page[0], `/node/${node}/${page[1]}`];
 }
