@@ -35,6 +35,11 @@ const settings = {
   stop: Optional(Type.Boolean({ default: false, description: 'Accepted; has no effect.' })),
 };
 
+const withoutRequirement = <Schema extends object>(schema: Schema): Schema => ({
+  ...schema,
+  requires: undefined,
+});
+
 const Job = Type.Object(
   {
     id: Type.String(),
@@ -107,6 +112,9 @@ export const backupJobUpdate = defineMethod({
   params: Type.Object({
     id: id(),
     ...settings,
+    // The job already has its storage.
+    'notes-template': withoutRequirement(settings['notes-template']),
+    protected: withoutRequirement(settings.protected),
     delete: Optional(
       Format('pve-configid-list', {
         description: 'Comma-separated options to reset to their defaults.',

@@ -1,13 +1,15 @@
 /** Tests the report of which guests lack a backup, and why. */
-import { backupJobs, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
+import { backupJobs, backupJobUpdate, guestsNotBackedUp } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { guestBackupStates } from '@ryokan/api/methods/backup/backup-verification.ts';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { expect, it } from 'vitest';
+import { requireValid } from '@ryokan/api/validate.ts';
+import { expect, it, onTestFinished } from 'vitest';
 import { bootTestFinder, updateBackupState } from '../../../backup/core/guest-state.ts';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import type { GuestSummary } from '../../../guests/core/summary.ts';
 import { testServices } from '../../../node/testing/services.ts';
 import { type Call, HandlerTable } from '../../handler-table.ts';
+import { Testbed } from '../storage/testing/storage-testbed.ts';
 import { backupJobHandlers } from './backup-jobs.ts';
 
 const jobs = `vzdump: nightly
@@ -107,4 +109,22 @@ it('keeps the boot test of a backup after a newer backup has been tested', async
     { time: 2, seconds: 9, node: 'pve2' },
     undefined,
   ]);
+});
+
+it('changes the notes and the protection of a job without its storage being repeated', async () => {
+  const bed = await Testbed.make();
+  onTestFinished(() => bed.cleanup());
+  const { store } = bed.services;
+  await store.commit([], [{ path: 'jobs.cfg', text: jobs.replace('vmid 103', 'vmid 103\n\tstorage local') }]);
+  const table = new HandlerTable();
+  backupJobHandlers(table, testServices(bed.services));
+  const update = async (id: string) => {
+    const entry = table.get(backupJobUpdate.id);
+    const params = requireValid(backupJobUpdate.params, { id, 'notes-template': 'web', protected: '1' });
+    if (entry?.kind === 'call')
+      await entry.handle(params, partial<Call>({ user: 'root@pam', can: () => true, authorize() {} }));
+  };
+  await update('old');
+  expect(store.get('jobs.cfg')?.text).toMatch(/notes-template web/);
+  await expect(update('nightly')).rejects.toMatchObject({ errors: { storage: expect.anything() } });
 });

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
+import { ParameterError } from '@ryokan/api/errors.ts';
 import {
   backupJob,
   backupJobCreate,
@@ -26,7 +27,7 @@ import { Fleecing, Performance } from '@ryokan/api/schema/backup-options.ts';
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import { readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
-import { withTexts } from '@ryokan/api/text.ts';
+import { msg, withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { coveredBytes, coveredDisks } from '../../../backup/check/covered-disks.ts';
@@ -87,6 +88,11 @@ export function backupJobHandlers(table: HandlerTable, services: DaemonServices)
     const present = sectionValue(requireJob(store, jobSectionType, id), 'storage');
     const keepsStorage = settings.dumpdir === undefined && !splitList(removed).includes('storage');
     const { storage = keepsStorage ? present : undefined } = settings;
+    const key = (['notes-template', 'protected'] as const).find((name) => settings[name] !== undefined);
+    if (key !== undefined && storage === undefined)
+      throw new ParameterError({
+        storage: msg`[parameter.requiredBy] missing property required by '${key}'`,
+      });
     await authorizeJob(services, call, { ...settings, storage });
     await updateGuestJob(
       store,
