@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../backup/core/services.ts';
+import { inheritKey } from '../backup/keep/encryption.ts';
 import { assertReplaceable } from '../backup/restore/preflight.ts';
 import { serializeConfigFile } from '../guests/core/config/config-file.ts';
 import { standbyMarks, standbyMarkWrite } from '../guests/core/config/standby-mark.ts';
@@ -192,7 +193,17 @@ async function removeMark(services: BackupServices, guest: LockedGuest, task: Ta
   const [followed] = standbyJobsOf(store).flatMap((job) =>
     guestsOfJob(store, job, () => {})
       .filter((candidate) => candidate.vmid === vmid && candidate.mark && candidate.state !== 'conflict')
-      .map(({ key }) => ({ path: guestRecords.path(job.id, key), takenFrom: siteOfJob(services, job) })),
+      .map(({ key, sourceKey }) => ({
+        path: guestRecords.path(job.id, key),
+        takenFrom: siteOfJob(services, job),
+        source: job.source,
+        sourceKey,
+      })),
+  );
+  await inheritKey(services, vmid, followed ?? {}).catch((error: unknown) =>
+    task.warn(
+      msg`[standby.keyNotInherited] the backups of guest ${vmid} at this site are not encrypted until you set 'encryption-key' on their storage: ${textOf(error)}`,
+    ),
   );
   const stored = readGuest(store, type, node, vmid);
   const { path: recordPath = '', takenFrom } = followed ?? {};

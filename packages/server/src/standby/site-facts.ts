@@ -7,7 +7,12 @@ import type { BackupServices } from '../backup/core/services.ts';
 import { withStoredBackup } from '../backup/core/source.ts';
 import { SiteFacts, siteFactsBlob } from '../backup/core/standby-blobs.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { addPortForward, storedPortForwards } from '../guests/network/port-forwards.ts';
+import {
+  addPortForward,
+  forwardWaitsText,
+  isInForwardableNetwork,
+  storedPortForwards,
+} from '../guests/network/port-forwards.ts';
 import type { StoredBackup } from '../storage/datastore/datastore.ts';
 import { conform } from '../storage/datastore/site/conform.ts';
 import type { TaskContext } from '../tasks/task.ts';
@@ -72,14 +77,16 @@ async function forwardPort(
   { port, guestPort, proto }: Forward,
   task: TaskContext,
 ): Promise<void> {
-  const request = { vmid, guestPort, proto: proto === 'udp' ? 'udp' : 'tcp' } as const;
+  const request = { vmid, guestPort, proto: proto === 'udp' ? 'udp' : 'tcp', isRestored: true } as const;
   const used = await addPortForward(services, { ...request, port }, task.user).catch((error: unknown) => {
     if (!(error instanceof ParameterError)) throw error;
     return addPortForward(services, request, task.user);
   });
   const [wanted, chosen] = [`${port}/${proto}`, `${used}/${proto}`];
-  if (used === port) task.log(msg`[standby.portForwarded] port ${wanted} is forwarded to guest ${vmid}`);
-  else
+  if (!isInForwardableNetwork(services, vmid))
+    task.warn(forwardWaitsText(vmid, { proto: request.proto, port: used }));
+  else if (used === port) task.log(msg`[standby.portForwarded] port ${wanted} is forwarded to guest ${vmid}`);
+  if (used !== port)
     task.warn(
       msg`[standby.portChanged] port ${wanted} is in use at this site, so guest ${vmid} gets port ${chosen} instead`,
     );

@@ -2,9 +2,11 @@
 import { writeFile } from 'node:fs/promises';
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { keyForReturn } from '../backup/keep/failback-key.ts';
+import { inheritsKey, keyForReturn } from '../backup/keep/failback-key.ts';
+import { runBackup } from '../backup/take/run.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { lockOriginal, updateOriginalMark } from '../guests/core/config/standby-mark.ts';
+import { storedPortForwards } from '../guests/network/port-forwards.ts';
 import { testTask } from '../node/testing/services.ts';
 import { invitePartner } from '../sites/partners.ts';
 import { transferNotes } from '../sites/release.ts';
@@ -53,6 +55,33 @@ describe('the way back', { timeout: 240_000 }, () => {
       (await backups())[0]?.encrypted ?? 'a key',
       undefined,
     ]);
+  });
+
+  test('keeps the backups of a guest encrypted at a site without a key, unless a run decrypts', async () => {
+    await failOver(['main']);
+    for (const decrypt of [false, true])
+      await site.task((task) => runBackup(site.services, { vmid: '100', storage: 'local', decrypt }, task));
+    const own = await site.services.storage.list('local', { content: 'backup' });
+    expect(own.toSorted((a, b) => a.volid.localeCompare(b.volid)).map(({ encrypted }) => encrypted)).toEqual([
+      (await backups())[0]?.encrypted ?? 'a key',
+      undefined,
+    ]);
+  });
+
+  test('leaves the choice to a site that has an encrypted storage of its own', async () => {
+    await failOver(['main', 'points']);
+    expect(inheritsKey(site.services.store, 100)).toBe(false);
+  });
+
+  test('keeps and reports a forwarded port whose bridge is missing', async () => {
+    site = await StandbyBed.make();
+    const forward = { proto: 'tcp', port: 42_222, guestPort: 22 };
+    const config = 'meta: uid=u100,rtime=1\nnet0: virtio=BC:24:11:00:00:01,bridge=missing0';
+    await site.backUp('abc', { config, facts: { forwards: [forward] } });
+    await expect(site.update()).rejects.toThrow('no bridge');
+    await site.failOver();
+    expect(site.log).toContain('WARN: port 42222/tcp is kept for guest 100');
+    expect(storedPortForwards(site.services.store, 100)).toMatchObject([forward]);
   });
 
   test('keeps the recovery points encrypted after the source has lost its key', async () => {

@@ -10,6 +10,7 @@ import { jobSectionType } from './job-selection.ts';
 
 export const defaultJobId = 'default-backup';
 export const firstStorage = 'local';
+export const defaultRetention = 'keep-daily=7,keep-weekly=4';
 
 export const addStorageRemedy = msg`[health.defaultJobOnSystemDiskRemedy] Add a backup storage on another disk or machine. In a cluster, it must be shared. The job moves there, unless you have changed it.`;
 
@@ -42,7 +43,7 @@ export function defaultJob(schedule: string, target: DefaultJobTarget): Section 
     storage,
     mode: 'snapshot',
     'repeat-missed': '1',
-    ...(hasRetention ? {} : { 'prune-backups': 'keep-daily=7,keep-weekly=4' }),
+    ...(hasRetention ? {} : { 'prune-backups': defaultRetention }),
   };
   return { type: jobSectionType, id: defaultJobId, lines: Object.entries(options) };
 }

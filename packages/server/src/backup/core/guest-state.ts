@@ -80,6 +80,8 @@ export interface BackupState {
   readonly lastCopies?: Readonly<Record<string, readonly string[]>>;
   readonly adopted?: Adoption | undefined;
   readonly lineage?: Lineage;
+  /** Fingerprint of the key that the guest arrived with from another site. It encrypts its backups on storages without a key. */
+  readonly inheritedKey?: string;
   /** The unused disks that a restore has replaced. */
   readonly replaced?: readonly {
     readonly volume: string;

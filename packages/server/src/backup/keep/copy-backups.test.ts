@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { testTask } from '../../node/testing/services.ts';
+import { retainKey } from '../../storage/core/driver-host.ts';
 import { DataKey, formatKeyFile } from '../../storage/datastore/data-key.ts';
 import type { Datastore } from '../../storage/datastore/datastore.ts';
 import { digestsIn } from '../../storage/datastore/index-file.ts';
@@ -12,6 +13,8 @@ import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { updateBackupState } from '../core/guest-state.ts';
 import { BackupInventory } from './backup-inventory.ts';
 import { copyBackups } from './copy-backups.ts';
+import { expiredByCopy } from './copy-preview.ts';
+import { FallbackKeys } from './encryption.ts';
 import { copyName } from './node-config/node-copy.ts';
 import { claimRecoveryKey } from './node-config/recovery-key.ts';
 import { unsealFile } from './node-config/sealed-file.ts';
@@ -180,6 +183,26 @@ test("warns that the copies of another site's backups are not pruned", async () 
   expect(await copy()).toEqual([expect.stringContaining('pvesm adopt-backups far 100')]);
 });
 
+test("prunes its own copies of another cluster's guest, but not what that cluster has stored there", async () => {
+  await bed.call('PUT', '/storage/far', { 'prune-backups': 'keep-last=1' });
+  for (const time of [1000, 2000]) await backUp('far', time);
+  for (const time of [3000, 4000]) {
+    await backUp('near', time);
+    const preview = await expiredByCopy(bed.services, { from: 'near', to: 'far' }, testTask().signal);
+    expect(preview.map(({ ctime }) => ctime)).toEqual(time === 4000 ? [3000] : []);
+    await copy();
+  }
+  const times = async () =>
+    (await bed.services.storage.list('far', { content: 'backup' })).map(({ ctime }) => ctime);
+  expect(await times()).toEqual([1000, 2000, 4000]);
+  // With another recovery key, the copies so far are like those of a third cluster.
+  await claimRecoveryKey(bed.services.store, 'test');
+  await claimRecoveryKey(bed.services.store, 'test', true);
+  await backUp('near', 5000);
+  await copy();
+  expect(await times()).toEqual([1000, 2000, 4000, 5000]);
+});
+
 test("fails if a guest's directory on the source cannot be listed", async () => {
   await backUp('near', 1000);
   await symlink('101', join((await datastoreOf('near')).place, 'ct/101'));
@@ -235,4 +258,21 @@ test('can read a backup after the key file that it was written with has been ove
   const stored = await (await datastoreOf('far')).open(name);
   expect(stored.key?.fingerprint).toBe(key.fingerprint);
   expect(String(await stored.blob('pct.conf'))).toContain('hostname: web');
+});
+
+test('asks for the recovery key once for each guest that depends on it, in lines without a log level', async () => {
+  const [key, lines, warnings] = [DataKey.create(), [] as string[], [] as string[]];
+  await retainKey(bed.services.store, key, 'test');
+  const task = testTask({
+    log: (line) => lines.push(String(line)),
+    warn: (line) => warnings.push(String(line)),
+  });
+  const keys = new FallbackKeys(bed.services, 'far');
+  for (const vmid of [100, 100, 101]) {
+    await updateBackupState(bed.services.store, vmid, { inheritedKey: key.fingerprint });
+    await keys.forArrival(vmid, task);
+  }
+  expect(warnings).toEqual([expect.stringContaining('guest 100'), expect.stringContaining('guest 101')]);
+  // The log of a guest adds the level itself.
+  expect(lines).toEqual([expect.stringMatching(/^stored the/), expect.stringMatching(/^only the/)]);
 });

@@ -9,7 +9,7 @@ import type { StreamAddress } from '../../storage/copy/streams/node-stream.ts';
 import { driverHost, prepareBackupKeys } from '../../storage/core/driver-host.ts';
 import { copyBackup } from '../../storage/datastore/copy.ts';
 import { type DataKey, keysOf } from '../../storage/datastore/data-key.ts';
-import { type Datastore, encryptionKeyOf } from '../../storage/datastore/datastore.ts';
+import { type Datastore, encryptionKeyOf, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../storage/datastore/free-space.ts';
 import { checkAfterLoss, checkBackupStorage } from '../../storage/datastore/integrity/report.ts';
 import { NodeFolder } from '../../storage/datastore/node-folder.ts';
@@ -19,8 +19,10 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
-import { pruneRecords } from '../core/ownership.ts';
+import { type Ownership, ownershipOf, pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
+import { identityIn } from './backup-identity.ts';
+import { copyMarkBlob, ownCopyMark } from './copy-mark.ts';
 import { backupsToCopy, type CopySource, guestOf, type ListedBackup, localSource } from './copy-selection.ts';
 import { FallbackKeys } from './encryption.ts';
 import { knownDamage } from './known-damage.ts';
@@ -91,6 +93,14 @@ async function copyFrom(
   const problems: string[] = [];
   const volids: string[] = [];
   const keys = new FallbackKeys(services, to);
+  const mark = await ownCopyMark(services.store);
+  const ownerships = new Map<number, Ownership>();
+  const markOf = async (stored: StoredBackup, { vmid, time }: ListedBackup) => {
+    const identity = await identityIn(stored, task.signal).catch(() => undefined);
+    const ownership = ownerships.get(vmid) ?? (await ownershipOf(services, vmid));
+    ownerships.set(vmid, ownership);
+    return identity && !ownership.isOwn(identity, time) ? mark : undefined;
+  };
   const newestCopies = new Map<string, { readonly name: string; readonly vmid: number }>();
   for (const [number, backup] of missing.entries()) {
     const volid = formatVolumeId(from, `backup/${backup.name}`);
@@ -99,10 +109,17 @@ async function copyFrom(
       const nextTime = missing.slice(number + 1).find((later) => guestOf(later) === guestOf(backup))?.time;
       const keepKey = async (key: DataKey) =>
         decrypt ? undefined : keys.forCopy(key, from, backup.vmid, task);
-      const { name, stored } = await copyOne(services, source, { ...backup, nextTime, keepKey }, to, target, {
-        ...task,
-        progress: onProgress,
-      });
+      const { name, stored } = await copyOne(
+        services,
+        source,
+        { ...backup, nextTime, keepKey, markOf },
+        to,
+        target,
+        {
+          ...task,
+          progress: onProgress,
+        },
+      );
       const notes = (await source.info(backup.name))?.notes;
       if (notes) await storages.setAttributes(formatVolumeId(to, `backup/${name}`), { notes });
       task.keep();
@@ -127,7 +144,7 @@ async function copyFrom(
         type: guestTypeOf(name),
         vmid,
         sameGuestAs,
-        cause: { kind: 'copy', volids } as const,
+        cause: { kind: 'copy', volids, mark } as const,
         ...pruneRecords(services),
         knownDamage: knownDamage(services, task),
       };
@@ -156,6 +173,8 @@ async function copyOne(
     readonly nextTime: number | undefined;
     /** Returns the `fallbackKey` for a backup that is encrypted with `key`. */
     keepKey(key: DataKey): Promise<DataKey | undefined>;
+    /** Returns the mark that the copy needs, if any. See copy-mark.ts. */
+    markOf(stored: StoredBackup, backup: ListedBackup): Promise<string | undefined>;
   },
   to: string,
   target: Datastore,
@@ -166,6 +185,7 @@ async function copyOne(
   try {
     const key = encryptionKeyOf(stored);
     const wish = { type, vmid, time, keepsTime: true, fallbackKey: key && (await request.keepKey(key)) };
+    const mark = await request.markOf(stored, request);
     const backup = await beginSnapshot(services, to, target, wish, task);
     try {
       // Later runs would take the next backup for copied, even if its copy fails.
@@ -174,7 +194,9 @@ async function copyOne(
           'exists',
           msg`[backup.copyTimeTaken] an unreadable or unfinished backup on storage '${to}' is in its way. Remove that backup`,
         );
+      if (mark !== undefined) await backup.addBlob(copyMarkBlob, Buffer.from(mark));
       const bytes = await copyBackup(stored, backup, {
+        omittedBlob: copyMarkBlob,
         signal: task.signal,
         onProgress: (part) => task.progress(part),
       });

@@ -6,6 +6,7 @@ import { retentionOf } from '../core/options.ts';
 import { pruneRecords } from '../core/ownership.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { provenanceIn } from './backup-identity.ts';
+import { presentCopyMark } from './copy-mark.ts';
 import { backupsToCopy, localSource } from './copy-selection.ts';
 import type { MarkedBackup, UpcomingBackup } from './guest-marks.ts';
 import { knownDamage } from './known-damage.ts';
@@ -47,7 +48,7 @@ export async function expiredByCopy(
   // Archives are not copied.
   if (datastore.isTarget) upcoming.push(...added);
   const filter = {
-    cause: { kind: 'copy', volids: [] } as const,
+    cause: { kind: 'copy', volids: [], mark: presentCopyMark(services.store) } as const,
     upcoming: (vmid: number) => upcoming.filter((backup) => backup.vmid === vmid),
     ...pruneRecords(services),
     knownDamage: knownDamage(services),

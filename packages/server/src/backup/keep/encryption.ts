@@ -16,8 +16,10 @@ import type { DataKey } from '../../storage/datastore/data-key.ts';
 import { automaticBackupKey } from '../../storage/images/disk-keys.ts';
 import { isEncrypted } from '../../storage/images/volume-ids.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { backupState, lastGoodTime, updateBackupState } from '../core/guest-state.ts';
 import type { BackupSettings } from '../core/options.ts';
 import { backupStrategies } from '../strategies.ts';
+import { requireInheritedKey } from './failback-key.ts';
 import { writeNodeCopy } from './node-config/node-copy.ts';
 import { isRecoveryKeyClaimed } from './node-config/recovery-key.ts';
 
@@ -37,6 +39,22 @@ export function backsUpEncryptedDisk(store: ConfigStore, vmid: number): boolean 
 const hasOwnKey = (store: ConfigStore, storage: string): boolean =>
   store.get(catalog.storageEncryptionKey.path(storage)) !== undefined;
 
+/**
+ * Keeps the backups of a guest encrypted after a failover or a failback, as at a site that has been reinstalled. A site
+ * that has backed up the guest before, or has an encrypted storage besides the `source`, has made its own choice.
+ */
+export async function inheritKey(
+  { store, storage: storages }: Pick<Services, 'store' | 'storage'>,
+  vmid: number,
+  { source, sourceKey: fingerprint }: { readonly source?: string; readonly sourceKey?: string | undefined },
+): Promise<void> {
+  if (fingerprint === undefined || backsUpEncryptedDisk(store, vmid)) return;
+  if (lastGoodTime(backupState(store, vmid)) !== undefined) return;
+  const own = storages.configs().filter(({ storage, type }) => type !== 'site' && storage !== source);
+  if (own.some(({ storage }) => hasOwnKey(store, storage))) return;
+  await updateBackupState(store, vmid, { inheritedKey: fingerprint });
+}
+
 /** Backups in the data folder cannot outlive the configuration that has their key. */
 function isLostWithNode({ storage, paths }: Services, id: string): boolean {
   const config = storage.configs().find((candidate) => candidate.storage === id);
@@ -50,6 +68,9 @@ const canRecoverAutomaticKey = (services: Services, storage: string): boolean =>
 
 const unclaimedKeyText = (vmid: number, storage: string): Text =>
   msg`[backup.needsRecoveryKey] VM ${vmid} has an encrypted disk. After the loss of this node, only the node recovery key can decrypt its backups on storage '${storage}', and that key is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`;
+
+const unclaimedInheritedKeyText = (vmid: number, storage: string): Text =>
+  msg`[backup.inheritedNeedsRecoveryKey] the backups of guest ${vmid} on storage '${storage}' are encrypted with the key that it arrived with. The node recovery key recovers that key, but is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`;
 
 export const plainArchiveText = (vmid: number): Text =>
   msg`[backup.archiveNotEncrypted] VM ${vmid} has an encrypted disk, but this destination takes only archives, which are not encrypted. Back up to a storage, or set 'decrypt' to write a readable archive`;
@@ -78,6 +99,7 @@ export function requireAutomaticKey(store: ConfigStore, storage: string): DataKe
 /** Provides the `fallbackKey` for the new backups of one run on one storage. */
 export class FallbackKeys {
   private readonly saved = new Set<string>();
+  private readonly warnedVmids = new Set<number>();
 
   constructor(
     private readonly services: Services,
@@ -91,6 +113,13 @@ export class FallbackKeys {
     return this.saveAutomatic(requireAutomaticKey(services.store, storage), vmid, task);
   }
 
+  /** Returns the key for the backup of a guest that has inherited one. See `inheritKey`. */
+  async forArrival(vmid: number, task: TaskContext): Promise<DataKey | undefined> {
+    const { store } = this.services;
+    if (hasOwnKey(store, this.storage)) return undefined;
+    return this.saveAutomatic(requireInheritedKey(store, vmid), vmid, task, unclaimedInheritedKeyText);
+  }
+
   /** Returns the key for the copy of a backup on storage `from` that is encrypted with `key`. */
   async forCopy(key: DataKey, from: string, vmid: number, task: TaskContext): Promise<DataKey | undefined> {
     const { store } = this.services;
@@ -102,10 +131,17 @@ export class FallbackKeys {
   }
 
   /** Stores the key next to the backups before the first one depends on it, because the run may never end. */
-  private async saveAutomatic(key: DataKey, vmid: number, task: TaskContext): Promise<DataKey> {
+  private async saveAutomatic(
+    key: DataKey,
+    vmid: number,
+    task: TaskContext,
+    warningOf = unclaimedKeyText,
+  ): Promise<DataKey> {
     const { services, storage } = this;
+    if (!this.warnedVmids.has(vmid) && !canRecoverAutomaticKey(services, storage))
+      task.warn(warningOf(vmid, storage));
+    this.warnedVmids.add(vmid);
     if (this.saved.has(key.fingerprint)) return key;
-    if (!canRecoverAutomaticKey(services, storage)) task.warn(unclaimedKeyText(vmid, storage));
     await retainKey(services.store, key, 'backup');
     try {
       if (!(await writeNodeCopy(services, storage, task))) throw new Error('it holds no files');

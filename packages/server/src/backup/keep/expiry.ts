@@ -16,8 +16,8 @@ import type { BackupOrigin } from '../core/origin.ts';
 export type PruneCause =
   /** A backup by `job`, or a manual one. */
   | { readonly kind: 'backup'; readonly job?: string | undefined }
-  /** The copies with these volume IDs have arrived. */
-  | { readonly kind: 'copy'; readonly volids: readonly string[] }
+  /** The copies with these volume IDs have arrived. `mark` identifies this cluster's copies; see copy-mark.ts. */
+  | { readonly kind: 'copy'; readonly volids: readonly string[]; readonly mark?: string | undefined }
   /** A request to prune. If it names a `job`, its retention replaces that of the job. */
   | { readonly kind: 'request'; readonly job?: string | undefined; readonly hasOwnRetention?: boolean };
 

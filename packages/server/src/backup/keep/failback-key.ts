@@ -1,13 +1,16 @@
 /**
- * Chooses the key for the backups that carry a guest back to the site that it has failed over from. That site fetches
- * the key with the backups, so they do not depend on this node's recovery key.
+ * Chooses the key for the backups of a guest that has arrived from another site in encrypted backups. For those that
+ * carry it back, that site fetches the key with the backups, so they do not depend on this node's recovery key.
  */
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { standbyMarks } from '../../guests/core/config/standby-mark.ts';
 import { currentIdentity } from '../../guests/core/identity.ts';
 import { retainedKeyPath } from '../../storage/core/driver-host.ts';
 import { type DataKey, parseKeyFile } from '../../storage/datastore/data-key.ts';
+import { backupState } from '../core/guest-state.ts';
 import { lastTakeover } from '../core/standby-blobs.ts';
 
 /** Returns true while another site may fetch the guest's backups from the storage for a failback. */
@@ -30,4 +33,16 @@ export function keyForReturn(store: ConfigStore, storage: string, vmid: number):
   if (!mark?.isReleasing && !isFailingBack(store, storage, vmid)) return undefined;
   const uid = currentIdentity(store, vmid)?.uid;
   return uid === undefined ? undefined : receivedKey(store, lastTakeover(store, uid)?.sourceKey);
+}
+
+export const inheritsKey = (store: ConfigStore, vmid: number): boolean =>
+  backupState(store, vmid).inheritedKey !== undefined;
+
+export function requireInheritedKey(store: ConfigStore, vmid: number): DataKey {
+  const key = receivedKey(store, backupState(store, vmid).inheritedKey);
+  if (key) return key;
+  throw new RyokanError(
+    'failed',
+    msg`[backup.inheritedKeyMissing] the key that guest ${vmid} arrived with is missing. Set 'encryption-key' on the storage, or set 'decrypt' to write a readable backup`,
+  );
 }

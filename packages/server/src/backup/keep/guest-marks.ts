@@ -12,7 +12,7 @@ import { ownerKey } from './backup-identity.ts';
 import { expiredBackups, noJobs, type PruneCause } from './expiry.ts';
 import type { DamageCheck, Inspection } from './inspection.ts';
 
-/** A backup that a preview assumes. */
+/** A backup that counts although it is not on the storage, such as one that a preview assumes. */
 export interface UpcomingBackup {
   readonly type: GuestType;
   readonly vmid: number;
@@ -33,6 +33,8 @@ export interface PruneFilter {
   readonly inUse?: readonly string[];
   /** Returns true if it is unknown whether the backup is in use, so that it must be kept. */
   readonly mayBeInUse?: (backup: RetentionCandidate) => boolean;
+  /** Only the backups for which this returns true are counted and pruned. */
+  readonly selects?: (origin: BackupOrigin | undefined) => boolean;
   /** By default, a request to prune. */
   readonly cause?: PruneCause;
   /** For a preview of `cause`: returns the backups that the VMID is about to get, oldest first. */
@@ -69,8 +71,8 @@ export interface MarkedBackup extends RetentionCandidate {
 export function markPerGuest(
   backups: readonly MarkedBackup[],
   retention: Retention,
-  { sameGuestAs, guest, adoptionOf, cause = { kind: 'request' } }: PruneFilter,
-  { identities, origins, problems, incomplete }: Inspection,
+  { sameGuestAs, guest, selects, adoptionOf, cause = { kind: 'request' } }: PruneFilter,
+  { identities, origins, copyMarks, problems, incomplete }: Inspection,
   { ownership, rules = noJobs }: { ownership: Ownership | undefined; rules: JobRules | undefined },
 ): MarkedBackup[] {
   // The backup of `sameGuestAs` says nothing about the guests of another VMID.
@@ -95,9 +97,12 @@ export function markPerGuest(
     const identity = ownerOf(backup);
     return identity !== undefined && ownership?.isOwn(identity, backup.ctime) === false;
   };
-  // Copies of such a guest are the exception: this cluster adds them, so nothing else would ever prune them.
+  // The copies that this cluster has made are the exception, because nothing else would ever prune them.
+  const isOwnCopy = ({ volid }: MarkedBackup) =>
+    cause.kind === 'copy' &&
+    (cause.volids.includes(volid) || (cause.mark !== undefined && copyMarks.get(volid) === cause.mark));
   const isExempt = (backup: MarkedBackup) =>
-    isOfOtherSite(backup) || (cause.kind !== 'copy' && isOfOtherCluster(backup));
+    isOfOtherSite(backup) || (isOfOtherCluster(backup) && !isOwnCopy(backup));
   const groupOf = (identity: GuestIdentity, backup: MarkedBackup) =>
     `${ownerKey(identity, known)} ${isOfOtherCluster(backup) ? instanceOf(identity) : 'own'}`;
   const covered = backups.flatMap((backup) => {
@@ -105,6 +110,7 @@ export function markPerGuest(
     if (!identities.has(backup.volid) || !isCovered(identity) || isExempt(backup)) return [];
     const damaged = backup.damaged || incomplete.has(backup.volid);
     const origin = isAdopted(backup) ? undefined : origins.get(backup.volid);
+    if (selects && !selects(origin)) return [];
     const owner = identity && groupOf(identity, backup);
     return [{ ...backup, damaged, origin, owner, isOfOtherCluster: isOfOtherCluster(backup) }];
   });

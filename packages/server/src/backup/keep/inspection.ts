@@ -10,6 +10,7 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 import { withBackup } from '../core/source.ts';
 import { provenanceIn } from './backup-identity.ts';
+import { copyMarkIn } from './copy-mark.ts';
 
 export type DamageCheck = (backup: StoredBackup) => Promise<boolean>;
 
@@ -17,6 +18,7 @@ export type DamageCheck = (backup: StoredBackup) => Promise<boolean>;
 export interface Inspection {
   readonly identities: Map<string, GuestIdentity | undefined>;
   readonly origins: Map<string, BackupOrigin | undefined>;
+  readonly copyMarks: Map<string, string | undefined>;
   /** Why a backup has no entry in `identities`. */
   readonly problems: Map<string, AnyText>;
   /** The backups that need a damaged chunk. */
@@ -40,6 +42,7 @@ export async function inspectBackups(
   const found: Inspection = {
     identities: new Map(),
     origins: new Map(),
+    copyMarks: new Map(),
     problems: new Map(),
     incomplete: new Set(),
   };
@@ -54,6 +57,7 @@ export async function inspectBackups(
             if ((await source.hasLostChunk().catch(unlessDamaged)) !== false) found.incomplete.add(volid);
           if (typeof source !== 'string' && !damaged && (await isDamaged?.(source)))
             found.incomplete.add(volid);
+          if (typeof source !== 'string') found.copyMarks.set(volid, await copyMarkIn(source));
           const provenance = await provenanceIn(source, signal);
           found.identities.set(volid, provenance?.identity);
           found.origins.set(volid, provenance?.origin);

@@ -15,7 +15,9 @@ import { containerConfigText, revealMeta } from '../container/portable-config.ts
 import { guestJobOptions } from '../core/guest-job.ts';
 import type { RunOptions } from '../core/node-defaults.ts';
 import { originIn, withOrigin, withoutOrigin } from '../core/origin.ts';
+import { withStoredBackup } from '../core/source.ts';
 import { backupStrategies } from '../strategies.ts';
+import { expiredOnFirstStorage, pruneFirstStorage } from '../take/destination/first-storage.ts';
 import { optionsOf } from '../take/jobs.ts';
 import { runBackup } from '../take/run.ts';
 
@@ -71,7 +73,7 @@ async function addUnmarked(count: number, text = config, vmid = 100): Promise<st
   const { datastore } = await bed.services.storage.driver('local');
   const volids: string[] = [];
   for (let index = 0; index < count; index++) {
-    const backup = await datastore?.begin({ type: 'vm', vmid, time: 1_700_000_000 + index });
+    const backup = await datastore?.begin({ type: 'vm', vmid, time: 1_700_000_000 + index, keepsTime: true });
     await backup?.addBlob('qemu-server.conf', Buffer.from(text));
     await backup?.finish();
     volids.push(`local:backup/${backup?.name}`);
@@ -149,6 +151,44 @@ describe('a run', () => {
     const nightly = await runJob('nightly', 2).finally(() => vi.useRealTimers());
     expect(await list('second')).toEqual([...direct, nightly[1]?.replace('local', 'second')]);
   });
+});
+
+test('the default job expires its backups on local as those on its new storage accumulate', async () => {
+  const path = await mkdtemp(join(tmpdir(), 'ryokan-second-'));
+  onTestFinished(() => rm(path, { recursive: true }));
+  const manual = await backUp({});
+  await setJobs({ 'default-backup': keeping(2) });
+  const old = await runJob('default-backup', 2);
+  const others = [...(await addUnmarked(1)), ...manual];
+  await bed.call('POST', '/storage', { storage: 'nas', type: 'dir', path, content: 'backup' });
+  const text = bed.services.store.get('jobs.cfg')?.text.replace('storage local', 'storage nas') ?? '';
+  await bed.services.store.commit([], [{ path: 'jobs.cfg', text }]);
+  vi.useFakeTimers({ now: Date.now() + 3600_000, toFake: ['Date'], shouldAdvanceTime: true });
+  onTestFinished(() => void vi.useRealTimers());
+  await backUp({ storage: 'nas' });
+  expect(await list()).toEqual([...others, ...old]);
+  const run = {
+    type: 'qemu',
+    vmid: 100,
+    job: 'default-backup',
+    storage: 'nas',
+    retention: { 'keep-last': 2 },
+  } as const;
+  expect(await expiredOnFirstStorage(bed.services, run, testTask().signal)).toMatchObject([
+    { volid: old[0] },
+  ]);
+  await runJob('default-backup');
+  expect(await list()).toEqual([...others, old[1]]);
+
+  const failed = (await list('nas')).find((volid) => volid.includes('backup/vm/')) ?? '';
+  await withStoredBackup(bed.services.storage, failed, async (backup) =>
+    backup.noteVerification?.('failed', 'UPID:test'),
+  );
+  await pruneFirstStorage(bed.services, { ...run, retention: { 'keep-last': 1 } }, failed, testTask());
+  await runJob('default-backup');
+  expect(await list()).toEqual([...others, old[1]]);
+  await runJob('default-backup');
+  expect(await list()).toEqual(others);
 });
 
 describe('a request to prune', () => {

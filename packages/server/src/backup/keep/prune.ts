@@ -131,7 +131,7 @@ function afterUpcoming(filter: PruneFilter, volids: readonly string[]): PruneFil
   return {
     ...filter,
     sameGuestAs,
-    ...(filter.cause?.kind === 'copy' && { cause: { kind: 'copy', volids } }),
+    ...(filter.cause?.kind === 'copy' && { cause: { ...filter.cause, volids } }),
   };
 }
 

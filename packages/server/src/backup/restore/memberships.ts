@@ -16,6 +16,8 @@ import { currentIdentity } from '../../guests/core/identity.ts';
 import {
   addPortForward,
   type ForwardHost,
+  forwardWaitsText,
+  isInForwardableNetwork,
   requireForwardRights,
   storedPortForwards,
 } from '../../guests/network/port-forwards.ts';
@@ -137,8 +139,9 @@ export async function restoreMemberships(
       // A forward of the guest's owner must not become one that cannot be revoked.
       const caller = { can: delegated ? () => false : canAny };
       const rights = requireForwardRights(caller, services.settings.node, portRangeOfGuest(store, vmid));
-      const wanted = { ...rights, vmid, proto, port, guestPort } as const;
+      const wanted = { ...rights, vmid, proto, port, guestPort, isRestored: true } as const;
       await addPortForward(services, { ...wanted, follows: follows && rights.follows !== false }, task.user);
+      if (!isInForwardableNetwork(services, vmid)) task.warn(forwardWaitsText(vmid, wanted));
     });
   }
   await store.commit([], [{ path: documents.path(uid), text: null }], { author: task.user });

@@ -73,6 +73,8 @@ export async function backupGuest(
       const mayPrune = await keepLastCopies(services, guest, settings, omitted, log);
       if (mayPrune && settings.remove && !keepsAll(settings.retention))
         await destination.prune?.(guest, id, log);
+      if (mayPrune && settings.remove && omitted.length === 0)
+        await destination.pruneFormer?.(guest, id, log);
       facts = { ...facts, ...hookFiles(created.target) };
       await hook('backup-end', facts);
     } finally {

@@ -52,6 +52,8 @@ export interface PortForwardRequest {
   /** True by default. */
   readonly follows?: boolean | undefined;
   readonly delegated?: boolean | undefined;
+  /** The guest had this forward before. It is stored even if the guest's network is missing, and applies once that exists. */
+  readonly isRestored?: boolean | undefined;
 }
 
 const documents = catalog.portForwards;
@@ -122,6 +124,11 @@ export function canForwardTo(
   );
 }
 
+export function isInForwardableNetwork(host: ForwardHost, vmid: number): boolean {
+  const { node, config } = loadGuest(host, vmid);
+  return netDevicesOf(config.properties).some(({ bridge }) => canForwardTo(host, bridge, node));
+}
+
 export type ForwardRights = Pick<PortForwardRequest, 'range' | 'follows' | 'delegated'>;
 
 /** Returns how the caller may forward ports of `node` to a guest with this delegated range, or undefined if not at all. */
@@ -140,6 +147,10 @@ export function requireForwardRights(...args: Parameters<typeof forwardRights>):
   return rights;
 }
 
+/** Reports a restored forward whose network is missing. */
+export const forwardWaitsText = (vmid: number, port: NodePort): Text =>
+  msg`[network.forwardWaits] port ${`${port.port}/${port.proto}`} is kept for guest ${vmid}, but works only once the guest is in a private network or on the NAT bridge. Create its network, or connect it to another one`;
+
 /** Stores a forward and returns its port. Repeating a request changes nothing. */
 export function addPortForward(
   host: ForwardHost,
@@ -151,7 +162,7 @@ export function addPortForward(
   const add = async () => {
     const isPortOfNode = await nodePortMatcher(host);
     const { node, config } = loadGuest(host, vmid);
-    if (!netDevicesOf(config.properties).some(({ bridge }) => canForwardTo(host, bridge, node)))
+    if (!request.isRestored && !isInForwardableNetwork(host, vmid))
       throw new RyokanError(
         'state',
         msg`[network.forwardNotPrivate] guest ${vmid} is neither in a private network nor on the NAT bridge of node ${settings.node}. Connect one of its network devices to such a network first`,

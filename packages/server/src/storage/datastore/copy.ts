@@ -12,6 +12,8 @@ const copyConcurrency = 4;
 export interface CopyOptions {
   readonly signal: AbortSignal;
   readonly onProgress: (fraction: number) => void;
+  /** Name of a blob that applies only to the source, and is not copied. */
+  readonly omittedBlob?: string;
   /**
    * Returns a cache from source digests to the digests under the target's key, which the copy extends. Without it,
    * a copy between different keys reads every chunk.
@@ -41,7 +43,7 @@ export async function copyBackup(
     if (filename.endsWith('.blob')) {
       const name = filename.slice(0, -'.blob'.length);
       // The target adds its own master key blob.
-      if (name === masterBlob) continue;
+      if (name === masterBlob || name === options.omittedBlob) continue;
       const data = await source.blob(name);
       if (data) await target.addBlob(name, data);
       continue;

@@ -7,6 +7,7 @@ import {
   pruneBackups as pruneMethod,
   prunePreview,
 } from '@ryokan/api/methods/backup/backup.ts';
+import type { Retention } from '@ryokan/api/retention.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import { withGuestJob } from '../../../backup/core/guest-job.ts';
@@ -22,6 +23,7 @@ import type { UpcomingBackup } from '../../../backup/keep/guest-marks.ts';
 import { knownDamage } from '../../../backup/keep/known-damage.ts';
 import { markedBackups, type PruneFilter, pruneBackups } from '../../../backup/keep/prune.ts';
 import type { BackupCopyRequest } from '../../../backup/keep/send-backups.ts';
+import { expiredOnFirstStorage } from '../../../backup/take/destination/first-storage.ts';
 import { permittedGuests, selectedGuests } from '../../../backup/take/selection.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
@@ -129,6 +131,19 @@ async function reportCopiesOfRun(
   await reportExpired(services, copies ?? [], call);
 }
 
+/** Reports what a run of local guests removes from the storage that its job has moved from. */
+async function reportFirstStorage(
+  services: Services,
+  { vmids, ...run }: { vmids: Set<number>; storage: string; job: string | undefined; retention: Retention },
+  call: Call,
+): Promise<void> {
+  for (const vmid of vmids) {
+    const type = guestOwner(services.store, vmid)?.type;
+    const expired = type && (await expiredOnFirstStorage(services, { ...run, type, vmid }, call.signal));
+    if (expired?.length) await reportExpired(services, expired, call);
+  }
+}
+
 /** Reports the backups that a run removes from its storages once it has made the new ones. */
 export async function reportRunPrune(services: Services, params: ParamsOf<typeof backupRun>, call: Call) {
   const plan = planRun(withGuestJob(services, params, call.user));
@@ -143,6 +158,7 @@ export async function reportRunPrune(services: Services, params: ParamsOf<typeof
   const expired = marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0));
   await reportExpired(services, expired, call);
   const run = { to: plan.options['copy-to'], vmids, storage: plan.storage, job: origin.job };
+  if (remove) await reportFirstStorage(services, { ...run, retention }, call);
   await reportCopiesOfRun(services, run, expired, call);
 }
 
@@ -166,7 +182,9 @@ export async function reportJobPrune(services: Services, job: Section, only: str
     const expired = marked.filter((backup) => isExpired(backup) && vmids.has(backup.vmid ?? 0));
     await reportExpired(services, expired, call);
     const run = { to: sectionValue(job, 'copy-to'), vmids, storage, job: job.id };
-    if (node === services.settings.node) await reportCopiesOfRun(services, run, expired, call);
+    if (node !== services.settings.node) continue;
+    if (sectionValue(job, 'remove') !== '0') await reportFirstStorage(services, { ...run, retention }, call);
+    await reportCopiesOfRun(services, run, expired, call);
   }
 }
 

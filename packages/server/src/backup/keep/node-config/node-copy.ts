@@ -72,12 +72,10 @@ export async function writeNodeCopy(
   if (folder !== undefined) await writeCopy(services, join(folder, name), publicKey, task);
   else if (driver.datastore?.keepFile) await sendCopy(services, driver.datastore, name, publicKey, task);
   else return false;
-  task.log(
-    msg`[backup.nodeCopied] INFO: stored the encrypted configuration of node '${services.settings.node}'`,
-  );
+  task.log(msg`[backup.nodeCopied] stored the encrypted configuration of node '${services.settings.node}'`);
   if (!isRecoveryKeyClaimed(services.store))
     task.log(
-      msg`[backup.recoveryKeyUnclaimed] INFO: only the node recovery key opens it, and that key is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`,
+      msg`[backup.recoveryKeyUnclaimed] only the node recovery key opens it, and that key is still on the node. Run 'vzdump recovery-key' as root, and store the key elsewhere`,
     );
   return true;
 }

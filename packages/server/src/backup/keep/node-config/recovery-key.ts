@@ -18,15 +18,17 @@ export const claimedKey = catalog.recoveryKey.read;
 export const isRecoveryKeyClaimed = (store: Pick<ConfigStore, 'get'>): boolean =>
   store.get(catalog.recoveryKey.path()) !== undefined;
 
+/** Returns undefined if no key has been issued yet. */
+export function presentPublicKey(store: ConfigStore): string | undefined {
+  const key = catalog.unclaimedRecoveryKey.read(store)?.key;
+  return claimedKey(store)?.publicKey ?? (key === undefined ? undefined : publicKeyOf(key));
+}
+
 /** Returns the public key for new copies, and issues a key if there is none. */
 export async function sealingKey(store: ConfigStore): Promise<string> {
   const { unclaimedRecoveryKey: unclaimed } = catalog;
-  const present = () => {
-    const key = unclaimed.read(store)?.key;
-    return claimedKey(store)?.publicKey ?? (key === undefined ? undefined : publicKeyOf(key));
-  };
   for (;;) {
-    const publicKey = present();
+    const publicKey = presentPublicKey(store);
     if (publicKey !== undefined) return publicKey;
     const issued = { key: newRecoveryKey().text };
     await unclaimed.update(store, [], (stored) => stored ?? issued, { author: 'backup' });

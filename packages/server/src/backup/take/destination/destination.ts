@@ -39,6 +39,8 @@ export interface Destination {
     task: TaskContext,
   ): Promise<CreatedBackup>;
   prune?(guest: BackupGuest, id: string, task: TaskContext): Promise<void>;
+  /** Prunes the job's backups on the storage that it has moved from. Runs only after a backup of all volumes. */
+  pruneFormer?(guest: BackupGuest, id: string, task: TaskContext): Promise<void>;
   /** Stores the log of a backup that is not an archive. */
   saveLog?(volid: string, text: string): Promise<void>;
   /** Adds a success or a failure to the backup state of the guest. Never rejects. */

@@ -15,19 +15,20 @@ import { assertBelowProtectedBackupLimit } from '../../../storage/core/protectio
 import { collectBeforeBackup, collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { checkBackupStorage } from '../../../storage/datastore/integrity/report.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { isDefaultJob } from '../../core/default-job.ts';
+import { firstStorage, isDefaultJob } from '../../core/default-job.ts';
 import { notesFrom } from '../../core/notes.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { backsUpEncryptedDisk, FallbackKeys, plainArchiveText } from '../../keep/encryption.ts';
-import { keyForReturn } from '../../keep/failback-key.ts';
+import { inheritsKey, keyForReturn } from '../../keep/failback-key.ts';
 import { assertNoInheritedDamage, knownDamage } from '../../keep/known-damage.ts';
 import { storeNodeCopy } from '../../keep/node-config/node-copy.ts';
 import { pruneBackups } from '../../keep/prune.ts';
 import { backupStrategies } from '../../strategies.ts';
 import { recordBackup } from '../records.ts';
 import type { CreatedBackup, Destination } from './destination.ts';
+import { pruneFirstStorage } from './first-storage.ts';
 import { assertBelowRetentionLimit } from './retention-limit.ts';
 import { type ArchiveFolder, archivePath, writeArchive } from './write-archive.ts';
 import { writeSnapshot } from './write-snapshot.ts';
@@ -47,17 +48,23 @@ export function storageDestination(
     isDefaultJob(settings.policyJob) && config.properties.deduplicate === undefined;
   const keys = new FallbackKeys(services, id);
   const mustEncrypt = (vmid: number) => !settings.decrypts && backsUpEncryptedDisk(store, vmid);
+  const keepsKey = (vmid: number) => !settings.decrypts && inheritsKey(store, vmid);
   // An archive cannot be encrypted, so such a guest gets a deduplicated backup on any storage.
   const targetDatastore = async (vmid: number) => {
     const { datastore } = await storages.driver(id);
-    if (!mustEncrypt(vmid)) return datastore?.isTarget || prefersDeduplication ? datastore : undefined;
+    if (!mustEncrypt(vmid))
+      return datastore?.isTarget || prefersDeduplication || keepsKey(vmid) ? datastore : undefined;
     if (datastore) return datastore;
     throw new RyokanError('unsupported', plainArchiveText(vmid));
   };
-  const fallbackKey = async (vmid: number, task: TaskContext) =>
-    (settings.decrypts ? undefined : keyForReturn(store, id, vmid)) ??
-    (mustEncrypt(vmid) ? keys.forDisks(vmid, task) : undefined);
+  const fallbackKey = async (vmid: number, task: TaskContext) => {
+    const forReturn = settings.decrypts ? undefined : keyForReturn(store, id, vmid);
+    if (forReturn) return forReturn;
+    if (mustEncrypt(vmid)) return keys.forDisks(vmid, task);
+    return keepsKey(vmid) ? keys.forArrival(vmid, task) : undefined;
+  };
   const quotaRequest = (vmid: number, { user }: TaskContext) => ({ user, storage: id, vmid, isBackup: true });
+  let hasPrunedFirstStorage = false;
   let releaseMount: (() => Promise<void>) | undefined;
   return {
     name: id,
@@ -129,6 +136,11 @@ export function storageDestination(
         task,
       ),
 
+    async pruneFormer({ type, vmid }, volid, task) {
+      const run = { type, vmid, job: settings.origin.job, storage: id, retention: settings.retention };
+      if (await pruneFirstStorage(services, run, volid, task)) hasPrunedFirstStorage = true;
+    },
+
     async saveLog(volid, text) {
       const { datastore } = await storages.driver(id);
       await datastore?.writeLog(parseVolumeId(volid).name.slice('backup/'.length), text);
@@ -138,6 +150,7 @@ export function storageDestination(
     async finish(task) {
       await storeNodeCopy(services, id, task);
       await collectStorageGarbage(storages, id, task);
+      if (hasPrunedFirstStorage) await collectStorageGarbage(storages, firstStorage, task);
       await checkBackupStorage(storages, id, task);
     },
 

@@ -147,6 +147,8 @@ export const network = {
   'network.guestReconnected': '{0} を {1} に接続し直しました',
   'network.guestNotReconnected': '{0} は接続されていません: {1}',
   'network.vlanReconnected': '{1} の VLAN {0} を {2} に接続しました',
+  'network.forwardWaits':
+    'ゲスト {1} へのポート {0} の転送設定は保持されますが、ゲストがプライベートネットワークか NAT ブリッジに接続されるまで機能しません。ネットワークを作成するか、別のネットワークに接続してください',
   'network.forwardNotPrivate':
     'ゲスト {0} は、プライベートネットワークにもノード {1} の NAT ブリッジにも接続されていません。先にネットワークデバイスをいずれかに接続してください。',
   'network.forwardPortUsed': 'ポート {0} はすでに転送されています。別のポートを指定してください。',

@@ -91,6 +91,8 @@ export const standby = {
   'standby.pointsNeedDatastore':
     'リカバリポイントには重複排除バックアップ用のストレージが必要です。「{0}」で「deduplicate」を設定するか、別のストレージを選択してください。',
   'standby.pointsOnSource': '取得元は読み取り専用のため、リカバリポイントには別のストレージが必要です。',
+  'standby.keyNotInherited':
+    'このサイトでのゲスト {0} のバックアップは、保存先のストレージに「encryption-key」を設定するまで暗号化されません: {1}',
   'standby.poolJoined': 'ゲスト {0} をプール「{1}」に追加しました',
   'standby.poolNotJoined': 'ゲスト {0} をプール「{1}」に追加できませんでした: {2}',
   'standby.portChanged':
