@@ -9,6 +9,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { ticketOfOldLogin } from '../support/access/old-login.ts';
 import { openBrowser, openPage, screenshot, type TestPage } from '../support/browser/browser.ts';
 import { logInByForm } from '../support/browser/web-ui.ts';
+import { logIn } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
 
 const password = 'the password of ann';
@@ -236,4 +237,30 @@ test('asks for the password before it creates a token after an old login, and of
   await other.getByRole('dialog').waitFor({ state: 'detached' });
   expect(await (await node.admin()).get('/access/users/admin@pve/token')).toEqual([]);
   await otherContext.close();
+});
+
+test("ends all of a user's sessions, and removes their tokens on request", async () => {
+  const admin = await node.admin();
+  await admin.call('POST', '/access/users', { userid: 'eve@pve', password });
+  const eve = await logIn(node.url, 'eve@pve', password);
+  await logIn(node.url, 'eve@pve', password);
+  await eve.call('POST', '/access/users/eve@pve/token/kept');
+  const { page: tab, context } = await openPage(browser);
+  await logInByForm(tab, node);
+  await tab.goto(new URL('/account/sessions', tab.url()).href);
+  const rows = tab.getByRole('row').filter({ hasText: 'eve@pve' });
+  await rows.nth(1).getByRole('button').click();
+  await tab.getByRole('menuitem', { name: 'End all sessions' }).click();
+  await tab.locator('#user-tokens').check();
+  await tab.getByRole('dialog').getByText('eve@pve!kept').first().waitFor();
+  await tab.getByRole('dialog').getByRole('button', { name: 'End all sessions' }).click();
+  await tab.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await rows.count()).toBe(0);
+  expect(await admin.get('/access/users/eve@pve/token')).toEqual([]);
+
+  await tab.getByRole('row').filter({ hasText: 'Current session' }).getByRole('button').click();
+  await tab.getByRole('menuitem', { name: 'End all sessions' }).click();
+  await tab.getByRole('dialog').getByRole('button', { name: 'End all sessions' }).click();
+  await tab.locator('input[type=password]').waitFor();
+  await context.close();
 });

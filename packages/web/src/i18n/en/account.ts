@@ -10,6 +10,13 @@ export const account = {
   'account.created': 'Added',
   'account.descriptionExample': 'My phone',
   'account.end': 'End session',
+  'account.endAll': 'End all sessions',
+  'account.endAllBody': '{{user}} is logged out on all nodes, and their consoles are closed.',
+  'account.endAllOwn':
+    'You are logged out on all nodes, including this session, and your consoles are closed.',
+  'account.endAllTokens': 'Also remove the API tokens that this user created',
+  'account.endAllTokensHelp':
+    'Includes tokens from earlier sessions. Select this if the account may have been misused.',
   'account.endTokens': 'Also remove the API tokens that this session created',
   'account.loginAgain': 'Log in again',
   'account.loginAgainWhy': 'This action needs a recent login. Log in as {{user}} to continue.',

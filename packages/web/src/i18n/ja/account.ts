@@ -10,6 +10,12 @@ export const account = {
   'account.created': '追加日時',
   'account.descriptionExample': '自分のスマートフォン',
   'account.end': 'セッションを終了',
+  'account.endAll': 'すべてのセッションを終了',
+  'account.endAllBody': '{{user}} をすべてのノードでログアウトさせ、コンソールを閉じます。',
+  'account.endAllOwn': '現在のセッションを含め、すべてのノードでログアウトし、コンソールを閉じます。',
+  'account.endAllTokens': 'このユーザーが作成した API トークンも削除する',
+  'account.endAllTokensHelp':
+    '以前のセッションで作成されたトークンも対象です。アカウントが不正に使われたおそれがある場合に選択してください。',
   'account.endTokens': 'このセッションで作成された API トークンも削除する',
   'account.loginAgain': '再ログイン',
   'account.loginAgainWhy':

@@ -1,12 +1,12 @@
 /** Lists the user's own sessions. Users who can manage other users also see their sessions. */
 
 import type { ResultOf } from '@ryokan/api/method.ts';
-import { sessionEnd, sessionList } from '@ryokan/api/methods/access/access-sessions.ts';
+import { sessionEnd, sessionEndAll, sessionList } from '@ryokan/api/methods/access/access-sessions.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../api/query.ts';
 import { requestOf } from '../../api/request.ts';
 import { run } from '../../api/run.ts';
-import { api } from '../../api/session.ts';
+import { api, useSession } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Empty } from '../../components/feedback/empty.tsx';
@@ -28,8 +28,10 @@ export function Sessions() {
       await invalidate(sessionList);
     });
   const [ending, setEnding] = useState<Row>();
+  const [endingUser, setEndingUser] = useState<string>();
   return (
     <>
+      {endingUser ? <EndAllDialog userid={endingUser} onClose={() => setEndingUser(undefined)} /> : null}
       {ending ? <EndSessionDialog session={ending} onClose={() => setEnding(undefined)} /> : null}
       <Loaded answer={query}>
         {(sessions) => (
@@ -84,8 +86,8 @@ export function Sessions() {
             ]}
             menu={{
               nameOf: ({ userid, remote }) => `${userid} ${remote}`,
-              entries: (row) =>
-                row.current
+              entries: (row) => [
+                ...(row.current
                   ? []
                   : [
                       {
@@ -94,7 +96,14 @@ export function Sessions() {
                         danger: true,
                         onClick: () => (row.tokens?.length ? setEnding(row) : void end(row.id)),
                       },
-                    ],
+                    ]),
+                {
+                  key: 'end-all',
+                  label: t('account.endAll'),
+                  danger: true,
+                  onClick: () => setEndingUser(row.userid),
+                },
+              ],
             }}
             empty={<Empty title={t('account.noSessions')} />}
           />
@@ -120,6 +129,31 @@ function EndSessionDialog({ session, onClose }: { session: Row; onClose: () => v
         id="session-tokens"
         label={t('account.endTokens')}
         help={session.tokens?.join(', ') ?? ''}
+        value={tokens}
+        onChange={setTokens}
+      />
+    </ConfirmDialog>
+  );
+}
+
+/** The tokens stay by default, because they include those of all earlier sessions, on which automation may depend. */
+function EndAllDialog({ userid, onClose }: { userid: string; onClose: () => void }) {
+  const t = useT();
+  const isSelf = useSession()?.username === userid;
+  const [tokens, setTokens] = useState(false);
+  return (
+    <ConfirmDialog
+      title={t('account.endAll')}
+      confirm={t('account.endAll')}
+      onClose={onClose}
+      request={requestOf(sessionEndAll, { userid, tokens })}
+      refresh={[sessionList]}
+    >
+      <p>{isSelf ? t('account.endAllOwn') : t('account.endAllBody', { user: userid })}</p>
+      <CheckField
+        id="user-tokens"
+        label={t('account.endAllTokens')}
+        help={t('account.endAllTokensHelp')}
         value={tokens}
         onChange={setTokens}
       />
