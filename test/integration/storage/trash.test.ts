@@ -250,6 +250,9 @@ test('a trashed linked clone follows its template, even if another template take
   };
   await template(5);
   await post('qemu/140/clone', { newid: 141 });
+  // A start records the name of the base, which the trash changes.
+  const startAndStop = () => post('qemu/141/status/start').then(() => post('qemu/141/status/stop'));
+  await startAndStop();
   await expect(remove('qemu/140')).rejects.toThrow(/linked clone/);
   await remove('qemu/141');
   const clone = await newest();
@@ -259,6 +262,7 @@ test('a trashed linked clone follows its template, even if another template take
   await restore({ vmid: 142 });
   await post(`trash/${clone.id}`);
   await expectData(141, 5);
+  await startAndStop();
 
   await remove('qemu/141');
   await remove('qemu/142', { permanent: 1 });

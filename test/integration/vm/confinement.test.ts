@@ -238,6 +238,56 @@ describe('a disk whose header has been rewritten', () => {
     await expect(qm('start', 103)).rejects.toThrow('which is not part of this disk');
   });
 
+  const nameTemplate = (path: string) =>
+    run('qemu-img', ['rebase', '-u', '-b', '../901/base-901-disk-0.qcow2', '-F', 'qcow2', path]);
+
+  test('is refused if it had no base when its VM ran, also after it has become a template', async () => {
+    await qm('create', 120, '--memory', 32, '--scsi0', 'local:1,format=qcow2');
+    await qm('start', 120);
+    await qm('stop', 120);
+    await nameTemplate(disk(120));
+    await expectRefusal(120);
+    await qm('template', 120);
+    await qm('clone', 120, 121);
+    await expectRefusal(121);
+  });
+
+  test('is refused if it names another template than at its last start, and its ID has no base', async () => {
+    await qm('clone', 900, 122);
+    await qm('set', 122, '--scsi0', 'local:122/vm-122-disk-0.qcow2');
+    for (const command of ['start', 'stop', 'start', 'stop']) await qm(command, 122);
+    await nameTemplate(disk(122));
+    await expectRefusal(122);
+  });
+
+  test('is refused if it was created for a running VM', async () => {
+    await qm('create', 123, '--memory', 32, '--scsihw', 'virtio-scsi-pci');
+    await qm('start', 123);
+    await qm('set', 123, '--scsi0', 'local:1,format=qcow2');
+    await qm('stop', 123);
+    await nameTemplate(disk(123));
+    await expectRefusal(123);
+  });
+
+  test('is refused if it is a snapshot layer, whose merges keep a linked clone valid', async () => {
+    const path = join(folder, 'layered');
+    await node.cli('pvesm', 'add', 'dir', 'layered', '--path', path, '--snapshot-as-volume-chain', '1');
+    for (const vmid of [903, 904]) {
+      await qm('create', vmid, '--memory', 32, '--scsi0', 'layered:1,format=qcow2');
+      await qm('template', vmid);
+    }
+    await qm('clone', 903, 124);
+    await qm('start', 124);
+    for (const name of ['one', 'two']) await qm('snapshot', 124, name);
+    await qm('delsnapshot', 124, 'one');
+    for (const command of ['stop', 'start']) await qm(command, 124);
+    await qm('snapshot', 124, 'three');
+    await qm('stop', 124);
+    const top = join(path, 'images/124/vm-124-disk-0.qcow2');
+    await run('qemu-img', ['rebase', '-u', '-b', '../904/base-904-disk-0.qcow2', '-F', 'qcow2', top]);
+    await expect(qm('clone', 124, 199, '--full', 1)).rejects.toThrow('which is not part of this disk');
+  }, 120_000);
+
   test("is refused if it is a VMDK descriptor that names another VM's disk", async () => {
     await qm('create', 104, '--memory', 32, '--scsi0', 'local:1,format=vmdk');
     const path = disk(104, 'disk-0.vmdk');

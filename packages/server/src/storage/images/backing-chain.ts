@@ -7,6 +7,7 @@ import { basename, dirname, resolve } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { createAttribute, readAttribute, removeAttribute } from '../../host/native/extended-attributes.ts';
 import type { QemuBlockSource } from '../core/driver.ts';
 import { readImageHeader } from './image-header.ts';
 import { foreignVmdkReference } from './vmdk-references.ts';
@@ -15,12 +16,19 @@ import { foreignVmdkReference } from './vmdk-references.ts';
 const servedBackup =
   /^json:\{"driver":"raw","file":\{"driver":"nbd","export":"[\w.-]+","server":\{"type":"unix","path":"[^"\\]*\/(\d+)\.restore"\}\}\}$/;
 
+/**
+ * Names the template below an image. Only a process with CAP_SYS_ADMIN can change a `trusted` attribute, and it stays
+ * with the file through renames. NFS and SMB do not store it.
+ */
+const baseAttribute = 'trusted.ryokan.base';
+const noBase = 'none';
+
 type BackingRule = (layer: string, below: string) => boolean | Promise<boolean>;
 
 /**
  * Returns the paths of the files below a volume, or below one of its snapshots. Throws 'forbidden' unless they are the
  * volume's own snapshot layers and the base that its ID names. If it names none, or with 'any-base', that may be any
- * template on the storage.
+ * template on the storage. In both cases, it must be the one that `recordBase` has recorded, if there is a record.
  */
 export async function requireVolumeChain(
   volid: string,
@@ -36,12 +44,53 @@ export async function requireVolumeChain(
   const base = volume.base && resolve(folder, '..', String(volume.base.vmid), volume.base.file);
   // A linked clone may be attached by its ID without the base.
   const acceptsAnyBase = volume.folder && (bases === 'any-base' || !base);
-  return followChain(filename, (layer, below) => {
+  const chain = await followChain(filename, (layer, below) => {
     // No QEMU can write to the disk of a template, which may itself be a linked clone.
     if (dirname(layer) !== folder) return layer.endsWith('.qcow2') && isSiblingBase(layer, below);
     if (below === base || (acceptsAnyBase && isSiblingBase(layer, below))) return true;
     return dirname(below) === folder && isLayerName(basename(below), volume.file) && isQcow2(below);
   });
+  await assertRecordedBases([filename, ...chain]);
+  return chain;
+}
+
+/** Records the template below a qcow2 volume, or that it has none. Call this before a QEMU may write to the file. */
+export async function recordBase(image: string): Promise<void> {
+  const folder = dirname(image);
+  if (!/\/\d+$/.test(folder) || (await readAttribute(image, baseAttribute)) !== undefined) return;
+  const files = [image, ...(await followChain(image, () => true))];
+  const base = baseOf(files, 0) ?? noBase;
+  // The chain also ends at a file that could not be read, which may have a base.
+  if (base === noBase && !(await isBottom(files.at(-1) ?? image))) return;
+  // A merge makes lower layers writable too. The top comes last, because its record makes later calls skip them.
+  for (const layer of files.filter((file) => dirname(file) === folder).reverse())
+    await createAttribute(layer, baseAttribute, base);
+}
+
+async function isBottom(layer: string): Promise<boolean> {
+  const header = await readImageHeader(layer, 'qcow2').catch(() => undefined);
+  return header !== undefined && (header.backingFile === undefined || servedBackup.test(header.backingFile));
+}
+
+/** Call this before a linked clone is pointed to the new name of its base. Its next start records that name. */
+export async function forgetBase(layer: string): Promise<void> {
+  if (((await readAttribute(layer, baseAttribute)) ?? noBase) !== noBase)
+    await removeAttribute(Buffer.from(layer), baseAttribute);
+}
+
+/** Returns the first file below `files[index]` that is in another guest's folder, as `VMID/NAME`. */
+function baseOf(files: readonly string[], index: number): string | undefined {
+  const base = files.slice(index).find((file) => dirname(file) !== dirname(files[index] ?? ''));
+  return base?.split('/').slice(-2).join('/');
+}
+
+/** Also checks the templates in the chain, whose headers may have been rewritten before they became templates. */
+async function assertRecordedBases(files: readonly string[]): Promise<void> {
+  for (const [index, file] of files.entries()) {
+    const base = baseOf(files, index);
+    if (base === undefined) return;
+    if (((await readAttribute(file, baseAttribute)) ?? base) !== base) throw foreignFileError(file, base);
+  }
 }
 
 /**

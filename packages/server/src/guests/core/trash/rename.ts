@@ -4,6 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type ImageName, parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { findVolumeUsers } from '../../../storage/deletion/volume-users.ts';
+import { forgetBase } from '../../../storage/images/backing-chain.ts';
 import { readImageHeader } from '../../../storage/images/image-header.ts';
 import { relinkImage } from '../../../storage/images/qemu-img.ts';
 import {
@@ -66,6 +67,7 @@ async function relinkClones(
     for (let layer = (await storage.driver(id)).path(name); ; ) {
       const backing = (await readImageHeader(layer, 'qcow2'))?.backingFile;
       if (backing === undefined) break;
+      await forgetBase(layer);
       if (/(?:^|\/)base-[^/]+$/.test(backing)) {
         await relinkImage(layer, `../${vmid}/${file}`, format);
         break;

@@ -2,7 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { RootEntry } from '../../../host/process/confine.ts';
-import { requireFileChain } from '../../../storage/images/backing-chain.ts';
+import { recordBase, requireFileChain } from '../../../storage/images/backing-chain.ts';
 import { isExtentOf } from '../../../storage/images/vmdk-references.ts';
 
 const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
@@ -12,7 +12,7 @@ const isPath = (value: unknown): value is string => typeof value === 'string' &&
 
 /**
  * `node` has the options of `blockdev-add`. They must come from the node, never from a response of QEMU. `chainOf` returns
- * the backing files of a qcow2 image.
+ * the backing files of a qcow2 image. The base of a writable one is recorded, because QEMU can then rewrite its header.
  */
 export async function blockFiles(
   node: unknown,
@@ -32,6 +32,7 @@ export async function blockFiles(
   const image = isObject(node.file) ? node.file.filename : undefined;
   if (isPath(image) && node.driver === 'qcow2' && node.backing === undefined)
     for (const path of await chainOf(image)) entries.push(['read', path, 'revocable']);
+  if (isPath(image) && node.driver === 'qcow2' && !isReadOnly) await recordBase(image);
   if (isPath(image) && node.driver === 'vmdk')
     for (const path of await vmdkExtents(image)) entries.push([access, path, 'revocable']);
   for (const child of Object.values(node)) entries.push(...(await blockFiles(child, chainOf, isReadOnly)));
