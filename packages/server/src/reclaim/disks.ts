@@ -1,9 +1,11 @@
 /** Finds the disks of a storage that this cluster has released, and those that it has no record of. */
+
 import { textOf } from '@ryokan/api/errors.ts';
-import type { ReclaimableItem, ReclaimReport } from '@ryokan/api/methods/storage/reclaim.ts';
+import type { ReclaimableItem, ReclaimReport, SnapshotSize } from '@ryokan/api/methods/storage/reclaim.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
+import { snapshotGuests } from '../snapshot-jobs/jobs.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import { mayReadVolume, type VolumeCaller } from '../storage/core/volume-access.ts';
 import { type DiskActivity, isRecentWrite, readDiskActivity } from '../storage/deletion/disk-activity.ts';
@@ -41,7 +43,49 @@ export async function reclaimableDisks(
       ? await setAsideDisks(services, storage)
       : []),
   ].filter(({ name }) => !bases.has(name));
-  return mergeReports(candidates.length > 0 ? await checkActivity(services, candidates) : []);
+  const copies = await copySizes(services, storage, volumes, ({ volid }) =>
+    candidates.some(({ name }) => name === volid),
+  );
+  const withCopies = candidates.map((item) => {
+    const own = copies.filter(({ volid }) => volid === item.name);
+    return { ...item, used: own.reduce((sum, { used }) => sum + used, item.used ?? 0) };
+  });
+  return mergeReports(candidates.length > 0 ? await checkActivity(services, withCopies) : []);
+}
+
+/** Returns the sizes of the copied snapshots of the guests whose snapshots the caller may see. */
+export async function snapshotSizes(
+  services: GuestServices,
+  caller: VolumeCaller,
+  storage: string,
+): Promise<SnapshotSize[]> {
+  if (!(await services.storage.driver(storage)).capabilities.copiedSnapshot?.length) return [];
+  const vmids = new Set(
+    snapshotGuests(services.store)
+      .filter(({ type, file }) => type === 'lxc' && Object.keys(file.snapshots).length > 0)
+      .flatMap(({ vmid }) => (caller.can(`/vms/${vmid}`, ['VM.Audit']) ? [vmid] : [])),
+  );
+  if (vmids.size === 0) return [];
+  const volumes = await services.storage.list(storage, { content: 'rootdir' });
+  return copySizes(services, storage, volumes, ({ vmid }) => vmid !== undefined && vmids.has(vmid));
+}
+
+/** The snapshots of a raw image in a folder are separate files, which its listed size omits. */
+async function copySizes(
+  services: GuestServices,
+  storage: string,
+  volumes: readonly Volume[],
+  isWanted: (volume: Volume) => boolean,
+): Promise<SnapshotSize[]> {
+  const driver = await services.storage.driver(storage);
+  const sizes: SnapshotSize[] = [];
+  for (const { volid, name, format } of volumes.filter(isWanted)) {
+    if (!driver.capabilities.copiedSnapshot?.includes(format)) continue;
+    // The volume may have been removed since the listing.
+    const copies = await driver.snapshotCopies?.(name).catch(() => undefined);
+    for (const [snapshot, used] of Object.entries(copies?.bytes ?? {})) sizes.push({ volid, snapshot, used });
+  }
+  return sizes;
 }
 
 async function checkActivity(

@@ -5,6 +5,7 @@ import {
   type ReclaimableItem,
   type ReclaimReport,
   reclaimCandidates,
+  type SnapshotSize,
   type UncheckedItem,
 } from '@ryokan/api/methods/storage/reclaim.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -63,6 +64,7 @@ export async function reclaimReport(
   const reports = await Promise.all(
     places.map(async ({ config, group }) => ({
       config,
+      group,
       ...(await storageReport(context, config, group, activity)),
     })),
   );
@@ -84,7 +86,14 @@ export async function reclaimReport(
         return !obstacles.get(item.vmid);
       })
       .sort((a, b) => (b.used ?? 0) - (a.used ?? 0));
-  const items = offered([...distinct('items'), ...(only ? [] : oldSnapshots(store, caller, snapshotDays))]);
+  const copiesOn = new Map(
+    nodes.map((node) => [
+      node,
+      reports.flatMap(({ group, copies = [] }) => (group.includes(node) ? copies : [])),
+    ]),
+  );
+  const snapshots = only ? [] : oldSnapshots(store, caller, snapshotDays, copiesOn);
+  const items = offered([...distinct('items'), ...snapshots]);
   const unknown = offered([...distinct('unknown')]);
   unchecked.push(...[...obstacles.values()].flatMap((obstacle) => obstacle ?? []));
   return mergeReports([{ items, unknown, unchecked }]);
@@ -127,7 +136,7 @@ async function storageReport(
   { storage }: StorageConfig,
   nodes: readonly string[],
   activity: Activity,
-): Promise<ReclaimReport> {
+): Promise<ReclaimReport & { readonly copies?: SnapshotSize[] }> {
   const failures: UncheckedItem[] = [];
   const client = context.clientFor(storageTimeoutMs);
   // A task does not publish which backup it reads.
@@ -140,6 +149,7 @@ async function storageReport(
       if (restoring === undefined || [...items, ...unknown].every(isDisk)) return report;
       const reason = msg`[reclaim.restoreRunning] A running restore may be reading one of the backups.`;
       return {
+        ...report,
         items: items.filter(isDisk),
         unknown: unknown.filter(isDisk),
         unchecked: [...report.unchecked, skipped(restoring, storage, reason)],

@@ -18,7 +18,11 @@ const Item = Type.Object({
   storage: Optional(Type.String()),
   vmid: Optional(Type.Integer()),
   'guest-type': Optional(Enum(['qemu', 'lxc'])),
-  used: Optional(Bytes('Maximum space that the removal frees. Unknown for snapshots.')),
+  used: Optional(
+    Bytes(
+      'Maximum space that the removal frees. For a snapshot, it is known only if the snapshot is a copy.',
+    ),
+  ),
   time: Optional(Type.Integer({ renderer: 'timestamp' })),
   'last-write': Optional(
     Type.Integer({ renderer: 'timestamp', description: 'Of a disk, if its storage records it.' }),
@@ -50,6 +54,13 @@ const Report = Type.Object({
 });
 export type ReclaimReport = Static<typeof Report>;
 
+const SnapshotSize = Type.Object({
+  volid: Type.String(),
+  snapshot: Type.String(),
+  used: Bytes('Allocated space.'),
+});
+export type SnapshotSize = Static<typeof SnapshotSize>;
+
 export const reclaimable = defineMethod({
   id: 'cluster.reclaimable',
   verb: 'GET',
@@ -74,7 +85,12 @@ export const reclaimCandidates = defineMethod({
   description:
     'Internal: the candidates on one storage. /cluster/reclaimable also considers the tasks of all nodes.',
   params: Type.Object(onStorage),
-  returns: Report,
+  returns: Type.Object({
+    ...Report.properties,
+    copies: Optional(
+      Type.Array(SnapshotSize, { description: 'The snapshots that are copies of their volume.' }),
+    ),
+  }),
   permission: seesStorage,
   proxyTo: 'node',
   extension: true,

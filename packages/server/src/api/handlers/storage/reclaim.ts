@@ -14,7 +14,7 @@ import { planDisposal, reportDisposal } from '../../../guests/core/trash/move-in
 import type { Services } from '../../../node/services.ts';
 import { adopt, planAdoption } from '../../../reclaim/adoption.ts';
 import { uncoveredBackups } from '../../../reclaim/backups.ts';
-import { reclaimableDisks } from '../../../reclaim/disks.ts';
+import { reclaimableDisks, snapshotSizes } from '../../../reclaim/disks.ts';
 import { assertReclaimable, removeReclaimable } from '../../../reclaim/remove.ts';
 import { mergeReports, type ReclaimContext, reclaimReport } from '../../../reclaim/report.ts';
 import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
@@ -43,12 +43,15 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
   );
   table.on(reclaimCandidates, async ({ storage }, call) => {
     const disks = await pages.whileResponding(storage, reclaimableDisks(services, call, storage));
+    const copies = await pages.whileResponding(storage, snapshotSizes(services, call, storage));
+    const sizes = copies.length > 0 && { copies };
     // Without the content type, the backups are those of another host, as on the storage of adopted guests.
-    if (!contentOf(services.storage.config(storage), ['backup']).includes('backup')) return disks;
+    if (!contentOf(services.storage.config(storage), ['backup']).includes('backup'))
+      return { ...disks, ...sizes };
     const backups = await services.storage.list(storage, { content: 'backup' });
     const readable = backups.filter((volume) => mayReadVolume(call, { ...volume, storage }));
     const own = await filterOwnBackups(services, call, readable);
-    return mergeReports([disks, await uncoveredBackups(services, call, storage, own)]);
+    return { ...mergeReports([disks, await uncoveredBackups(services, call, storage, own)]), ...sizes };
   });
   table.onTask(reclaimVolume, {
     check: (params, call) =>
