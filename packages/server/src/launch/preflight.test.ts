@@ -10,14 +10,18 @@ import type { Offer } from './types.ts';
 function check(disk: number, kind: 'cloud' | 'container'): Promise<void> {
   const driver = partial<StorageDriver>({
     capabilities: { thin: true },
-    status: async () => ({ total: 100 * 1024 ** 3, available: 20 * 1024 ** 3 }),
   });
   const offer =
     kind === 'cloud'
       ? partial<Offer>({ type: 'qemu', cached: 0, source: { kind } })
       : partial<Offer>({ type: 'lxc', cached: 0, source: { kind, file: 'a.tar.zst', volid: undefined } });
   return assertSpace(
-    testServices({ storage: { driver: async () => driver } }),
+    testServices({
+      storage: {
+        driver: async () => driver,
+        usage: async () => ({ total: 100 * 1024 ** 3, available: 20 * 1024 ** 3 }),
+      },
+    }),
     partial<LaunchPlan>({ offer, names: ['web'], storage: 'local', disk, volumes: [] }),
   );
 }

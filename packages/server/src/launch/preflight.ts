@@ -101,7 +101,7 @@ export async function assertSpace({ storage }: GuestServices, plan: LaunchPlan):
   if (plan.storage === undefined || plan.disk === undefined) return;
   const driver = await storage.driver(plan.storage);
   const { thin } = driver.capabilities;
-  const status = await driver.status();
+  const status = await storage.usage(plan.storage);
   const sizes = [plan.disk, ...plan.volumes.map((volume) => volumeSizeGiB(volume, plan.disk))];
   const bytes = (thin ? Math.max(...sizes) : (plan.disk + volumesGiB(plan)) * plan.names.length) * 1024 ** 3;
   if (!canFitDisk(status, thin, bytes)) throw noSpace('the disk', plan.storage, bytes, status.available);

@@ -75,7 +75,7 @@ export class GuestRun {
     const surplus = this.nextSurplus(job, guest);
     if (surplus !== undefined) return this.remove(surplus);
     if (this.hasSnapshot) return;
-    const reason = await lackOfSpace(guest, async (name) => (await storage.driver(name)).status());
+    const reason = await lackOfSpace(guest, (name) => storage.usage(name));
     if (reason) throw new RyokanError('no-space', reason);
     await this.take(job, guest);
   }

@@ -101,6 +101,7 @@ export async function unpackDisk(
   archive: string,
   device: string,
   task: TaskContext,
+  makeRoomIn: MakeRoomIn = async () => {},
 ): Promise<void> {
   const folder = folderIn(run);
   await mkdir(folder, { recursive: true, mode: 0o700 });
@@ -117,7 +118,7 @@ export async function unpackDisk(
         'not-found',
         msg`[backup.noSuchFile] '${device}' is no file or folder in the backup`,
       );
-    await assertFreeSpace(folder);
+    await assertFreeSpace(folder, makeRoomIn);
     const staged = stagingPath(folder);
     task.undo(stagedFileUndo, { path: staged });
     const file = await open(staged, 'wx', 0o600);
@@ -133,7 +134,7 @@ export async function unpackDisk(
         task.progress(done / total, device);
         if (done - checkedAt < spaceCheckIntervalBytes) return;
         checkedAt = done;
-        await assertFreeSpace(folder);
+        await assertFreeSpace(folder, makeRoomIn);
       });
       await disk.finish();
     });
@@ -141,7 +142,12 @@ export async function unpackDisk(
   });
 }
 
-async function assertFreeSpace(folder: string): Promise<void> {
+type MakeRoomIn = (folder: string, bytes: number) => Promise<void>;
+
+async function assertFreeSpace(folder: string, makeRoomIn: MakeRoomIn): Promise<void> {
+  const before = await statfs(folder);
+  if (before.bavail > before.blocks * reservedFraction) return;
+  await makeRoomIn(folder, (before.blocks * reservedFraction + 1) * before.bsize);
   const { bavail, blocks, bsize } = await statfs(folder);
   if (bavail > blocks * reservedFraction) return;
   throw new RyokanError(

@@ -1,10 +1,12 @@
 /** The task that builds a cloud image from the apt mirror, and keeps it like a downloaded one. */
+
 import { mkdir, rm, statfs } from 'node:fs/promises';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { imageBuild } from '@ryokan/api/methods/guests/image-build.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
+import { makeRoomIn, trashBytesIn } from '../../backup/core/space/shared-file-system.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../../guests/core/permissions.ts';
 import { stagingPath } from '../../storage/sources/uploads/staging.ts';
@@ -31,10 +33,11 @@ export async function planImageBuild(services: GuestServices, caller: Caller, re
     });
   const folder = services.paths.run;
   const { bavail, bsize } = await statfs(folder);
-  if (bavail * bsize < scratchBytes)
+  const free = bavail * bsize + (await trashBytesIn(services, folder));
+  if (free < scratchBytes)
     throw new RyokanError(
       'state',
-      msg`[imageBuild.noSpace] the build needs ${readableSize(scratchBytes)} in ${folder}, but only ${readableSize(bavail * bsize)} are free. Free some space, and repeat the action`,
+      msg`[imageBuild.noSpace] the build needs ${readableSize(scratchBytes)} in ${folder}, but only ${readableSize(free)} are free. Free some space, and repeat the action`,
     );
   return { image, storage };
 }
@@ -48,6 +51,7 @@ export function buildImage(
   // A launch of this image waits for the build instead of starting a download.
   return withDownloadLock(services, request.image, task, async () => {
     const { image, storage } = await planImageBuild(services, caller, request);
+    await makeRoomIn(services, services.paths.run, scratchBytes);
     const work = stagingPath(services.paths.run);
     task.undo(stagedFileUndo, { path: work });
     // The tree has setuid programs, so other users must not reach it.

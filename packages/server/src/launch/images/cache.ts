@@ -2,12 +2,14 @@
  * Keeps each downloaded build of a cloud image as an ordinary template. A newer build becomes another template, so
  * it cannot change the linked clones of an older one.
  */
+
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { qemuCreate } from '@ryokan/api/methods/qemu/qemu.ts';
 import { Type } from '@ryokan/api/schema/types.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { trashBytesIn } from '../../backup/core/space/shared-file-system.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
@@ -98,7 +100,12 @@ export async function ensureImageTemplate(
       const disk = await tinyDisk(services, refresh, task);
       return cacheImage(services, image, { ...disk, storage, built: true }, task);
     }
-    const fetcher = new ImageFetcher(services, image, task);
+    const fetcher = new ImageFetcher(
+      services,
+      image,
+      task,
+      await trashBytesIn(services, services.paths.root),
+    );
     const build = await fetcher.currentBuild();
     const { digest } = build;
     const known = onStorage().find((cached) => cached.digest === digest);

@@ -49,6 +49,8 @@ export class ImageFetcher {
     private readonly services: Services,
     private readonly image: CloudImage,
     private readonly task: Pick<TaskContext, 'signal' | 'log' | 'progress'>,
+    /** The trash gives up this space as the download grows. */
+    private readonly trashBytes = 0,
   ) {
     this.folder = join(services.paths.root, 'downloads');
   }
@@ -126,7 +128,7 @@ export class ImageFetcher {
           ...this.connection(),
           target,
           resumeAt,
-          maxBytes: resumeAt + (await usableBytes(this.folder)),
+          maxBytes: resumeAt + (await usableBytes(this.folder)) + this.trashBytes,
           onProgress: (done, total) => task.progress(total ? done / total : 0, readableSize(done)),
         });
         return;

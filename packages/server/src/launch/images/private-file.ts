@@ -1,8 +1,10 @@
 /** The sandbox has no capabilities, so it cannot read another user's private file. Root launches a copy of it. */
+
 import { chmod, mkdir, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { makeRoomIn } from '../../backup/core/space/shared-file-system.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { run } from '../../host/process/exec.ts';
 import { isReadableInSandbox } from '../../host/process/sandbox.ts';
@@ -13,7 +15,7 @@ import { readableSize } from '../../util/readable-size.ts';
 import type { Source } from '../types.ts';
 
 export async function withReadableSource(
-  { paths }: GuestServices,
+  services: GuestServices,
   source: Source,
   task: TaskContext,
   work: (source: Source) => Promise<void>,
@@ -25,9 +27,11 @@ export async function withReadableSource(
   )
     return work(source);
   const { location } = source;
+  const { paths } = services;
   const downloads = join(paths.root, 'downloads');
   await removeAbandonedStaging(downloads);
   const bytes = (await stat(location)).blocks * 512;
+  await makeRoomIn(services, paths.root, bytes);
   if (bytes > (await usableBytes(paths.root)))
     throw new RyokanError(
       'no-space',

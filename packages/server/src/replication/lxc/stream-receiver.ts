@@ -1,6 +1,8 @@
 /** Receives the volumes of a container that arrive as snapshot streams. */
+
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { driverOf } from '../../guests/core/snapshots/operations.ts';
 import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
 import { isSyncPoint } from '../../storage/copy/streams/snapshot-streams.ts';
@@ -21,7 +23,7 @@ export async function describeReplica({
   for (const { volid } of offer.volumes) {
     const volume = await streamedVolume(services, volid);
     if (!volume) continue;
-    const { available } = await (await driverOf(services, volid)).driver.status();
+    const { available } = await services.storage.usage(parseVolumeId(volid).storage);
     receivers[volid] = {
       format: volume.streams.format,
       snapshots: volume.snapshots,

@@ -90,10 +90,10 @@ async function plan(manager: StorageManager, request: CopyRequest): Promise<Plan
   if (existing)
     throw new RyokanError('exists', msg`[storage.volumeExists] volume '${request.target}' already exists`);
   const driver = await manager.driver(storage);
-  const { available } = await driver.status();
   // On thin storage, holes in the source take no space.
   const isSparse = await staysSparse(driver, manager.config(storage), source.format);
   const needed = isSparse ? Math.min(source.used, source.size) : source.size;
+  const available = await manager.availableBytes(storage, needed);
   if (needed > available) throw noSpace('the copy', storage, needed, available);
   return { source, storage, target };
 }

@@ -1,7 +1,10 @@
-/** Deletes the trash in a volume group or pool that is about to be destroyed, and whose storage definition is gone. */
+/** Deletes the trash in a volume group, pool or file system that is about to be destroyed, and whose storage definition is gone. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { uniquePartOf } from '../deletion/set-aside-records.ts';
 import { configLines } from '../deletion/volume-users.ts';
+import { entriesByVmid } from '../hardware/disks/stored-data.ts';
 import { lvm, lvmReport } from '../tools/lvm.ts';
 import { zfs, zfsRows } from '../tools/zfs.ts';
 import { describeEntry, type TrashEntry, trashEntries } from './entries.ts';
@@ -27,6 +30,12 @@ export const datasetsOf = (pool: string): VolumePool => ({
       .filter(({ name, type }) => type === 'volume' || /\/(?:subvol|basevol)-\d+-[^/]+$/.test(name))
       .map(({ name }) => name),
   remove: (name) => zfs('zfs', ['destroy', '-r', name]),
+});
+
+/** The snapshots and layers of an image are files that have its name as a part of theirs. */
+export const imagesBelow = (point: string): VolumePool => ({
+  list: async () => entriesByVmid(join(point, 'images')),
+  remove: (path) => rm(path, { recursive: true, force: true }),
 });
 
 /** Returns the volumes of the pool by entry, or nothing if the pool also has volumes outside the trash. */

@@ -56,7 +56,13 @@ export function backupDiskHandlers(table: HandlerTable, services: Services): voi
     },
     plan: ({ volume, disk }) => void skipInDryRun(`unpacks '${disk}' of '${volume}' for a while`),
     async run({ volume, disk }, task) {
-      await unpackDisk(services.paths.run, await storage.path(volume), disk, task);
+      await unpackDisk(
+        services.paths.run,
+        await storage.path(volume),
+        disk,
+        task,
+        storage.reservations?.makeRoomIn,
+      );
     },
   });
 }

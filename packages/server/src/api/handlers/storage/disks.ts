@@ -74,6 +74,7 @@ import {
   abandonedVolumes,
   datasetsOf,
   deleteAbandoned,
+  imagesBelow,
   logicalVolumesOf,
   type VolumePool,
 } from '../../../storage/trash/abandoned.ts';
@@ -296,10 +297,11 @@ interface Cleanup {
 type Uses = (config: StorageConfig) => boolean;
 type Named = { readonly name: string };
 
+const mountPointOf = ({ name }: Named): string => `/mnt/pve/${name}`;
 const inDirectory =
-  ({ name }: Named): Uses =>
+  (named: Named): Uses =>
   ({ type, properties }) =>
-    type === 'dir' && properties.path === `/mnt/pve/${name}`;
+    type === 'dir' && properties.path === mountPointOf(named);
 const inVolumeGroup =
   ({ name }: Named): Uses =>
   ({ properties }) =>
@@ -358,9 +360,9 @@ function removeHandlers(table: HandlerTable, services: Services): void {
 
   table.onTask(disksDirectoryRemove, {
     check: checkRemoval,
-    plan: (params, call) => plan(params, inDirectory(params), call),
+    plan: (params, call) => plan(params, inDirectory(params), call, imagesBelow(mountPointOf(params))),
     async run(params, task) {
-      await emptyTrash(inDirectory(params), task);
+      await emptyTrash(inDirectory(params), task, imagesBelow(mountPointOf(params)));
       const disks = await removeDirectory(
         params.name,
         (point) => assertNoStoredData(services, point, params['cleanup-disks'] === true),

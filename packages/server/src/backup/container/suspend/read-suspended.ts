@@ -24,7 +24,14 @@ import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import type { ArchiveContainerOptions, TreeSteps } from '../archive-options.ts';
 import { withCopiedTree } from '../copied-tree.ts';
-import { isOnNetwork, type ScratchFolder, scratchFolders, usableBytes } from './scratch-space.ts';
+import {
+  isOnNetwork,
+  makeUsable,
+  type ScratchFolder,
+  scratchFolders,
+  usableBytes,
+  usableWithTrash,
+} from './scratch-space.ts';
 import { Spool, spoolMemoryBytes } from './spool.ts';
 import { surveyTree } from './survey-tree.ts';
 
@@ -73,24 +80,36 @@ async function archiveFromCopy(live: LiveContainer): Promise<boolean> {
   const { filter, size, inodes } = await surveyTree({ root, ids: owner.ids, signal: task.signal }, options);
   const copyAndChoose = (lastPass: () => Promise<void>) =>
     suspended(live, () => lastPass().then(() => steps.choose(root)));
-  let total = spoolMemoryBytes;
-  for await (const { path: place, holdsBackup } of scratchFolders(owner.services, options)) {
-    // The usual places get the copy whenever it fits, because compression may make the backup much smaller.
-    const isUsual = place === options.scratch || place === owner.services.paths.root;
-    const usable = (await usableBytes(place, holdsBackup)) / (holdsBackup && !isUsual ? 2 : 1);
-    total += usable;
-    if (usable < size || spareInodes(await statfs(place)) < inodes) {
-      task.log(
-        msg`[backup.scratchTooSmall] '${place}' has too little free space for a temporary copy of the files (${readableSize(size)})`,
-      );
-      continue;
-    }
+  const { services } = owner;
+  const copyTo = async (place: string) => {
     const request = { root, place, filter, size, rate: options.limit.rate };
     await withCopiedTree(owner, request, task, copyAndChoose, async (copy) => {
-      await unmountAll(owner.services.paths, owner.vmid);
+      await unmountAll(services.paths, owner.vmid);
       await steps.archive({ root: copy.path, copy });
     });
     return true;
+  };
+  // The usual places get the copy whenever it fits, because compression may make the backup much smaller.
+  const shares = ({ path, holdsBackup }: ScratchFolder) =>
+    holdsBackup && path !== options.scratch && path !== services.paths.root ? 2 : 1;
+  const fits = async (folder: ScratchFolder) =>
+    (await usableBytes(folder)) >= size * shares(folder) && spareInodes(await statfs(folder.path)) >= inodes;
+  const logTooSmall = ({ path: place }: ScratchFolder) =>
+    task.log(
+      msg`[backup.scratchTooSmall] '${place}' has too little free space for a temporary copy of the files (${readableSize(size)})`,
+    );
+  const tooSmall: ScratchFolder[] = [];
+  for await (const folder of scratchFolders(services, options)) {
+    if (await fits(folder)) return copyTo(folder.path);
+    logTooSmall(folder);
+    tooSmall.push(folder);
+  }
+  // The trash gives way only if no folder has the space otherwise.
+  let total = spoolMemoryBytes;
+  for (const folder of tooSmall) {
+    await makeUsable(services, folder, size * shares(folder));
+    if (await fits(folder)) return copyTo(folder.path);
+    total += (await usableWithTrash(services, folder)) / shares(folder);
   }
   // Unlike a copy, a spool can span several file systems, and needs only one inode on each.
   return size <= total && archiveFromSpool(live);
@@ -103,7 +122,9 @@ async function archiveFromSpool(live: LiveContainer): Promise<boolean> {
   for await (const folder of scratchFolders(owner.services, options)) folders.push(folder);
   // Another round is needed if a part of the last backup turns out to be unreadable.
   for (;;) {
-    const spool = new Spool(folders);
+    const spool = new Spool(folders, spoolMemoryBytes, (folder, bytes) =>
+      makeUsable(owner.services, folder, bytes),
+    );
     try {
       await suspended(live, () => steps.choose(root).then(() => steps.spool(root, spool)));
       if ((await options.confirmChoice?.()) === false) continue;

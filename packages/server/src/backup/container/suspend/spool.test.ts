@@ -30,3 +30,14 @@ test('leaves space for the backup on the file system that receives it', async ()
   usable.mockResolvedValue(70);
   await expect(spool.write(Buffer.alloc(30))).rejects.toThrow(/no space/);
 });
+
+test('asks for space before it gives up a folder', async () => {
+  const usable = vi.spyOn(space, 'usableBytes').mockResolvedValue(0);
+  onTestFinished(() => usable.mockRestore());
+  const spool = new Spool([{ path: '/dev/shm' }], 0, async (_folder, bytes) => {
+    usable.mockResolvedValue(bytes);
+  });
+  onTestFinished(() => spool.close());
+  await spool.write(Buffer.from('abc'));
+  expect(await text(spool.read())).toBe('abc');
+});

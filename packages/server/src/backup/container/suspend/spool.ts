@@ -23,6 +23,7 @@ export class Spool implements ArchiveOutput {
   constructor(
     private readonly folders: readonly ScratchFolder[],
     private readonly memoryBytes = spoolMemoryBytes,
+    private readonly makeUsable: (folder: ScratchFolder, bytes: number) => Promise<void> = async () => {},
   ) {}
 
   async write(bytes: Buffer): Promise<void> {
@@ -54,9 +55,11 @@ export class Spool implements ArchiveOutput {
   }
 
   /** Returns false if the folder has no space. */
-  private async append({ path, holdsBackup }: ScratchFolder, bytes: Buffer): Promise<boolean> {
+  private async append(folder: ScratchFolder, bytes: Buffer): Promise<boolean> {
+    const { path, holdsBackup } = folder;
     if (this.allowance < bytes.length) {
-      const usable = await usableBytes(path, holdsBackup);
+      await this.makeUsable(folder, holdsBackup ? this.taken + 2 * bytes.length : bytes.length);
+      const usable = await usableBytes(folder);
       const share = holdsBackup ? (usable - this.taken) / 2 : usable;
       this.allowance = Math.min(share, 16 * pieceBytes + bytes.length);
     }

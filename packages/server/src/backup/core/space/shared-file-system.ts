@@ -8,6 +8,8 @@ import { type Mount, readMounts } from '../../../host/mount-table.ts';
 import { realPathWithoutBlocking } from '../../../storage/core/activation/network-paths.ts';
 import { isForNode, isOn, mountPointOf, mountsItself } from '../../../storage/core/config/storage-config.ts';
 import type { StorageConfig } from '../../../storage/core/driver.ts';
+import { trashEntries } from '../../../storage/trash/entries.ts';
+import { evictableBytes, type TrashServices } from '../../../storage/trash/trash.ts';
 
 /** Another storage may be on a server that does not respond, which must not hold up the backup. */
 const resolveTimeoutMs = 2000;
@@ -43,19 +45,27 @@ export async function guestGrowthBytes(services: SpaceServices, folder: string):
 }
 
 /** Lets the trash of the storages in the file system of `folder` make room for `bytes`. */
-export async function makeRoomIn(
-  { storage, settings }: SpaceServices,
-  folder: string,
-  bytes: number,
-): Promise<void> {
+export async function makeRoomIn(services: SpaceServices, folder: string, bytes: number): Promise<void> {
+  // A storage that is offline has no room to give.
+  for (const id of await storagesAt(services, folder))
+    await services.storage.makeRoom(id, bytes).catch(() => {});
+}
+
+/** Returns the bytes that `makeRoomIn` can free. */
+export async function trashBytesIn(services: SpaceServices & TrashServices, folder: string): Promise<number> {
+  if (trashEntries(services.store, services.settings.node).length === 0) return 0;
+  return (await storagesAt(services, folder)).reduce((sum, id) => sum + evictableBytes(services, id), 0);
+}
+
+async function storagesAt({ storage, settings }: SpaceServices, folder: string): Promise<string[]> {
   const mounts = await readMounts();
   const pool = poolOf(mounts, await realPathOf(folder));
+  const ids: string[] = [];
   for (const config of storage.configs()) {
     if (isOn(config.properties.disable) || !isForNode(config, settings.node)) continue;
-    // A storage that is offline has no room to give.
-    if ((await poolOfStorage(mounts, config)) === pool)
-      await storage.makeRoom(config.storage, bytes).catch(() => {});
+    if ((await poolOfStorage(mounts, config)) === pool) ids.push(config.storage);
   }
+  return ids;
 }
 
 /** Yields the guest disks of the storages in `pool`, or undefined for a storage that cannot be listed. */

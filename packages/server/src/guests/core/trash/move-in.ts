@@ -111,6 +111,12 @@ export async function planDisposal(
 /** Returns the space that the deletion of a volume frees. */
 async function bytesHeldBy(driver: StorageDriver, { name, format, size, used }: Volume): Promise<number> {
   const { thin, liveSnapshot } = driver.capabilities;
+  if (driver.capabilities.copiedSnapshot?.includes(format)) {
+    const copies = await driver.snapshotCopies?.(name);
+    // What reflinks share is unknown, and the trash must not promise space that it cannot free.
+    if (copies && !copies.usesReflinks)
+      return Object.values(copies.bytes).reduce((sum, bytes) => sum + bytes, used);
+  }
   if (thin || format === 'subvol') return used;
   // On thick storage, each snapshot layer is as large as the disk.
   const hasLayers = liveSnapshot === 'layers' && format === 'qcow2';

@@ -31,7 +31,7 @@ function namesIn(folder: string): string[] {
   }
 }
 
-const entriesByVmid = (folder: string): string[] =>
+export const entriesByVmid = (folder: string): string[] =>
   namesIn(folder)
     .filter((vmid) => /^\d+$/.test(vmid))
     .flatMap((vmid) => namesIn(join(folder, vmid)).map((name) => join(folder, vmid, name)));

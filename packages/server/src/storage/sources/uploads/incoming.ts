@@ -67,6 +67,7 @@ export async function checkUpload(
   if (length === undefined || params.tmpfilename !== undefined) return;
   const available = await storage.availableBytes(params.storage, length);
   if (length > available) throw noSpace('the file', params.storage, length, available);
+  await storage.reservations?.makeRoomIn(paths.spool, length);
   const { bavail, bsize } = await statfs(paths.spool);
   if (length > bavail * bsize) {
     throw new RyokanError(
@@ -165,8 +166,8 @@ export async function fetchUrl(
   maxBytes = Infinity,
 ): Promise<void> {
   if (await isAlreadyDownloaded(storage, params, task)) return;
-  const driver = await storage.driver(params.storage);
-  const { available } = await driver.status();
+  // The cleanup of the trash frees its space as the file grows.
+  const { available } = await storage.usage(params.storage);
   const unpacked = await newStagingPath(storage, paths, params);
   const { compression, url } = params;
   const fetched = compression ? `${unpacked}.${compression}` : unpacked;
