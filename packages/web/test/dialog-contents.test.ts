@@ -1,6 +1,8 @@
 /** Browser tests, on the mock server, for the choices and labels that dialogs and consoles show. */
+
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
+import { isDryRun } from './browser.ts';
 import { browserWithPages } from './browser-with-pages.ts';
 
 const { open, withServer } = browserWithPages();
@@ -53,7 +55,10 @@ test.each([true, false])('deletes a moved disk unless a snapshot uses it (in a s
     await expect.poll(() => checkbox.isDisabled(), { timeout: 15_000 }).toBe(isUsed);
     if (!isUsed) await checkbox.check();
     await page.locator('#target-storage').selectOption('other');
-    const [request] = await Promise.all([page.waitForRequest('**/move_disk'), button(page, 'Move').click()]);
+    const [request] = await Promise.all([
+      page.waitForRequest((sent) => sent.url().endsWith('/move_disk') && !isDryRun(sent)),
+      button(page, 'Move').click(),
+    ]);
     expect(new URLSearchParams(request.postData() ?? '').get('delete')).toBe(isUsed ? '0' : '1');
   }),
 );

@@ -105,7 +105,7 @@ test('ejects a local ISO image, migrates, and announces the end of the task', as
       .locator('.ry-toast')
       .getByText(/^VM 102 \(.+\) – Migrate$/)
       .waitFor();
-    expect(changes).toEqual([
+    expect(changes.filter((change) => !change.includes('dry-run'))).toEqual([
       expect.stringMatching(/^config ide2=(file=)?none/),
       expect.stringMatching(/^migrate /),
     ]);

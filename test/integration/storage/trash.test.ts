@@ -3,7 +3,7 @@
  *
  * @module-tag safety
  */
-import { chmod, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
@@ -180,6 +180,40 @@ test('the state inside a qcow2 disk follows its VM through the trash, and is del
   expect(await imageSnapshots()).toEqual(['old']);
   await post('qemu/123/status/stop');
   await expectData(123, 2);
+});
+
+test('the state inside a qcow2 disk survives a move, and the dry run of a conversion to a template names it', async () => {
+  const plan = async (path: string, params: Params = {}) =>
+    (await lab.admin.call<{ consequences: Params[] }>('POST', at(path), { ...params, 'dry-run': 1 }))
+      .consequences;
+  await create(127);
+  await post('qemu/127/snapshot', { snapname: 'old' });
+  await write(127, 2);
+  await post('qemu/127/snapshot/old/rollback');
+  await remove('qemu/127/snapshot/old');
+  const { id } = await newest();
+  expect(await plan('qemu/127/template')).toMatchObject([{ action: 'delete', id }]);
+  const move = { disk: 'scsi0', storage: 'pool', format: 'raw', delete: 1 };
+  expect(await plan('qemu/127/move_disk', move)).toMatchObject([{ action: 'trash', kind: 'volume' }]);
+  await post('qemu/127/move_disk', move);
+  expect(await volids('local', 127)).toEqual([]);
+  await expectData(127, 0);
+  await post(`trash/${id}`);
+  await expectData(127, 2);
+  await restore();
+  await expectData(127, 0);
+});
+
+test('the reclaim report counts the copies that are the snapshots of a container', async () => {
+  const items = async () =>
+    (await lab.admin.get<{ items: Params[] }>('/cluster/reclaimable', { 'snapshot-days': 0 })).items.filter(
+      ({ vmid }) => vmid === 128,
+    );
+  await lab.create(128, { rootfs: 'local:0.1' });
+  await post('lxc/128/snapshot', { snapname: 'old' });
+  const { blocks } = await stat(join(lab.node.dataDir, 'storage/images/128/vm-128-disk-0.raw@old'));
+  expect(await items()).toMatchObject([{ kind: 'snapshot', used: blocks * 512 }]);
+  await remove('lxc/128', { permanent: 1 });
 });
 
 test('the daemon evicts the state inside the disk of a running VM when the storage is short', async () => {

@@ -79,6 +79,10 @@ export const isSurprising = (groups: readonly ConsequenceGroup[]): boolean =>
     ({ action, items }) =>
       action === 'break' ||
       action === 'pause' ||
+      // Snapshots are expected to follow their guest or disks to the trash.
+      (action === 'delete' &&
+        items.some(({ kind }) => kind === 'snapshot') &&
+        groups.some((other) => other.action === 'trash')) ||
       // The detail of such an object says why it skips the trash, or that it is not the one in the backup.
       (action !== 'trash' && items.some(({ kind, detail }) => kind !== 'snapshot' && detail !== undefined)),
   );

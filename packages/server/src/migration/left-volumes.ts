@@ -1,4 +1,5 @@
 /** Removes or sets aside the source volumes of a migration that was interrupted after its handover. */
+
 import { parseUpid } from '@ryokan/api/schema/upid.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
@@ -10,6 +11,7 @@ import {
   withoutForeignReferences,
 } from '../guests/core/owned-volumes.ts';
 import { setAsideVolume } from '../guests/core/set-aside.ts';
+import { trashHeldImage } from '../guests/core/trash/held-image.ts';
 import { assertUnused } from '../guests/core/undo-volume.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { TemporaryError } from '../tasks/temporary-error.ts';
@@ -62,6 +64,8 @@ export async function releaseLeftVolumes(
   const release = async (volid: string) => {
     if (!(await volumeExists(services, volid))) return;
     await assertUnused(services, volid, context);
+    if (isComplete && (await trashHeldImage(services, volid, (line) => services.log.info(String(line)))))
+      return;
     await (isComplete
       ? removeVolumeIfExists(services, volid, 'own-copy')
       : setAsideVolume(services, volid, { reason }));

@@ -8,6 +8,7 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
+import { isInDryRun } from '../config-store/dry-run.ts';
 import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
 import { guestLock } from '../guests/core/guest-lock.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -33,6 +34,7 @@ import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
 import { restoreBaseImages } from './base-images.ts';
 import { parseNameMapping } from './name-mapping.ts';
 import { assertTargetCompatible, assertTargetConfigured, assertTargetReadsConfig } from './preflight.ts';
+import { reportRelease } from './release.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
 import type { MigrationServices } from './services.ts';
@@ -66,6 +68,7 @@ export async function checkMigration(
   const replica = await planReplica(services, strategy, guest, target);
   const { volumes } = await strategy.plan({ services, guest, request, replica });
   await assertTargetCompatible(services, guest, target);
+  if (isInDryRun()) await reportRelease(services, replica, volumes);
   return new Set(volumes.map(({ storage }) => storage));
 }
 

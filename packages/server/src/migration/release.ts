@@ -2,16 +2,19 @@
 
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { reportConsequences } from '../config-store/dry-run.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { StoredGuest } from '../guests/core/guest-store.ts';
 import { removeVolumeIfExists, withoutForeignReferences } from '../guests/core/owned-volumes.ts';
+import { heldConsequences } from '../guests/core/trash/held-consequences.ts';
+import { reportHeldImage, trashHeldImage } from '../guests/core/trash/held-image.ts';
 import { setJobSource } from '../replication/job-state.ts';
 import { recordModificationTimes } from '../replication/target/ownership.ts';
 import { becomeReplica } from '../replication/target/replica.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { waitUntil } from '../util/wait-until.ts';
 import type { SourceVolumesUndo } from './left-volumes.ts';
-import type { OutgoingMigration } from './strategy.ts';
+import type { OutgoingMigration, PlannedVolume } from './strategy.ts';
 
 interface SourceVolumes {
   /** Volumes that were copied to the target node. */
@@ -27,6 +30,21 @@ export const departingVolumes = (
   { replica }: Pick<OutgoingMigration, 'replica'>,
   { copied, replicated }: Omit<SourceVolumes, 'moment'>,
 ): readonly string[] => (replica?.isSeed ? [...copied, ...replicated] : copied);
+
+/** Dry-run counterpart of `releaseSource`. It names only what the target does not get: the states in the trash. */
+export async function reportRelease(
+  services: GuestServices,
+  replica: OutgoingMigration['replica'],
+  volumes: readonly PlannedVolume[],
+): Promise<void> {
+  const copied = volumes.flatMap(({ volid, isReplica }) => (isReplica ? [] : [volid]));
+  const replicated = volumes.flatMap(({ volid, isReplica }) => (isReplica ? [volid] : []));
+  const departing = departingVolumes({ replica }, { copied, replicated });
+  for (const volid of departing) await reportHeldImage(services, volid);
+  // The next replication deletes the snapshots that the guest does not have.
+  const staying = replicated.filter((volid) => !departing.includes(volid));
+  reportConsequences(heldConsequences(services, staying));
+}
 
 /**
  * Commits the migration and removes the local volumes. If a replication job continues, the job's volumes are
@@ -60,6 +78,7 @@ async function removeSourceVolumes(
 ): Promise<void> {
   for (const volid of volids) {
     try {
+      if (await trashHeldImage(services, volid, (line) => task.log(line))) continue;
       await removeVolumeIfExists(services, volid, 'own-copy');
       task.log(msg`[migration.removed] removed '${volid}'`);
     } catch (error) {

@@ -24,13 +24,21 @@ export interface TargetReplica {
   readonly volids: readonly string[];
 }
 
+export interface PlannedVolume {
+  readonly volid: string;
+  /** Storage on the target node. */
+  readonly storage: string;
+  /** True if the target node uses its replica instead of a copy. */
+  readonly isReplica?: boolean;
+}
+
 export interface MigrationStrategy {
   /** Returns all volumes that the guest needs on the target node, whether they are local or shared. */
   volumesIn(file: GuestConfigFile): GuestDisk[];
   /** Returns whether the guest has snapshots on local volumes that only replication can transfer. */
   needsReplicationSeed(services: GuestServices, guest: Guest): Promise<boolean>;
   /** Returns the volumes to transfer, with their target storages. Throws if the guest cannot be migrated. */
-  plan(migration: ProposedMigration): Promise<{ readonly volumes: readonly { readonly storage: string }[] }>;
+  plan(migration: ProposedMigration): Promise<{ readonly volumes: readonly PlannedVolume[] }>;
   /** Transfers the guest. Resolves once the target node owns it and this node has released it. */
   send(migration: OutgoingMigration): Promise<void>;
   /** Receives the guest and takes ownership. `offer` is the offer that `send` created on the source node. */

@@ -155,7 +155,9 @@ export const move: Step = async (simulation) => {
   const guest = isVm ? picked : await stopped(simulation, picked);
   const [key, volid] = random.pick(Object.entries(guest.volids));
   const storage = volid.startsWith('pool:') ? 'files' : 'pool';
-  const deletes = guest.snapshots.size === 0 && random.chance(0.7) ? [volid] : [];
+  // A source in which the trash holds a state goes to the trash, which the model does not describe.
+  const holdsState = [...simulation.model.trash.values()].some(({ heldIn }) => heldIn.includes(volid));
+  const deletes = guest.snapshots.size === 0 && random.chance(0.7) && !holdsState ? [volid] : [];
   const source = isVm ? { disk: key, format: storage === 'files' ? 'qcow2' : 'raw' } : { volume: key };
   const path = `${guestPath(guest)}/${isVm ? 'move_disk' : 'move_volume'}`;
   await simulation.perform({

@@ -53,7 +53,7 @@ const mayDestroy = ({ verb, path, params: declared }: Target, params: ParamValue
   // A method with its own `dry-run` would start a task.
   !('dry-run' in declared || 'dry-run' in params) &&
   (verb === 'DELETE' ||
-    /\/(?:rollback|snapshot|clone|unlink|restore[\w-]*)$/.test(path) ||
+    /\/(?:rollback|snapshot|clone|unlink|migrate|template|restore[\w-]*)$/.test(path) ||
     ['force', 'delete', 'disable'].some((name) => name in params));
 
 /**

@@ -1,7 +1,9 @@
 /** Describes the removal of a volume for a dry run. */
+
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { deletedBackups } from '../../backup/keep/former-guests.ts';
 import { isInDryRun, reportConsequences } from '../../config-store/dry-run.ts';
+import { heldConsequences } from '../../guests/core/trash/held-consequences.ts';
 import type { Services } from '../../node/services.ts';
 import type { Volume } from '../../storage/core/manager.ts';
 import { volumeDependents } from './dependents.ts';
@@ -24,6 +26,7 @@ export async function reportVolumeDeletion(services: Services, volume: Volume, s
       ? await deletedBackups(services, [volume], signal)
       : [{ action: 'delete', kind: 'volume', id: volid, name: volid, size } as const];
   reportConsequences(deleted.map((item) => ({ ...item, visibleWith })));
+  reportConsequences(heldConsequences(services, [volid]));
   reportVolumeDependents(services, volid);
 }
 

@@ -55,7 +55,7 @@ export async function removeOldSnapshots(
   strategy: BackupStrategy,
   vmid: number,
   replacement: Replacement,
-  task: Pick<TaskContext, 'warn'>,
+  task: Pick<TaskContext, 'log' | 'warn'>,
 ): Promise<void> {
   for (const { snapshot, volid } of snapshotsOnRetained(strategy, vmid, replacement)) {
     try {
@@ -63,7 +63,11 @@ export async function removeOldSnapshots(
       const { driver: storageDriver, name } = await driverOf(services, volid);
       const { format } = await storageDriver.info(name);
       if (!keepsSnapshots(storageDriver.capabilities, format)) continue;
-      if (await hasSnapshot(services, volid, snapshot)) await storageDriver.snapshotDelete(name, snapshot);
+      if (!(await hasSnapshot(services, volid, snapshot))) continue;
+      task.log(
+        msg`[trash.snapshotNotKept] deleting snapshot '${snapshot}' of '${volid}' permanently, because the volume stays attached`,
+      );
+      await storageDriver.snapshotDelete(name, snapshot);
     } catch (error) {
       task.warn(msg`[snapshot.kept] failed to remove the snapshot of '${volid}': ${textOf(error)}`);
     }

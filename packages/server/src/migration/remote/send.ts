@@ -6,6 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Text } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { isInDryRun, reportConsequences } from '../../config-store/dry-run.ts';
 import { type GuestConfigFile, serializeConfigFile } from '../../guests/core/config/config-file.ts';
 import { assertNotFollowed } from '../../guests/core/config/standby-mark.ts';
 import { assertRestoreComplete } from '../../guests/core/copy/incomplete-disk.ts';
@@ -13,6 +14,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { remoteMigrationPath, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { configuredHaGuests } from '../../guests/core/ha-start.ts';
 import { removeWithVolumes } from '../../guests/core/removal.ts';
+import { heldConsequences } from '../../guests/core/trash/held-consequences.ts';
 import { type Guest, withLockedGuest } from '../../guests/guest.ts';
 import { guestFirewall } from '../../network/firewall/documents.ts';
 import { replicationJobs } from '../../replication/jobs.ts';
@@ -32,10 +34,11 @@ import type { RemoteTransfer } from './strategy.ts';
 
 /** Throws if the guest cannot be migrated to another cluster. */
 export function assertRemotelyMigratable(
-  { store }: GuestServices,
+  services: GuestServices,
   guest: Guest,
   { storages, restartWithin, online, remove }: RemoteMigration,
 ): void {
+  const { store } = services;
   const { vmid, driver } = guest;
   const refuse = (text: Text) => new RyokanError('state', text);
   // The mark stays in this cluster, so the guest could start in the other one while it runs at its own site.
@@ -55,6 +58,13 @@ export function assertRemotelyMigratable(
   if (remove && snapshots.length > 0)
     throw refuse(
       msg`[remote.snapshotsLost] snapshots are not transferred to another cluster, and --delete would destroy them: ${snapshots.join(', ')}. Delete the snapshots first, or migrate without --delete`,
+    );
+  if (remove && isInDryRun())
+    reportConsequences(
+      heldConsequences(
+        services,
+        volumesOf(driver, guest.config).map(({ volid }) => volid),
+      ),
     );
   const strategy = migrationStrategies[driver.type].remote;
   const hostPaths = strategy.hostPaths(guest.config);

@@ -3,22 +3,27 @@
  *
  * @module-tag safety
  */
+
 import { stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { bed, useTestbed } from '../../api/handlers/storage/testing/local-storage-testbed.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
+import { runDryRun, withDryRunSupport } from '../../config-store/dry-run.ts';
 import { readGuest, registerGuest, updateGuestConfigFile } from '../../guests/core/guest-store.ts';
 import { rollbackGuest } from '../../guests/core/snapshots/rollback.ts';
 import { removeHeldSnapshot } from '../../guests/core/trash/held-state.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
 import { guestUndos } from '../../guests/guest-undos.ts';
 import { run } from '../../host/process/exec.ts';
+import { releaseSource, reportRelease } from '../../migration/release.ts';
 import type { Services } from '../../node/services.ts';
 import { testTask } from '../../node/testing/services.ts';
 import { assertNoSnapshotsLost } from '../../storage/copy/local-copy.ts';
 import { createStorageManager } from '../../storage/core/configured-storages.ts';
 import type { StorageDriver } from '../../storage/core/driver.ts';
-import { trashEntries } from '../../storage/trash/entries.ts';
+import { entryRemoval, entryWrite, trashEntries } from '../../storage/trash/entries.ts';
 import { heldBytes } from '../../storage/trash/held.ts';
 import { deleteEntry } from '../../storage/trash/trash.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -209,4 +214,68 @@ test('on a shared storage, only the node that has the guest deletes the snapshot
   await moveTo('pve1');
   await expireEntries(services);
   expect([entries(), await snapshots()]).toEqual([[], [['old'], ['old']]]);
+});
+
+const sources = disks.map((name) => `local:${name}`);
+
+test.each([
+  ['trash', 'copies', false],
+  ['delete', 'replicas', true],
+])('the dry run of a migration reports "%s" if the target gets %s', async (action, _title, isReplica) => {
+  await rollBack();
+  const volumes = sources.map((volid) => ({ volid, storage: 'local', isReplica }));
+  const report = () => reportRelease(services, undefined, volumes);
+  const { consequences } = await runDryRun(withDryRunSupport(services.store), report);
+  expect(consequences).toMatchObject((isReplica ? [newest().id] : sources).map((id) => ({ action, id })));
+});
+
+test('every state survives a migration, and returns once the disks have been migrated back', async () => {
+  await rollBack();
+  const oldest = newest();
+  await write(3);
+  await rollBack();
+  await releaseSource(
+    partial({ services, target: 'pve2', task: testTask() }),
+    partial({ vmid: 100, path: 'moved', revision: 1 }),
+    { copied: sources, replicated: [], moment: '' },
+    { keepOnly() {} },
+  );
+  expect(listed().map(({ kind }) => kind)).toEqual(['rollback', 'rollback', 'disk', 'disk']);
+  expect(await services.storage.list('local')).toEqual([]);
+  for (const name of disks) {
+    await driver.allocate({ vmid: 100, name: basename(name), format: 'qcow2', size: 16 * mib });
+    await driver.snapshotCreate(name, 'old');
+  }
+
+  await inTask((task) => restoreState(services, listed().find(({ id }) => id === oldest.id) ?? oldest, task));
+  for (const key of ['scsi0', 'scsi1']) {
+    const name = config().properties[key]?.replace('local:', '') ?? '';
+    await run('qemu-io', ['-f', 'qcow2', '-c', 'read -P 2 0 1M', driver.path(name)]);
+    expect(await driver.snapshotList(name)).not.toContain('old');
+  }
+});
+
+/** Records the newest entry as that of another node, from which the guest has come here. */
+async function madeOnOtherNode(): Promise<void> {
+  const entry = newest();
+  const members = { path: catalog.members.path(), text: JSON.stringify({ nodes: { pve1: {}, pve2: {} } }) };
+  await services.store.commit([], [members, entryRemoval(entry), entryWrite({ ...entry, node: 'pve2' })]);
+}
+
+test('a state on a shared storage returns on the new node of its guest', async () => {
+  await rollBack();
+  const text = services.store.get('storage.cfg')?.text.replace(/^dir: local\n/m, '$&\tshared 1\n') ?? '';
+  await services.store.commit([], [{ path: 'storage.cfg', text }]);
+  await madeOnOtherNode();
+  await undo();
+  await expectData(2);
+  expect(entries().map(({ node }) => node)).toEqual(['pve1']);
+});
+
+test('the refusal for a state on a local storage of another node names the commands', async () => {
+  await rollBack();
+  await madeOnOtherNode();
+  await expect(undo()).rejects.toThrow(
+    `'qm migrate 100 pve2', then run 'ryokan restore ${newest().id} --from-trash'`,
+  );
 });

@@ -41,6 +41,7 @@ import { checkRemovals } from '../../storage/deletion/guest-volumes.ts';
 import { ownerOf } from '../../storage/images/volume-ids.ts';
 import {
   describeEntry,
+  disksOf,
   entryRemoval,
   entryWrite,
   findEntry,
@@ -48,11 +49,25 @@ import {
   type TrashEntry,
 } from '../../storage/trash/entries.ts';
 import { entryEnd, heldSnapshot } from '../../storage/trash/held.ts';
+import { entriesWith, isReachable, storageOf } from '../../storage/trash/trash.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { presentVmid } from './access.ts';
 import { deleteDiscarded } from './cleanup.ts';
 import { forgetBackupRecords, returningGuest, withRecipient } from './identity.ts';
 import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
+
+/** Throws if the guest of a disk or state has moved to a node that cannot reach the data. */
+export function assertReachesGuest(services: Services, entry: TrashEntry): void {
+  const vmid = entry.kind === 'guest' ? undefined : presentVmid(services.store, entry);
+  const owner = vmid === undefined ? undefined : guestOwner(services.store, vmid);
+  if (vmid === undefined || !owner || isReachable(services, entry, owner.node)) return;
+  const storages = [...new Set(disksOf(entry).map(storageOf))].join(', ');
+  const migrate = `${owner.type === 'qemu' ? 'qm' : 'pct'} migrate ${vmid} ${entry.node}`;
+  throw new RyokanError(
+    'state',
+    msg`[trash.guestElsewhere] guest ${vmid} is on node '${owner.node}' now, but the data of this entry has stayed on node '${entry.node}' (storage ${storages}). Migrate the guest back with '${migrate}', then run 'ryokan restore ${entry.id} --from-trash'`,
+  );
+}
 
 /** Returns the local guest that gets the entry, or undefined for a disk that returns without a guest. Throws if it cannot. */
 export function requireRecipient(services: Services, entry: TrashEntry): number | undefined {
@@ -67,10 +82,11 @@ export function requireRecipient(services: Services, entry: TrashEntry): number 
     );
   }
   const node = guestOwner(store, vmid)?.node ?? '';
+  assertReachesGuest(services, entry);
   if (node !== settings.node)
     throw new RyokanError(
       'state',
-      msg`[trash.guestElsewhere] guest ${vmid} is on node '${node}' now. Migrate it to node '${settings.node}' first`,
+      msg`[trash.guestMoved] guest ${vmid} is on node '${node}' now. Send the request to that node, as this command does: ryokan restore ${entry.id} --from-trash`,
     );
   const { type } = guestDriver(services, vmid);
   const { properties } = readGuest(store, type, node, vmid).file;
@@ -111,6 +127,7 @@ export async function restoreDisk(services: Services, entry: TrashEntry, task: T
 
 export async function restoreState(services: Services, entry: TrashEntry, task: TaskContext): Promise<void> {
   const vmid = requireRecipient(services, entry) ?? 0;
+  for (const disk of trashedImagesOf(services, entry, vmid)) await restoreDisk(services, disk, task);
   const wasRunning = guestDriver(services, vmid).lifecycle.isRunning(services.paths, vmid);
   if (wasRunning) holdRunningShare(services, vmid, { wasRunning });
   await withLockedGuest(services, vmid, task, async (guest) => {
@@ -126,14 +143,25 @@ export async function restoreState(services: Services, entry: TrashEntry, task: 
   await withLockedGuest(services, vmid, task, (guest) => guest.start());
 }
 
+/** Returns the entries of the guest's former disks in which `entry` holds its state. They return with it. */
+const trashedImagesOf = (services: Services, { held = [] }: TrashEntry, vmid: number): TrashEntry[] =>
+  entriesWith(
+    services,
+    held.map(({ volid }) => volid),
+  ).filter((disk) => disk.kind === 'disk' && !disk.unfinished && presentVmid(services.store, disk) === vmid);
+
 /** Returns the present ID of each image with a snapshot of the entry, by its former ID. Throws if one cannot be used. */
 export async function requireHeldDisks(
   services: Services,
   entry: TrashEntry,
   vmid: number,
+  { acceptsTrashed = false } = {},
 ): Promise<Map<string, string>> {
   const driver = guestDriver(services, vmid);
-  const own = allVolumes(driver, readGuest(services.store, driver.type, services.settings.node, vmid).file);
+  const own = [
+    ...allVolumes(driver, readGuest(services.store, driver.type, services.settings.node, vmid).file),
+    ...(acceptsTrashed ? trashedImagesOf(services, entry, vmid) : []).flatMap(({ volumes }) => volumes),
+  ];
   const names = new Map<string, string>();
   for (const held of entry.held ?? []) {
     const volid = own.find((disk) => withoutBase(disk.volid) === held.volid)?.volid;

@@ -16,6 +16,7 @@ import {
   spareVmid,
 } from '../../../procedures/trash/restore-guest.ts';
 import {
+  assertReachesGuest,
   requireHeldDisks,
   requireRecipient,
   restoreDisk,
@@ -39,7 +40,7 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
 
   /** A limited user cannot tell the entry of another user from a missing one. */
-  const requireEntry = (id: string, call?: Call, { acceptsDiscarded = false } = {}): TrashEntry => {
+  const requireEntry = (id: string, call?: Call, { isDeletion = false } = {}): TrashEntry => {
     const entry = findEntry(store, settings.node, id);
     const isHidden = (caller: Call) =>
       entry ? entriesFor(store, caller, [entry]).length === 0 : !caller.canEverywhere(['VM.Allocate']);
@@ -48,8 +49,10 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
         'forbidden',
         msg`[trash.forbidden] the trash has no entry '${id}' that you may use`,
       );
-    if (!entry || (entry.unfinished && !(acceptsDiscarded && isDiscarded(entry)))) throw noEntry(id);
+    if (!entry || (entry.unfinished && !(isDeletion && isDiscarded(entry)))) throw noEntry(id);
     if (isReachable(services, entry)) return entry;
+    // The other node would refuse a restore too.
+    if (!isDeletion) assertReachesGuest(services, entry);
     throw new RyokanError(
       'state',
       msg`[trash.otherNode] entry ${id} is in the trash of node '${entry.node}'. Send the request to that node`,
@@ -101,7 +104,8 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
       await requireVolumes(services, entry);
       if (kind !== 'guest' || !guest) {
         const recipient = requireRecipient(services, entry);
-        if (recipient !== undefined && entry.held) await requireHeldDisks(services, entry, recipient);
+        if (recipient !== undefined && entry.held)
+          await requireHeldDisks(services, entry, recipient, { acceptsTrashed: true });
         if (vmid === undefined || vmid === recipient) return;
         throw new ParameterError({ vmid: msg`[trash.onlyGuests] only a removed guest can get another VMID` });
       }
@@ -132,7 +136,7 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
   });
 
   // Repeating an interrupted deletion finishes it.
-  const deletable = (id: string, call?: Call) => requireEntry(id, call, { acceptsDiscarded: true });
+  const deletable = (id: string, call?: Call) => requireEntry(id, call, { isDeletion: true });
   table.onTask(trashDelete, {
     check: ({ id }, call) => void deletable(id, call),
     plan({ id }) {

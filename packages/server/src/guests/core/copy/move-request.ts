@@ -10,7 +10,7 @@ import { mayBelongToOriginal } from '../../../storage/deletion/guest-volumes.ts'
 import type { GuestDriver } from '../driver.ts';
 import type { GuestServices } from '../guest-services.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
-import { heldConsequences } from '../trash/held-consequences.ts';
+import { reportHeldImage } from '../trash/held-image.ts';
 import type { CopyPlan } from './copy-plan.ts';
 import type { MoveRequest } from './move.ts';
 import { planReassign, type ReassignRequest } from './reassign.ts';
@@ -79,7 +79,7 @@ export async function checkMove(
   }
 }
 
-/** The source skips the trash, because the guest keeps its data in the copy. */
+/** The source normally skips the trash, because the guest keeps its data in the copy. */
 async function reportDeletedSource(
   services: GuestServices,
   vmid: number,
@@ -87,8 +87,6 @@ async function reportDeletedSource(
 ): Promise<void> {
   const isShared = withoutForeignReferences(services, vmid, [volid], { warn() {} }).length === 0;
   if (isShared || (await mayBelongToOriginal(services, volid))) return;
-  reportConsequences([
-    { action: 'delete', kind: 'volume', id: volid, name: volid, vmid, size },
-    ...heldConsequences(services, [volid]),
-  ]);
+  if (await reportHeldImage(services, volid)) return;
+  reportConsequences([{ action: 'delete', kind: 'volume', id: volid, name: volid, vmid, size }]);
 }

@@ -20,6 +20,7 @@ import {
 } from '../guest-store.ts';
 import { withoutForeignReferences } from '../owned-volumes.ts';
 import { recordVolumeSize, reserveDiskSpace } from '../quota/reserve.ts';
+import { trashHeldImage } from '../trash/held-image.ts';
 import type { LimitFor } from './bandwidth.ts';
 import type { CopyPlan, NewVolume } from './copy-plan.ts';
 import { dropStaleEntry, findUnusedEntries } from './stale-entries.ts';
@@ -111,11 +112,12 @@ export async function moveVolume(
     if (!request.delete || withoutForeignReferences(services, undefined, [source], task).length === 0) return;
     const [removal] = await checkRemovals(services, [source], task);
     task.undo(dropMissingVolumeUndo, { vmid, volid: source });
-    await removal?.remove();
+    const isTrashed = removal && (await trashHeldImage(services, source, (line) => task.log(line)));
+    if (!isTrashed) await removal?.remove();
     if (removal) stale = findUnusedEntries(services, source).filter((user) => user.vmid !== vmid);
     const guest = readGuest(services.store, driver.type, services.settings.node, vmid);
     await writeGuest(services.store, guest, dropVolume(driver.config, guest.file, source), task.user);
-    if (removal) task.log(msg`[storage.volumeRemoved] removed volume '${source}'`);
+    if (removal && !isTrashed) task.log(msg`[storage.volumeRemoved] removed volume '${source}'`);
   };
   await guestLock(services, driver.type, vmid, task, () => toleratingFailedFences(task, work));
   for (const user of stale) await dropStaleEntry(services, user, task);

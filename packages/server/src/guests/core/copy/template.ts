@@ -3,7 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { isInDryRun, reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { foreignOwner } from '../../../storage/deletion/foreign-volumes.ts';
 import { assertNotFollowed } from '../config/standby-mark.ts';
 import type { GuestDisk, GuestDriver } from '../driver.ts';
@@ -17,6 +17,7 @@ import {
   writeGuest,
 } from '../guest-store.ts';
 import { assertNoOtherUser, attachedVolumesIn } from '../owned-volumes.ts';
+import { heldConsequences } from '../trash/held-consequences.ts';
 import { baseVolumeOf, isBaseVolume } from './base-volume.ts';
 import { assertRestoreComplete } from './incomplete-disk.ts';
 import { settleBaseUndo } from './undo-names.ts';
@@ -74,6 +75,14 @@ export async function planTemplateConversion(
     assertOwnDisk(vmid, candidate);
     await assertRestoreComplete(services, vmid, candidate.volid);
   }
+  // A base image is read-only, so it could neither return to a state that it holds nor free it.
+  if (isInDryRun())
+    reportConsequences(
+      heldConsequences(
+        services,
+        disks.map(({ volid }) => volid),
+      ),
+    );
   return { guest, disks };
 }
 

@@ -9,12 +9,14 @@ export const trash = {
   'trash.expired': 'ごみ箱の保持期限が切れました: {0}',
   'trash.forbidden': '操作できる項目「{0}」はごみ箱にありません。',
   'trash.guestElsewhere':
-    'ゲスト {0} は現在ノード「{1}」にあります。先にノード「{2}」へマイグレーションしてください。',
+    'ゲスト {0} は現在ノード「{1}」にありますが、この項目のデータはノード「{2}」(ストレージ {3}) に残っています。「{4}」でゲストを戻してから、「ryokan restore {5} --from-trash」を実行してください。',
   'trash.guestGone':
     '項目 {0} のゲストは存在しません。先にそのゲストを復元するか、pvesm recover でディスクを別のゲストに追加してください。',
   'trash.guestRestored': '{0} {1} をごみ箱から復元しました',
   'trash.guestRestoredAs': '{0} {1} を {2} {3} としてごみ箱から復元しました',
   'trash.ha': 'HA リソース',
+  'trash.guestMoved':
+    'ゲスト {0} は現在ノード「{1}」にあります。次のコマンドなどで、そのノードにリクエストを送信してください: ryokan restore {2} --from-trash。',
   'trash.heldBusy': '「{0}」はマイグレーション中またはロールバック中です。後でもう一度実行してください。',
   'trash.heldElsewhere':
     'この状態は「{0}」の中に保存されていますが、ゲスト {1} にはこのディスクがありません。先にディスクを復元するか、再割り当てしてください。',
@@ -44,6 +46,8 @@ export const trash = {
   'trash.replicaNotRemoved':
     'ジョブ「{0}」はまだ削除中です。ノード「{1}」がレプリカを削除してから、ジョブを追加し直してください。',
   'trash.replication': 'レプリケーションジョブ',
+  'trash.snapshotNotKept': '「{1}」は接続されたままになるため、そのスナップショット「{0}」を完全に削除します',
+  'trash.sourceKept': 'ロールバック前の状態が中に保存されているため、元のディスクを保持します',
   'trash.startedDuringRestore':
     'ごみ箱からの復元が完了する前に {0} {1} が起動されました。ロックを解除して、もう一度復元してください。',
   'trash.stateNotKept': '現在の状態は完全に破棄されます。理由: {0}',

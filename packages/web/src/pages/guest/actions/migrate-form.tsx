@@ -80,6 +80,9 @@ export function MigrateForm(props: Props) {
     ...allowed.filter((node) => offline.includes(node)).map((node) => t('check.nodeOffline', { node })),
     ...Object.entries(excluded).map(([node, blockingReasons]) => reasonOf(node, blockingReasons, t)),
   ];
+  // The checks explain a refusal better than the dry run, which also cannot see the effect of the preparation.
+  const isRefused = refusal || preparation || checks.some(({ state }) => state === 'error');
+  const isPreviewed = guest.type === 'qemu' && disks.length > 0 && target !== '' && !isRefused;
   return (
     <FormDialog
       title={t('migrate.title', { name: guestDisplayName(guest) })}
@@ -88,6 +91,7 @@ export function MigrateForm(props: Props) {
       checks={checks}
       checking={(!found && !query.error) || props.checking}
       onClose={props.onClose}
+      preview={isPreviewed}
       request={[
         preparation && changeRequest(preparation.target, preparation.change),
         props.move(target, storage),

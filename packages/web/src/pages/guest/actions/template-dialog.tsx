@@ -41,6 +41,7 @@ export default function TemplateDialog({ guest, onClose }: { guest: Guest; onClo
       checks={snapshots.length > 0 ? [hasSnapshots] : []}
       checking={isLoading}
       onClose={onClose}
+      preview={guest.type === 'qemu'}
       request={requestOf(copyCalls(guest).template, { node, vmid })}
     >
       <p>{t('template.body')}</p>

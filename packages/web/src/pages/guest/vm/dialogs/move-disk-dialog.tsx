@@ -59,6 +59,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
       submit={t('disk.move')}
       ready={storage !== '' || format !== '' || becomesSubvolume}
       onClose={onClose}
+      preview={remove && (storage !== '' || format !== '')}
       request={moveRequest(target, row.id, {
         storage: storage || currentStorage,
         delete: remove,
