@@ -3,10 +3,12 @@
  *
  * @module-tag safety
  */
+
 import { chmod, mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { SparseOutput } from '../../../packages/server/src/storage/sources/uploads/sparse-output.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../../support/containers/containers.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { emptyTrash, type TrashRow } from '../../support/storage/trash.ts';
@@ -362,6 +364,16 @@ test('a removal that fails halfway leaves the guest whole', async () => {
     'local:170/vm-170-disk-0.qcow2',
     'local:170/vm-170-disk-1.raw',
   ]);
+});
+
+test('unpacking asks for space before it gives up', async () => {
+  const [filler, target] = [join(small(), 'filler'), join(small(), 'unpacked')];
+  await writeFile(filler, Buffer.alloc(95 * 1024 ** 2));
+  const output = await SparseOutput.create(target, undefined, () => rm(filler));
+  await output.append(Buffer.alloc(8 * 1024 ** 2, 1));
+  await output.close();
+  expect((await stat(target)).size).toBe(8 * 1024 ** 2);
+  await rm(target);
 });
 
 test('the trash counts as free space, and its oldest entry goes when the space is needed', async () => {

@@ -3,6 +3,7 @@
  * task writes a disk to a sparse image in the node's data directory. The image is kept while it is in use and
  * for a few minutes afterward.
  */
+
 import { createHash } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../host/every.ts';
 import { errorCode } from '../../host/files.ts';
+import type { MakeRoomIn } from '../../storage/core/space-reservations.ts';
 import { withNewImage } from '../../storage/images/image-writer.ts';
 import type { ServedDisk } from '../../storage/images/nbd/server.ts';
 import { stagingPath, stagingPrefix } from '../../storage/sources/uploads/staging.ts';
@@ -141,8 +143,6 @@ export async function unpackDisk(
     await rename(staged, image);
   });
 }
-
-type MakeRoomIn = (folder: string, bytes: number) => Promise<void>;
 
 async function assertFreeSpace(folder: string, makeRoomIn: MakeRoomIn): Promise<void> {
   const before = await statfs(folder);

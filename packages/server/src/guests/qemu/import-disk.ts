@@ -81,6 +81,7 @@ export async function importVolume(
     log: (line) => context.log(line),
     warn: (line) => context.warn(line),
     progress: (fraction, note) => context.progress?.(fraction, note),
+    makeRoomIn: services.storage.reservations?.makeRoomIn,
     async scratchPath() {
       const path = stagingPath(await scratchFolder(services, request));
       context.undo(stagedFileUndo, { path });

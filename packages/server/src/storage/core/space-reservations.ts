@@ -12,6 +12,9 @@ export interface TemporaryCharge {
   release(): Promise<void>;
 }
 
+/** Lets the trash free `bytes` in the file system of `folder`. */
+export type MakeRoomIn = (folder: string, bytes: number) => Promise<void>;
+
 const prefixOf = (place: string): string => `space/${place}/`;
 
 /** A `place` is a storage ID, or any other name for a pool of free space. */
@@ -20,8 +23,7 @@ export class SpaceReservations {
     readonly locks: Locks,
     /** Returns undefined if no quota applies to the current task. */
     readonly newCharge: () => TemporaryCharge | undefined = () => undefined,
-    /** Lets the trash free `bytes` in the file system of `folder`. */
-    readonly makeRoomIn: (folder: string, bytes: number) => Promise<void> = async () => {},
+    readonly makeRoomIn: MakeRoomIn = async () => {},
   ) {}
 
   /** Reserve first and check the free space afterwards, so that of two tasks at least one sees the other. */

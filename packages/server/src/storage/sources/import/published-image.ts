@@ -2,6 +2,7 @@
  * Turns a file as its publisher ships it, such as `haos.qcow2.xz` or a `.tar.xz` with a `disk.raw`, into an image that
  * QEMU can read. QEMU needs random access, so each layer is unpacked into a temporary file.
  */
+
 import { mkdir, realpath, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
@@ -13,6 +14,7 @@ import {
 } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../../../util/readable-size.ts';
+import type { MakeRoomIn } from '../../core/space-reservations.ts';
 import { type ByteRange, type DetectedFormat, isRawDiskName } from '../../images/untrusted-image.ts';
 import { type Unpacked, unpack } from '../uploads/unpack.ts';
 import { type ForeignImage, missingEnd } from './foreign-image.ts';
@@ -30,6 +32,7 @@ export interface PublishedFile {
 export interface OpenOptions {
   /** Returns the path for a new temporary directory. Called only if the file is packed. */
   readonly scratchPath: () => Promise<string>;
+  readonly makeRoomIn?: MakeRoomIn | undefined;
   /** Unpacks only the beginning of the file, for a preview. */
   readonly stopAfterBytes?: number;
   readonly signal: AbortSignal;
@@ -69,6 +72,7 @@ export async function withPublishedImage<T>(
       const path = join(folder, String(depth));
       const unpacked: Unpacked = await unpack(format, layer.path, path, {
         range: layer.range,
+        makeRoomIn: options.makeRoomIn,
         stopAfterBytes,
         isPartial,
         signal,

@@ -197,6 +197,7 @@ export async function fetchUrl(
       task.log(msg`[upload.decompressing] decompressing (${packing})`);
       await unpack(packing, fetched, unpacked, {
         maxBytes: Math.min(available - size, maxBytes),
+        makeRoomIn: storage.reservations?.makeRoomIn,
         signal: task.signal,
         onProgress: (fraction, bytes) => task.progress(0.9 + fraction * 0.1, readableSize(bytes)),
       });

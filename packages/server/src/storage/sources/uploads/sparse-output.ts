@@ -1,9 +1,12 @@
 /** Writes unpacked data, whose size is not known in advance, without filling the file system. */
+
 import { type FileHandle, open, statfs } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { splitZeroRanges } from '../../copy/streams/image-stream.ts';
+import type { MakeRoomIn } from '../../core/space-reservations.ts';
 
 /** Other writers use the same file system, so its free space is checked again after this many bytes. */
 const checkIntervalBytes = 16 * 1024 ** 2;
@@ -25,10 +28,15 @@ export class SparseOutput {
     private readonly file: FileHandle,
     private readonly path: string,
     private readonly maxBytes: number,
+    private readonly makeRoomIn: MakeRoomIn | undefined,
   ) {}
 
-  static async create(path: string, maxBytes = Number.POSITIVE_INFINITY): Promise<SparseOutput> {
-    return new SparseOutput(await open(path, 'wx', 0o600), path, maxBytes);
+  static async create(
+    path: string,
+    maxBytes = Number.POSITIVE_INFINITY,
+    makeRoomIn?: MakeRoomIn,
+  ): Promise<SparseOutput> {
+    return new SparseOutput(await open(path, 'wx', 0o600), path, maxBytes, makeRoomIn);
   }
 
   /** Rejects with 'no-space' if the data exceeds `maxBytes` or the usable space. */
@@ -48,8 +56,10 @@ export class SparseOutput {
   }
 
   private async claim(length: number): Promise<void> {
-    if (this.written + length > this.allowed)
+    if (this.written + length > this.allowed) {
+      if ((await usableBytes(this.path)) < length) await this.makeRoomIn?.(dirname(this.path), length);
       this.allowed = this.written + Math.min(checkIntervalBytes, await usableBytes(this.path));
+    }
     this.written += length;
     if (this.written > this.allowed) throw tooLargeError(this.allowed);
   }

@@ -2,6 +2,7 @@
  * Decompresses an untrusted file, or extracts the one image in an archive. The programs run in the sandbox and can
  * write only to their stdout, so the names and links in an archive never reach the file system.
  */
+
 import { createReadStream, existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -10,6 +11,7 @@ import { isDiskImageName, type PackedFormat } from '@ryokan/api/schema/volume-id
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
 import { sandboxed } from '../../../host/process/sandbox.ts';
+import type { MakeRoomIn } from '../../core/space-reservations.ts';
 import type { ByteRange } from '../../images/untrusted-image.ts';
 import { isMacMetadata } from '../import/tar-index.ts';
 import { sevenZip } from './seven-zip.ts';
@@ -21,6 +23,7 @@ export type Packing = PackedFormat | 'lzo';
 export interface UnpackOptions {
   /** Maximum size of the output. */
   readonly maxBytes?: number;
+  readonly makeRoomIn?: MakeRoomIn | undefined;
   /** Stops without an error once the output has this size. */
   readonly stopAfterBytes?: number | undefined;
   /** True if `source` is only the beginning of a file, so that its sudden end is expected. */
@@ -112,7 +115,7 @@ class PackedInput {
   /** Returns false if it stopped at `stopAfterBytes`. */
   async extract(member: Member | undefined, target: string): Promise<boolean> {
     const { maxBytes, stopAfterBytes = Number.POSITIVE_INFINITY, onProgress } = this.options;
-    const output = await SparseOutput.create(target, maxBytes);
+    const output = await SparseOutput.create(target, maxBytes, this.options.makeRoomIn);
     const enough = new Error('the output has the requested size');
     let reported = 0;
     const onData = async (bytes: Buffer) => {
