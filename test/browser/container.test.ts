@@ -13,6 +13,7 @@ import {
   logInByForm,
   openView,
   pressInDialog,
+  replaceProposedVmid,
   waitForTerminalText,
 } from '../support/browser/web-ui.ts';
 import { type ContainerLab, mountBtrfs, openContainerLab } from '../support/containers/containers.ts';
@@ -289,7 +290,7 @@ test('moves the root disk, clones the container and converts the clone to a temp
   await row('Root disk').getByText(/pool:/).waitFor();
   await waitForLastTask('move_volume');
   await choose('More actions', 'Clone');
-  await dialog().getByRole('spinbutton', { name: 'VMID' }).fill('300');
+  await replaceProposedVmid(page, 300);
   await dialog().getByRole('textbox', { name: 'Host name' }).fill('copy');
   await press('Clone');
   await waitForLastTask('vzclone');

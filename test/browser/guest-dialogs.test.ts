@@ -5,7 +5,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { openBrowser, openPage } from '../support/browser/browser.ts';
-import { connectedScreen, logInByForm } from '../support/browser/web-ui.ts';
+import { connectedScreen, logInByForm, replaceProposedVmid } from '../support/browser/web-ui.ts';
 import { testCacheDir } from '../support/images/asset-cache.ts';
 import { buildTinyGuest } from '../support/images/tiny-guest.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
@@ -259,7 +259,7 @@ test('takes, clones and deletes a snapshot without memory', async () => {
   await press('Take snapshot');
   await page.getByRole('button', { name: 'Roll back to first' }).waitFor();
   await choose('Actions for first', 'Clone');
-  await dialog().getByRole('spinbutton', { name: 'VMID' }).fill('300');
+  await replaceProposedVmid(page, 300);
   await press('Clone');
   await waitForConfig('scsi0', /vm-300-disk/, 300);
   await waitFor(async () => (await config(300)).lock === undefined, {

@@ -9,7 +9,13 @@ import type { ContainerCreateRequest, ContainerDriver } from '../containers/cont
 import type { ContainerLab } from '../containers/containers.ts';
 import { waitFor } from '../node/wait.ts';
 import { accessibilityFindings, screenshot } from './browser.ts';
-import { chooseInMenu, chooseSource, pressInDialog, waitForTerminalText } from './web-ui.ts';
+import {
+  chooseInMenu,
+  chooseSource,
+  pressInDialog,
+  replaceProposedVmid,
+  waitForTerminalText,
+} from './web-ui.ts';
 
 const textbox = (page: Page, name: string) => page.getByRole('textbox', { name, exact: true });
 const number = (page: Page, name: string) => page.getByRole('spinbutton', { name, exact: true });
@@ -142,7 +148,7 @@ export function browserDriver(lab: ContainerLab, page: Page, template: string): 
       task('vzclone', async () => {
         await open(vmid, 'summary');
         await chooseInMenu(page, 'More actions', 'Clone');
-        await number(page, 'VMID').fill(String(newid));
+        await replaceProposedVmid(page, newid);
         await textbox(page, 'Host name').fill(hostname);
         await dialog(page).getByRole('combobox', { name: 'Target storage' }).selectOption(storage);
         await pressInDialog(page, 'Clone');

@@ -57,6 +57,16 @@ export async function pressInDialog(page: Page, name: string): Promise<void> {
   });
 }
 
+/**
+ * Replaces the VMID that the open dialog proposes. `fill` selects the text and then types, so a proposal that
+ * arrived between the two would stay in the field beside the typed digits.
+ */
+export async function replaceProposedVmid(page: Page, vmid: number): Promise<void> {
+  const field = page.getByRole('dialog').getByRole('spinbutton', { name: 'VMID' });
+  await waitFor(async () => (await field.inputValue()) !== '', { timeout: 30, what: 'the proposed VMID' });
+  await field.fill(String(vmid));
+}
+
 /** Opens a menu and clicks the item whose text starts with `item`. */
 export async function chooseInMenu(page: Page, menu: string, item: string): Promise<void> {
   await page.getByRole('button', { name: menu, exact: true }).click();
