@@ -21,6 +21,9 @@ import { settleOwnership } from '../core/ownership.ts';
 /** Undo step that removes the `backup` lock from a guest's config. Arguments: `{ vmid }`. */
 export const unlockUndo = 'backup.unlock';
 
+/** Config locks that a backup waits for while their task is running. */
+const passingLocks: ReadonlySet<string | undefined> = new Set(['rollback', 'snapshot', 'snapshot-delete']);
+
 /**
  * Runs `work` with the guest locked for backup. `lockTimeoutMs` is how long to wait for another task on the
  * guest, such as a snapshot.
@@ -32,8 +35,9 @@ export async function whileLocked<T>(
   task: TaskContext,
   work: (guest: LockedGuest) => Promise<T>,
 ): Promise<T> {
-  assertGuestUnlocked(loadLocalGuest(services, type, vmid).config.properties, type);
   const holder = services.locks.holder(guestLockName(type, vmid));
+  const { properties } = loadLocalGuest(services, type, vmid).config;
+  if (!passingLocks.has(properties.lock) || holder === undefined) assertGuestUnlocked(properties, type);
   if (holder !== undefined && holder !== task.upid)
     task.log(msg`[backup.waitsForTask] waiting for another task of the guest to end (${holder})`);
   const withConfigLock = async (guest: LockedGuest) => {

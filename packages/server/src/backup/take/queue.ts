@@ -4,7 +4,8 @@
  */
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, lockOf } from '../../guests/core/guest-store.ts';
+import { claimPath, guestOwner, lockOf } from '../../guests/core/guest-store.ts';
+import { currentIdentity, isSameGuest, vmidWithUid } from '../../guests/core/identity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
@@ -31,6 +32,29 @@ export async function* dequeueGuests(
     if (ready < 0) await waitForMigration(cluster, guest.vmid, migrationTimeoutMs, task);
     yield guest;
   }
+}
+
+/**
+ * A selected guest can be removed while it waits, lose its VMID to a guest that the run has not selected, and return from the
+ * trash under another. The returned function finds it as it is now, and returns undefined if it is gone.
+ */
+export function trackGuests(
+  { store }: Pick<Cluster, 'store'>,
+  guests: readonly BackupGuest[],
+): (guest: BackupGuest) => BackupGuest | undefined {
+  const claimOf = (vmid: number) => store.get(claimPath(vmid))?.revision;
+  const selected = new Map(
+    guests.map(({ vmid }) => [vmid, { claim: claimOf(vmid), identity: currentIdentity(store, vmid) }]),
+  );
+  return (guest) => {
+    const { claim, identity } = selected.get(guest.vmid) ?? {};
+    // A restore over the guest can change its identity, but keeps the claim. A migration does the opposite.
+    if (claimOf(guest.vmid) === claim) return guest;
+    const present = currentIdentity(store, guest.vmid);
+    if (present && (!identity || isSameGuest(identity, present))) return guest;
+    const vmid = identity?.uid === undefined ? undefined : vmidWithUid(store, identity.uid);
+    return vmid === undefined ? undefined : { ...guest, vmid };
+  };
 }
 
 /** Returns whether a guest is on another node or is being migrated, so that this node cannot back it up. */

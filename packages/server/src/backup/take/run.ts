@@ -21,7 +21,7 @@ import { backupGuest } from './backup-guest.ts';
 import { type OpenRun, withJobHooks } from './job-hooks.ts';
 import { type DueBackups, dueBackups, recordFailedRun } from './job-runs/unfinished-runs.ts';
 import { withNodeBackupLock } from './node-lock.ts';
-import { dequeueGuests, isMigratedOrMigrating } from './queue.ts';
+import { dequeueGuests, isMigratedOrMigrating, trackGuests } from './queue.ts';
 import { recordCopy } from './records.ts';
 import { type RunOutcome, reportRun } from './report.ts';
 import { type BackupRunRequest, missingGuests, permittedGuests, reportSelection } from './selection.ts';
@@ -69,11 +69,12 @@ async function performRun(
   const guests = permittedGuests(services, options, task.user);
   reportSelection(services, options, task);
   if (options['test-only']) return performTests(services, plan, guests, outcome, task);
+  const findGuest = trackGuests(services, guests);
   let failures: readonly GuestFailure[] = [];
   let copyProblem: AnyText | undefined;
   await withNodeBackupLock(services.locks, { waitMinutes: options.lockwait }, task, (releaseLock) =>
     withJobHooks(services, plan, task, async (run) => {
-      failures = await backUpGuests(services, { ...run, request, guests }, outcome.results, task);
+      failures = await backUpGuests(services, { ...run, request, guests, findGuest }, outcome.results, task);
       // Tests and copies can take days and need no lock. But `job-end` may unmount the storage of the next run.
       if (run.settings.script === undefined) releaseLock();
       const which = options['boot-test'] ?? 'off';
@@ -134,6 +135,7 @@ interface PreparedRun extends OpenRun {
   /** The options without this node's defaults, which do not apply on other nodes. */
   readonly request: BackupRunRequest;
   readonly guests: readonly BackupGuest[];
+  readonly findGuest: ReturnType<typeof trackGuests>;
 }
 
 /** Backs up the guests and adds their `results`. A failed guest does not stop the run. */
@@ -143,13 +145,14 @@ async function backUpGuests(
   results: GuestResult[],
   task: TaskContext,
 ): Promise<GuestFailure[]> {
-  const { request, guests, settings, destination } = run;
+  const { request, guests, findGuest, settings, destination } = run;
   const failures: GuestFailure[] = [];
   const fail = (guest: string, reason: AnyText) => {
     failures.push({ guest, reason });
     task.log(msg`[backup.guestFailed] ERROR: Backup of ${guest} failed - ${reason}`);
   };
   for (const id of missingGuests(services, request)) {
+    if (guests.some(({ vmid }) => vmid === id)) continue;
     const problem = msg`[guest.missing] guest ${id} does not exist`;
     results.push({ vmid: id, problem, duration: 0 });
     fail(`guest ${id}`, problem);
@@ -157,8 +160,13 @@ async function backUpGuests(
   await destination.freeSpace?.(task);
   const waiting = [...guests];
   const triedAgain = new Set<BackupGuest>();
-  for await (const guest of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
-    const label = `${guestDrivers[guest.type].label} ${guest.vmid}`;
+  for await (const selected of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {
+    const guest = findGuest(selected);
+    const label = `${guestDrivers[selected.type].label} ${(guest ?? selected).vmid}`;
+    if (!guest) {
+      task.warn(msg`[guest.removedBeforeBackup] ${label} was removed before its turn, and is not backed up`);
+      continue;
+    }
     const part = withScaledProgress(task, guests.length - waiting.length - 1, guests.length);
     const begin = performance.now();
     const { vmid } = guest;
@@ -179,10 +187,11 @@ async function backUpGuests(
       await destination.record?.(result, task);
     } catch (error) {
       await task.rollBack();
-      if (!task.signal.aborted && isMigratedOrMigrating(services, vmid) && !triedAgain.has(guest)) {
-        // A migration started just before the backup, so queue the guest again.
-        triedAgain.add(guest);
-        waiting.push(guest);
+      const hasLeft = isMigratedOrMigrating(services, vmid) || findGuest(selected)?.vmid !== vmid;
+      if (!task.signal.aborted && hasLeft && !triedAgain.has(selected)) {
+        // A migration or removal started just before the backup, so queue the guest again.
+        triedAgain.add(selected);
+        waiting.push(selected);
         continue;
       }
       const result = { vmid, duration: duration(), problem: textOf(error) };

@@ -2,6 +2,7 @@
 export const guest = {
   'guest.foreignBaseImage':
     '「{1}」はゲスト {2} のものであるため、「{0}」をベースイメージにできません。ディスクを切り離すか、移動してこのゲスト専用のコピーを作成してください。',
+  'guest.removedBeforeBackup': '{0} は順番が来る前に削除されたため、バックアップしません。',
   'guest.replicaNotAttachable':
     '{0}: 「{1}」は、ゲスト {2} がノード「{3}」で使用しているディスクのコピーです。先にそのゲストをこのノードにマイグレーションするか、import-from でディスクをコピーしてください。',
   'guest.volumeNotShareable':
