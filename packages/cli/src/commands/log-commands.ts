@@ -117,7 +117,9 @@ const logCommand: LocalCommand = {
   },
 };
 
-function timelineLines({ time, kind, node, user, text, changes, undo }: Record<string, unknown>): string[] {
+function timelineLines(entry: Record<string, unknown>): string[] {
+  const { time, kind, node, user, changes, undo, 'present-vmid': vmid } = entry;
+  const text = vmid === undefined ? entry.text : `${entry.text} [now VMID ${vmid}]`;
   const origin = [user, node].filter((part) => part !== undefined).join(', ');
   return [
     `${localTime(Number(time))}  ${String(kind).padEnd(7)}  ${text}${origin === '' ? '' : ` (${origin})`}${undo ? `  [ryokan undo ${undo}]` : ''}`,

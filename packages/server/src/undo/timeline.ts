@@ -27,7 +27,8 @@ export function withUndoIds(
   const offered = new Set<string>();
   return entries.map((entry) => {
     const undo = ids.get(entry.task?.upid ?? revisionOfEntry(entry.id));
-    const isGone = !entry.task && entry.vmid !== undefined && !guestOwner(store, entry.vmid);
+    const isGone =
+      !entry.task && entry.vmid !== undefined && ('present-vmid' in entry || !guestOwner(store, entry.vmid));
     if (undo === undefined || isGone || offered.has(undo)) return entry;
     offered.add(undo);
     return { ...entry, undo };

@@ -15,6 +15,9 @@ const Entry = Type.Object({
   text: Type.String(),
   node: Optional(Type.String()),
   vmid: Optional(Type.Integer()),
+  'present-vmid': Optional(
+    Type.Integer({ description: 'The VMID under which the guest has since returned from the trash.' }),
+  ),
   user: Optional(Type.String()),
   task: Optional(TaskListRow),
   changes: Optional(

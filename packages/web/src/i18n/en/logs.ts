@@ -33,6 +33,7 @@ export const logs = {
   'timeline.ha': 'HA',
   'timeline.kind': 'Kind',
   'timeline.missing': 'Failed to read the tasks and events of these nodes: {{nodes}}',
+  'timeline.presentVmid': 'Now VMID {{vmid}}',
   'timeline.noneBody': 'Tasks, configuration changes, HA decisions and health findings appear here.',
   'undo.done': 'The change was undone',
   'undo.gone': 'This action can no longer be undone.',

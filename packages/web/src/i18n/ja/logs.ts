@@ -33,6 +33,7 @@ export const logs = {
   'timeline.ha': 'HA',
   'timeline.kind': '種類',
   'timeline.missing': '次のノードのタスクとイベントを取得できませんでした: {{nodes}}',
+  'timeline.presentVmid': '現在の VMID: {{vmid}}',
   'timeline.noneBody': 'タスク、設定の変更、HA の判断、ヘルスチェックの検出結果がここに表示されます。',
   'undo.done': '変更を元に戻しました',
   'undo.gone': 'この操作はもう元に戻せません。',

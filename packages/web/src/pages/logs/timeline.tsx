@@ -106,7 +106,7 @@ function Entry({ entry }: { entry: TimelineEntry }) {
   const t = useT();
   const format = useFormat();
   const { open } = useTaskLink();
-  const { time, kind, severity, task, changes = [], user, node, undo } = entry;
+  const { time, kind, severity, task, changes = [], user, node, undo, 'present-vmid': vmid } = entry;
   const lines = <pre lang="en">{changes.join('\n')}</pre>;
   return (
     <li>
@@ -129,6 +129,9 @@ function Entry({ entry }: { entry: TimelineEntry }) {
               {severity === 'error' ? <Badge tone="bad">{t('word.error')}</Badge> : null}
               <span lang={entry.texts ? undefined : 'en'}>{localized(textIn(entry, 'text') ?? '')}</span>
             </>
+          )}
+          {vmid === undefined ? null : (
+            <span className="ry-subtle">{t('timeline.presentVmid', { vmid: String(vmid) })}</span>
           )}
           {undo === undefined ? null : (
             <button type="button" className="ry-link" onClick={() => openUndo([undo])}>

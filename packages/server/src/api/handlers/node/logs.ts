@@ -60,12 +60,14 @@ export function logHandlers(table: HandlerTable, services: DaemonServices): void
   });
   table.on(clusterTimeline, async ({ limit = 100, ...filter }, call) => {
     const { clusterEntries } = await import('../../../node/logs/timeline.ts');
-    const query = { ...filter, limit };
+    const { readAcrossVmids } = await import('../../../undo/former-vmids.ts');
     const others = Object.keys(services.membership.members?.nodes ?? {}).filter(
       (node) => node !== settings.node,
     );
-    const peers = new Map(others.map((node) => [node, () => readPeer(services, node, query, call)]));
-    const page = await clusterEntries(services, call, query, peers);
+    const page = await readAcrossVmids(store, call, { ...filter, limit }, (query) => {
+      const peers = new Map(others.map((node) => [node, () => readPeer(services, node, query, call)]));
+      return clusterEntries(services, call, query, peers);
+    });
     return { ...page, entries: withUndoIds(services, call, page.entries) };
   });
 }
