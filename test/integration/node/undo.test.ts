@@ -1,9 +1,14 @@
 /** Tests the undo of config changes on a running node. test/journeys/undo.test.ts covers the trash. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TimelineEntry } from '@ryokan/api/methods/node/timeline.ts';
 import type { UndoableAction } from '@ryokan/api/methods/node/undo.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { type ApiSession, logIn } from '../../support/node/api-session.ts';
 import { startNode, type TestNode } from '../../support/node/node.ts';
+import type { TrashRow } from '../../support/storage/trash.ts';
 
 type Request = Parameters<ApiSession['call']>;
 
@@ -262,7 +267,7 @@ test('stops at a destructive action that cannot be undone, and reverts an older 
   await cli('qm rollback 300 one --permanent 1');
   expect(await refusal()).toContain('the rollback of VM 300 cannot be undone');
   await cli('qm delsnapshot 300 one');
-  expect(await refusal()).toContain('the removal of a snapshot of VM 300 cannot be undone');
+  expect(await refusal()).toContain("the removal of the snapshot 'one' of VM 300 cannot be undone");
   // A removal that has been undone is not in the way.
   await cli('qm set 300 --cores 2');
   await cli('qm destroy 300');
@@ -276,7 +281,7 @@ test('stops at a destructive action that cannot be undone, and reverts an older 
   await cli(`qmrestore ${backup?.volid} 300 --force 1 --keep-replaced 0`);
   expect(await refusal()).toContain('the restore of VM 300 cannot be undone');
   await cli(`pvesm free ${backup?.volid}`);
-  expect(await refusal()).toContain("the task 'imgdel' cannot be undone");
+  expect(await refusal()).toContain("backup of guest 300 from storage 'local' cannot be undone");
   expect(await config()).toMatchObject({ vga: 'std' });
   await cli(`ryokan undo ${id} --yes`);
   expect(await config()).not.toHaveProperty('vga');
@@ -314,4 +319,99 @@ test("brings back a guest that another guest's backup has replaced", async () =>
   const replaced = entries.find(({ kind }) => kind === 'restore');
   await admin.run('POST', `${node.path}/trash/${replaced?.id}`);
   expect(await state()).toMatchObject({ settings: { name: 'db' }, ports: ['5432'] });
+});
+
+type Params = Record<string, string | number>;
+const at = (path: string) => `${node.path}/${path}`;
+const post = (path: string, params: Params = {}) => admin.run('POST', at(path), params);
+const remove = (path: string, params: Params = {}) => admin.run('DELETE', at(path), params);
+const createVm = (vmid: number) => post('qemu', { vmid, memory: 64, scsi0: 'local:0.01,format=qcow2' });
+const newest = async () =>
+  (await admin.get<TrashRow[]>('/cluster/trash'))[0] ?? expect.unreachable('the trash is empty');
+const restore = async (params: Params = {}) => post(`trash/${(await newest()).id}`, params);
+
+/** Fails if a pattern that is read does not match. */
+async function io(vmid: number, command: string): Promise<void> {
+  const { scsi0 } = await admin.get<{ scsi0: string }>(at(`qemu/${vmid}/config`));
+  const path = (await node.cli('pvesm', 'path', scsi0.split(',')[0] ?? '')).stdout.trim();
+  expect((await run('qemu-io', ['-f', 'qcow2', '-c', command, path])).stdout).not.toMatch(/fail/i);
+}
+
+test('the timeline follows a guest that returns under another VMID, and tells it from its successor', async () => {
+  await createVm(600);
+  // The start of a task is known only to the second.
+  await sleep(1000);
+  await admin.call('PUT', at('qemu/600/config'), { cores: 2 });
+  await remove('qemu/600');
+  await createVm(600);
+  await restore({ vmid: 601 });
+  const timeline = async (vmid: number) => (await node.cli('ryokan', 'timeline', String(vmid))).stdout;
+  expect(await timeline(601)).toMatch(
+    /VM 600 was created \[now VMID 601].*qmdestroy 600: OK \[now VMID 601]/s,
+  );
+  expect((await timeline(601)).match(/qmcreate 600/g)).toHaveLength(1);
+  expect((await timeline(600)).match(/VM 600 was created ./g)).toEqual([
+    'VM 600 was created [',
+    'VM 600 was created (',
+  ]);
+  const page = (params: Params) =>
+    admin.get<{ entries: { id: string }[]; next?: string }>('/cluster/timeline', {
+      vmid: 601,
+      kind: 'config',
+      ...params,
+    });
+  const paged = [await page({ limit: 2 })];
+  for (let before = paged[0]?.next; before; before = paged.at(-1)?.next)
+    paged.push(await page({ limit: 2, before }));
+  expect(paged.flatMap((part) => part.entries).map(({ id }) => id)).toEqual(
+    (await page({})).entries.map(({ id }) => id),
+  );
+});
+
+test('a running backup job keeps its guest locked, and follows those that are removed and restored before their turn', async () => {
+  const vmids = [500, 501, 502, 503, 504, 505];
+  for (const vmid of vmids) await createVm(vmid);
+  for (const vmid of [500, 502]) await post(`qemu/${vmid}/snapshot`, { snapname: 'one' });
+  for (const vmid of vmids) await io(vmid, `write -P ${vmid - 499} 0 1M`);
+  await post('qemu/500/snapshot/one/rollback');
+  const rollback = await newest();
+  // The hook holds the job inside the backup of its first guest.
+  const [script, gate] = [join(node.dataDir, 'hook'), join(node.dataDir, 'gate')];
+  const hook = `[ "$1 $3" != 'pre-stop 500' ] || until [ -e ${gate} ]; do sleep 0.1; done`;
+  await writeFile(script, `#!/bin/sh\n${hook}\n`, { mode: 0o755 });
+  await post('qemu/500/status/start');
+  const job = ['--vmid', vmids.join(), '--storage', 'local', '--schedule', 'yearly', '--script', script];
+  await node.cli('pvesh', 'create', '/cluster/backup', '--id', 'busy', ...job);
+  const running = node.cliWith({ okCodes: [0, 1, 255] }, 'pvesh', 'create', '/cluster/backup/busy/run');
+  try {
+    await expect
+      .poll(() => admin.get(at('qemu/500/config')), { timeout: 30_000 })
+      .toMatchObject({ lock: 'backup' });
+    await expect(remove('qemu/500')).rejects.toThrow(/locked \(backup\)|is running/);
+    await expect(post('qemu/500/snapshot/one/rollback')).rejects.toThrow('locked (backup)');
+    await expect(post(`trash/${rollback.id}`)).rejects.toThrow('locked (backup)');
+    await remove('qemu/501', { purge: 1 });
+    await restore();
+    await post('qemu/502/snapshot/one/rollback');
+    await restore();
+    await remove('qemu/503', { purge: 1 });
+    await createVm(503);
+    await restore({ vmid: 513 });
+    await remove('qemu/504', { purge: 1 });
+  } finally {
+    await writeFile(gate, '');
+    await running;
+  }
+  const [task] = await admin.get<{ upid: string }[]>(at('tasks'), { typefilter: 'vzdump', source: 'all' });
+  const { exitstatus, log } = await admin.waitForTask(task?.upid ?? '');
+  const backups = await admin.get<{ vmid: number }[]>(at('storage/local/content'), { content: 'backup' });
+  const saved = backups.map(({ vmid }) => vmid).filter((vmid) => vmid >= 500);
+  expect(saved.sort(), log.join('\n')).toEqual([500, 501, 502, 505, 513]);
+  expect(exitstatus, log.join('\n')).toMatch(/^WARNINGS/);
+  expect(log.join('\n')).toContain('VM 504 was removed before its turn');
+  await restore();
+  await post('qemu/500/status/stop');
+  await post(`trash/${rollback.id}`);
+  for (const vmid of vmids) await io(vmid === 503 ? 513 : vmid, `read -P ${vmid - 499} 0 1M`);
+  expect(await admin.get('/cluster/backup/busy')).toMatchObject({ vmid: '500,502,505,501,513,504' });
 });

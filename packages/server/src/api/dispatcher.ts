@@ -16,7 +16,7 @@ import {
   type Action,
   currentAction,
   hasActionWritten,
-  newActionId,
+  newAction,
   withAction,
 } from '../config-store/action.ts';
 import { VmidAssigner } from '../guests/core/next-vmid.ts';
@@ -229,7 +229,7 @@ export class Dispatcher {
       }
       const perform = () => this.perform(route.method, raw, call, { head, format, trail });
       if (head.method === 'GET' || world) return await perform();
-      const { action = { id: newActionId(), operation: route.method.id } } = options;
+      const { action = newAction(route.method, raw) } = options;
       return await withAction(user, action, perform);
     } catch (error) {
       trail.error = error instanceof Unauthenticated ? error.error : error;

@@ -10,6 +10,8 @@ export interface Action {
   readonly id: string;
   /** ID of the API method. */
   readonly operation: string;
+  /** Set on a removal: the last parameter in its path, such as the name of a snapshot. */
+  readonly target?: string;
   /** Set on the writes of the request's task. */
   readonly upid?: string;
   /** Set if the action is an undo: the ID of the action that it reverts. */
@@ -29,6 +31,16 @@ const scopes = new AsyncLocalStorage<Scope>();
 
 /** Short enough to type. */
 export const newActionId = (): string => randomId().slice(0, 10);
+
+export function newAction(
+  method: { readonly id: string; readonly verb: string; readonly path: string },
+  params: Readonly<Record<string, unknown>>,
+): Action {
+  const key = method.verb === 'DELETE' ? /\{([^}]+)\}[^{]*$/.exec(method.path)?.[1] : undefined;
+  // `node` usually says only where the request runs.
+  const isTarget = key !== undefined && (key !== 'node' || !method.path.startsWith('/nodes/'));
+  return { id: newActionId(), operation: method.id, ...(isTarget ? { target: String(params[key]) } : {}) };
+}
 
 /** Returns undefined if the history has something else than an action. */
 export function parseAction(text: string | undefined): Action | undefined {

@@ -27,6 +27,8 @@ export interface RecordedAction {
   readonly time: number;
   /** The task that has written, if any. */
   readonly upid: string | undefined;
+  /** The name of the object that the request has removed, if its path has one. */
+  readonly target?: string | undefined;
   /** The IDs of the API methods that have written. */
   readonly operations: Set<string>;
   /** Newest first. */
@@ -51,6 +53,7 @@ export function recordedActions(store: Pick<ConfigStore, 'historyIndex'>): Recor
       user: write.author,
       time: write.time,
       upid: tag.upid,
+      target: tag.target,
       operations: new Set<string>(),
       writes: [],
       configWrites: [],

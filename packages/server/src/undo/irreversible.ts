@@ -2,11 +2,12 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { clusterTasks } from '@ryokan/api/methods/cluster/cluster.ts';
 import type { UndoableAction } from '@ryokan/api/methods/node/undo.ts';
-import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
+import { msg, type Text, withTexts } from '@ryokan/api/text.ts';
 import { catalog } from '../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import { guestLabel, parseGuestPath } from '../guests/core/guest-store.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { isReversibleOperation, type RecordedAction, recordedActions } from './actions.ts';
+import { describeDeletingTask, describeDestruction } from './destruction-text.ts';
 
 export type TaskRow = ResultOf<typeof clusterTasks>[number];
 
@@ -14,32 +15,23 @@ export interface Irreversible {
   readonly id: string;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  readonly text: AnyText;
+  /** Reads the history, so call it only for the actions that are shown. */
+  describe(): Text;
 }
 
-const isDestructive = (operation: string): boolean =>
+export const isDestructive = (operation: string): boolean =>
   operation === 'access.tokenDelete' ||
   /^backup\.restore|^(?:qemu|lxc)\.(?:resize|template|snapshot\.rollback)$/.test(operation) ||
   (/(?:delete|destroy|remove)$/i.test(operation) && !isReversibleOperation(operation));
 
-/** These tasks delete data without writing a document, so the history does not have them. */
-const deletingTasks: ReadonlySet<string> = new Set(['imgdel', 'imgreclaim', 'prunebackups', 'wipedisk']);
-
 /** Returns undefined for a harmless action. */
-function describeDestruction({ operations, writes }: RecordedAction): AnyText | undefined {
-  const guest = writes.map(({ path }) => parseGuestPath(path)).find((found) => found !== undefined);
-  const subject = guest && `${guestLabel(guest.type)} ${guest.vmid}`;
-  const has = (pattern: RegExp) => [...operations].some((operation) => pattern.test(operation));
-  if (subject) {
-    if (has(/\.snapshot\.rollback$/)) return msg`[undo.rollback] rollback of ${subject}`;
-    if (has(/\.snapshot\.delete$/)) return msg`[undo.snapshotRemoved] removal of a snapshot of ${subject}`;
-    if (has(/^(?:qemu|lxc)\.destroy$/)) return msg`[undo.removed] removal of ${subject}`;
-    // A creation that claims no VMID replaces a guest.
-    const replaces = has(/^(?:qemu|lxc)\.create$/) && !writes.some(({ path }) => path.startsWith('vmlist/'));
-    if (replaces || has(/^backup\.restore/)) return msg`[undo.restore] restore of ${subject}`;
-  }
-  const operation = [...operations].find(isDestructive);
-  return operation === undefined ? undefined : msg`[undo.request] request '${operation}'`;
+function destructiveOperation({ operations, writes }: RecordedAction): string | undefined {
+  // A creation that claims no VMID replaces a guest.
+  const replacesGuest = (operation: string) =>
+    /^(?:qemu|lxc)\.create$/.test(operation) &&
+    writes.some(({ path }) => parseGuestPath(path)) &&
+    !writes.some(({ path }) => path.startsWith('vmlist/'));
+  return [...operations].find((operation) => isDestructive(operation) || replacesGuest(operation));
 }
 
 /** Returns them newest first. `trashed` has the IDs of the actions whose data is in the trash. */
@@ -58,28 +50,24 @@ export function ownIrreversibles(
     const isReverted = action.isUndone || entries.some((path) => restored.has(path));
     if (operations.has('trash.restore')) for (const path of entries) restored.add(path);
     if (action.user !== user || action.reverts !== undefined || isReverted || trashed.has(id)) continue;
-    const text = describeDestruction(action);
-    if (text) found.push({ id, time, text });
+    const operation = destructiveOperation(action);
+    if (operation)
+      found.push({ id, time, describe: () => describeDestruction(store.historyIndex, action, operation) });
   }
   const recorded = new Set(actions.map(({ upid }) => upid));
-  for (const { upid, type, starttime } of tasks.filter((task) => task.user === user))
-    if (deletingTasks.has(type) && !recorded.has(upid))
-      // The start is rounded down to seconds. In doubt, the task counts as the later action.
-      found.push({ id: upid, time: starttime * 1000 + 999, text: msg`[undo.task] task '${type}'` });
+  for (const { upid, type, id, starttime } of tasks.filter((task) => task.user === user)) {
+    const text = recorded.has(upid) ? undefined : describeDeletingTask(type, id);
+    // The start is rounded down to seconds. In doubt, the task counts as the later action.
+    if (text) found.push({ id: upid, time: starttime * 1000 + 999, describe: () => text });
+  }
   return found.sort((a, b) => b.time - a.time);
 }
 
-export const describeIrreversible = (
-  { id, time, text }: Irreversible,
+export function describeIrreversible(
+  { id, time, describe }: Irreversible,
   { user, node }: { readonly user: string; readonly node: string },
-): UndoableAction => ({
-  id,
-  time: Math.floor(time / 1000),
-  user,
-  node,
-  changes: [],
-  ...withTexts({
-    text,
-    blocked: msg`[undo.irreversible] the ${text} cannot be undone, so nothing was changed`,
-  }),
-});
+): UndoableAction {
+  const text = describe();
+  const blocked = msg`[undo.irreversible] the ${text} cannot be undone, so nothing was changed`;
+  return { id, time: Math.floor(time / 1000), user, node, changes: [], ...withTexts({ text, blocked }) };
+}

@@ -5,7 +5,12 @@
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { volumeAllocate } from '@ryokan/api/methods/storage/storage.ts';
-import { formatVolumeId, imageFormats, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import {
+  formatVolumeId,
+  imageFormats,
+  parseVolumeId,
+  tryParseVolumeName,
+} from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { skipInDryRun } from '../../config-store/dry-run.ts';
 import {
@@ -86,4 +91,11 @@ export function assertVolumeUnused(services: VolumeUserServices, { volid, vmid, 
     .filter(({ isSameVolume, text }) => isSameVolume || /^lock: migrate$/m.test(text))
     .find((candidate) => isAttached(candidate) || (candidate.vmid === vmid && !candidate.isClone));
   if (user) throw volumeInUseError(volid, user);
+}
+
+/** Returns the ID of a task that removes a volume: `VMID@STORAGE`, or the storage alone if no guest owns the volume. */
+export function removalTaskId(params: Parameters<typeof volumeIdOf>[0]): string {
+  const { storage, volid } = volumeIdOf(params);
+  const vmid = tryParseVolumeName(volid.slice(storage.length + 1))?.vmid;
+  return vmid ? `${vmid}@${storage}` : storage;
 }

@@ -71,7 +71,11 @@ export const entryRemoval = ({ id, node }: TrashEntry): Write => ({
 /** Returns the volumes of an entry, and the images in which it holds a snapshot. */
 export const disksOf = ({ volumes, held = [] }: TrashRecord) => [...volumes, ...held];
 
-export const guestTitle = ({ type, vmid, name }: NonNullable<TrashRecord['guest']>): string =>
+export const guestTitle = ({
+  type,
+  vmid,
+  name,
+}: Pick<NonNullable<TrashRecord['guest']>, 'type' | 'vmid' | 'name'>): string =>
   `${type === 'qemu' ? 'VM' : 'CT'} ${vmid}${name ? ` (${name})` : ''}`;
 
 /** Returns a noun phrase for what the entry holds. */

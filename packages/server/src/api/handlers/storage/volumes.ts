@@ -52,6 +52,7 @@ import {
 import {
   allocateVolume,
   assertVolumeUnused,
+  removalTaskId,
   requestedBytes,
   volumeIdOf,
 } from '../../../storage/core/volume-requests.ts';
@@ -273,6 +274,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
   };
 
   table.onTask(volumeDelete, {
+    taskId: removalTaskId,
     async check(params, call) {
       const { storage, volid } = volumeIdOf(params);
       if (!isLeftoverId(volid)) return checkVolumeRemoval(params, call);

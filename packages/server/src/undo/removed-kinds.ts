@@ -1,0 +1,53 @@
+/** Names the kind of object that an API method removes. */
+import { msg, type Text } from '@ryokan/api/text.ts';
+
+/** The first pattern that matches the ID of the method applies. */
+const kinds: readonly (readonly [RegExp, Text])[] = [
+  [/^access\.realm/, msg`[undo.kindRealm] realm`],
+  [/^access\.tfa/, msg`[undo.kindSecondFactor] second factor`],
+  [/^access\.token/, msg`[undo.kindToken] API token`],
+  [/^access\.sshKey/, msg`[undo.kindSshKey] SSH key of the user`],
+  [/^ceph\.pool\./, msg`[undo.kindCephPool] Ceph pool`],
+  [/^ceph\.fs\./, msg`[undo.kindCephFs] Ceph file system`],
+  [/^ceph\.mon\./, msg`[undo.kindCephMonitor] Ceph monitor`],
+  [/^ceph\.mgr\./, msg`[undo.kindCephManager] Ceph manager`],
+  [/^ceph\.mds\./, msg`[undo.kindCephMetadata] Ceph metadata server`],
+  [/^ceph\.osd\./, msg`[undo.kindCephOsd] Ceph OSD`],
+  [/^classes\./, msg`[undo.kindClass] class`],
+  [/^cluster\.acme\./, msg`[undo.kindAcme] ACME plugin`],
+  [/^cluster\.config\.nodes\./, msg`[undo.kindNode] node`],
+  [/^cluster\.images\./, msg`[undo.kindImage] catalog image`],
+  [/^cluster\.mapping\./, msg`[undo.kindMapping] resource mapping`],
+  [/^cluster\.metrics\./, msg`[undo.kindMetricServer] metric server`],
+  [/^cluster\.multipath\./, msg`[undo.kindMultipath] multipath settings`],
+  [/^cluster\.notifications\.matcher\./, msg`[undo.kindMatcher] notification matcher`],
+  [/^cluster\.notifications\./, msg`[undo.kindTarget] notification target`],
+  [/^cluster\.qemu\.cpu-models\./, msg`[undo.kindCpuModel] CPU model`],
+  [/^cluster\.registries\./, msg`[undo.kindRegistry] registry login`],
+  [/^cluster\.sdn\.zones\./, msg`[undo.kindZone] SDN zone`],
+  [/^cluster\.sdn\.vnets\./, msg`[undo.kindVnet] VNet`],
+  [/^cluster\.sdn\.subnets\./, msg`[undo.kindSubnet] subnet`],
+  [/^cluster\.sdn\.private\./, msg`[undo.kindPrivateNetwork] private network`],
+  [/^cluster\.sdn\.ips\./, msg`[undo.kindAddress] address in the VNet`],
+  [/^cluster\.sdn\./, msg`[undo.kindSdn] SDN setting`],
+  [/^disks\.directory\./, msg`[undo.kindFileSystem] file system`],
+  [/^disks\.lvm\./, msg`[undo.kindVolumeGroup] volume group`],
+  [/^disks\.lvmthin\./, msg`[undo.kindThinPool] thin pool`],
+  [/^disks\.zfs\./, msg`[undo.kindZfsPool] ZFS pool`],
+  [/^ha\.resource/, msg`[undo.kindHaResource] HA resource`],
+  [/^ha\.rule/, msg`[undo.kindHaRule] HA rule`],
+  [/^ha\.group/, msg`[undo.kindHaGroup] HA group`],
+  [/^nodes\.certificates\./, msg`[undo.kindCertificate] certificate`],
+  [/^nodes\.network\./, msg`[undo.kindInterface] network interface`],
+  [/^nodes\.replication\./, msg`[undo.kindReplica] replica`],
+  [/^nodes\.selftest\./, msg`[undo.kindSelftest] self-test`],
+  [/^sites\./, msg`[undo.kindSite] site`],
+  [/^storage\.delete/, msg`[undo.kindStorage] storage`],
+  [/^storage\.(?:content|reclaim)\./, msg`[undo.kindVolume] volume`],
+  [/^trash\./, msg`[undo.kindTrashEntry] trash entry`],
+  [/^(?:qemu|lxc)\.snapshot\./, msg`[undo.kindSnapshot] snapshot`],
+  [/^(?:qemu|lxc)\.destroy/, msg`[undo.kindGuest] guest`],
+];
+
+export const removedKind = (operation: string): Text | undefined =>
+  kinds.find(([pattern]) => pattern.test(operation))?.[1];
