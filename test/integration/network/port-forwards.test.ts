@@ -125,3 +125,31 @@ test('withdraws the rule of a stopped guest, and removes the forward with the gu
   await lab.admin.run('DELETE', lab.path(300));
   expect(await lab.admin.get(forwards())).toEqual([]);
 });
+
+test('a guest returns from the trash with its forward, on another port if its own is taken', async () => {
+  const undo = async () => {
+    const [entry] = await lab.admin.get<{ id: string }[]>('/cluster/trash');
+    return lab.admin.waitForTask(await lab.admin.call('POST', `${lab.node.path}/trash/${entry?.id}`));
+  };
+  expect(await undo()).toMatchObject({ exitstatus: 'OK' });
+  await lab.power(300, 'start');
+  await lab.inside(300, 'ip link set eth0 up; busybox httpd -h /www > /dev/null 2>&1');
+  await useAddress('10.77.0.9');
+  // The node learns the address from the ARP request. Its firewall, which is on by now, drops the ping.
+  await lab.inside(300, 'busybox ping -c 1 -W 1 10.77.0.1 || true');
+  await expect.poll(fromOutside, patiently).toBe('guest');
+
+  await forward({ 'guest-port': 81 });
+  await lab.power(300, 'stop');
+  await lab.admin.run('DELETE', lab.path(300));
+  await lab.admin.run('POST', `${lab.node.path}/qemu`, { vmid: 300, net0: 'virtio,bridge=vmbr0' });
+  expect(await forward({ 'guest-port': 22 })).toEqual({ port: 2200 });
+  const { exitstatus, log } = await undo();
+  expect(await lab.admin.get(forwards())).toMatchObject([
+    { port: 2200, vmid: 300, 'guest-port': 22 },
+    { port: 2201, vmid: 100, 'guest-port': 81 },
+    { port: 2202, vmid: 100, 'guest-port': 80 },
+  ]);
+  expect(exitstatus).toBe('WARNINGS: 1');
+  expect(log.join('\n')).toContain('port 2200/tcp is no longer available, so port 2202 now leads to port 80');
+});

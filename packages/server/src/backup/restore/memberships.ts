@@ -2,7 +2,7 @@
  * Returns a removed guest to its pool, jobs and forwarded ports when it is restored. They are recorded in the
  * configuration at the removal, because a backup is untrusted, and may be older than the administrator's last change.
  */
-import { forbidden, textOf } from '@ryokan/api/errors.ts';
+import { forbidden, ParameterError, textOf } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
@@ -29,8 +29,13 @@ import type { BackupServices } from '../core/services.ts';
 
 const documents = catalog.removedGuest;
 type Memberships = NonNullable<ReturnType<typeof documents.read>>;
+type Forward = Memberships['forwards'][number];
 type Services = Pick<BackupServices, 'store' | 'access'> & ForwardHost;
 type Task = Pick<TaskContext, 'user' | 'log' | 'warn'>;
+
+const restored = (what: Text) => msg`[guest.membershipRestored] restored ${what}`;
+const notRestored = (what: Text, error: unknown) =>
+  msg`[guest.membershipNotRestored] could not restore ${what}: ${textOf(error)}`;
 
 /** The records of older removals are dropped. */
 const maxRecords = 2000;
@@ -102,9 +107,8 @@ export async function restoreMemberships(
   if (uid === undefined || !record) return;
   const attempt = (what: Text, work: () => Promise<unknown>) =>
     work().then(
-      () => task.log(msg`[guest.membershipRestored] restored ${what}`),
-      (error: unknown) =>
-        task.warn(msg`[guest.membershipNotRestored] could not restore ${what}: ${textOf(error)}`),
+      () => task.log(restored(what)),
+      (error: unknown) => task.warn(notRestored(what, error)),
     );
   const canAny = (path: string, privileges: readonly Privilege[]) =>
     task.user === rootUser ||
@@ -133,18 +137,56 @@ export async function restoreMemberships(
     }
   }
 
-  for (const { port, guestPort, follows, delegated, ...forward } of record.forwards) {
-    const proto = forward.proto === 'udp' ? 'udp' : 'tcp';
-    await attempt(msg`[guest.membershipOfPort] the forwarded port ${String(port)}/${proto}`, async () => {
-      // A forward of the guest's owner must not become one that cannot be revoked.
-      const caller = { can: delegated ? () => false : canAny };
-      const rights = requireForwardRights(caller, services.settings.node, portRangeOfGuest(store, vmid));
-      const wanted = { ...rights, vmid, proto, port, guestPort, isRestored: true } as const;
-      await addPortForward(services, { ...wanted, follows: follows && rights.follows !== false }, task.user);
-      if (!isInForwardableNetwork(services, vmid)) task.warn(forwardWaitsText(vmid, wanted));
-    });
-  }
+  const add = async ({ proto, guestPort, follows, delegated }: Forward, port?: number) => {
+    // A forward of the guest's owner must not become one that cannot be revoked.
+    const caller = { can: delegated ? () => false : canAny };
+    const rights = requireForwardRights(caller, services.settings.node, portRangeOfGuest(store, vmid));
+    const wanted = {
+      ...rights,
+      vmid,
+      proto: proto === 'udp' ? 'udp' : 'tcp',
+      port,
+      guestPort,
+      isRestored: true,
+    } as const;
+    const added = await addPortForward(
+      services,
+      { ...wanted, follows: follows && rights.follows !== false },
+      task.user,
+    );
+    if (!isInForwardableNetwork(services, vmid))
+      task.warn(forwardWaitsText(vmid, { ...wanted, port: added }));
+    return added;
+  };
+  await restoreForwards(record.forwards, add, task);
   await store.commit([], [{ path: documents.path(uid), text: null }], { author: task.user });
+}
+
+/** A forward whose port is no longer available gets a free one. It goes last, so that it takes none of the others' ports. */
+async function restoreForwards(
+  forwards: readonly Forward[],
+  add: (forward: Forward, port?: number) => Promise<number>,
+  task: Task,
+): Promise<void> {
+  const what = ({ port, proto }: Forward) =>
+    msg`[guest.membershipOfPort] the forwarded port ${String(port)}/${proto}`;
+  const displaced: Forward[] = [];
+  for (const forward of forwards)
+    await add(forward, forward.port).then(
+      () => task.log(restored(what(forward))),
+      (error: unknown) =>
+        error instanceof ParameterError
+          ? displaced.push(forward)
+          : task.warn(notRestored(what(forward), error)),
+    );
+  for (const forward of displaced)
+    await add(forward).then(
+      (port) =>
+        task.warn(
+          msg`[guest.membershipOtherPort] port ${`${forward.port}/${forward.proto}`} is no longer available, so port ${String(port)} now leads to port ${String(forward.guestPort)} of the guest`,
+        ),
+      (error: unknown) => task.warn(notRestored(what(forward), error)),
+    );
 }
 
 /** A job that now selects its guests in another way stays as it is. */
