@@ -20,7 +20,7 @@ import { mergeReports, type ReclaimContext, reclaimReport } from '../../../recla
 import { PageQueries } from '../../../storage/core/activation/page-queries.ts';
 import { contentOf } from '../../../storage/core/config/storage-config.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
-import { volumeIdOf } from '../../../storage/core/volume-requests.ts';
+import { removalTaskId, volumeIdOf } from '../../../storage/core/volume-requests.ts';
 import { isLeftoverId } from '../../../storage/deletion/kept-leftovers.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import { reportVolumeDeletion } from '../../consequences/volumes.ts';
@@ -54,6 +54,7 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
     return { ...mergeReports([disks, await uncoveredBackups(services, call, storage, own)]), ...sizes };
   });
   table.onTask(reclaimVolume, {
+    taskId: removalTaskId,
     check: (params, call) =>
       assertReclaimable(
         contextOf(call),
