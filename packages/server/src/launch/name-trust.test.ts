@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { Caller } from '../access/caller.ts';
 import { privilegesOnPath } from '../access/permissions.ts';
-import { registerGuest } from '../guests/core/guest-store.ts';
+import { newConfigFile } from '../guests/core/config/config-file.ts';
+import { claimGuest, readGuest, registerGuest, writeGuest } from '../guests/core/guest-store.ts';
 import { testServices } from '../node/testing/services.ts';
 import { tinyArchiveName } from './builders/provide.ts';
 import { assertImageNameFree } from './images/save.ts';
@@ -46,6 +47,12 @@ async function setUp(volids: string[] = []) {
   return {
     template: (vmid: number, name: string, author: string, node = 'pve1') =>
       registerGuest(store, 'qemu', node, vmid, `name: ${name}\ntemplate: 1\n`, author),
+    /** Makes the writes of `qm create --template 1`. */
+    async create(vmid: number, name: string, author: string) {
+      await claimGuest(store, 'qemu', 'pve1', vmid, author);
+      const claimed = readGuest(store, 'qemu', 'pve1', vmid);
+      await writeGuest(store, claimed, newConfigFile({ name, template: '1' }), 'create');
+    },
     resolve: (image: string, user = 'root@pam', container = false) =>
       requireOffer(services, callerOf(user), { node: 'pve1', image, name: 'web', container }),
     assertFree: (name: string) => assertImageNameFree(services, callerOf('root@pam'), name),
@@ -66,6 +73,21 @@ test('distrusts the template of a user who has lost access to it', async () => {
   const { template, resolve } = await setUp();
   await template(160, 'tiny', 'ann@pve!token');
   expect((await resolve('tiny')).source.kind).toBe('cloud');
+});
+
+test('attributes a guest that was created as a template to its creator', async () => {
+  const { create, resolve } = await setUp();
+  await create(160, 'golden', 'ann@pve');
+  await create(900, 'golden', 'root@pam');
+  expect((await resolve('golden')).image).toBe('900');
+});
+
+test('does not let a template of unknown origin replace an upload', async () => {
+  const { template, resolve } = await setUp(['local:import/company.qcow2']);
+  await template(160, 'company', 'migration');
+  await expect(resolve('company')).rejects.toMatchObject({
+    errors: { image: expect.stringContaining('local:import/company.qcow2, 160') },
+  });
 });
 
 test("leaves a name to the administrator's template, even if a user had it first or has it on this node", async () => {

@@ -33,14 +33,17 @@ async function namedBy(store: ConfigStore, vmid: number): Promise<string | undef
   const versions = owner ? await store.history(guestPath(owner.type, owner.node, vmid), historyLength) : [];
   let author: string | undefined;
   let present: string | undefined;
+  let isBeforeNaming = false;
   for (const version of versions) {
-    const { template, name, hostname } = salvageConfigFile(version.text ?? '').file.properties;
+    if (version.text === null) break;
+    const { template, name, hostname } = salvageConfigFile(version.text).file.properties;
     present ??= name ?? hostname;
-    if (template !== '1' || (name ?? hostname) !== present) break;
-    author = version.author;
+    isBeforeNaming ||= template !== '1' || (name ?? hostname) !== present;
+    if (isBeforeNaming && author) break;
+    // Other authors are parts of the node. They finish the work of the user before them, as in a creation.
+    author = version.author.includes('@') ? userOf(version.author) : undefined;
   }
-  // Other authors are parts of the node.
-  return author?.includes('@') ? userOf(author) : undefined;
+  return author;
 }
 
 export async function templateTrust(
@@ -53,9 +56,8 @@ export async function templateTrust(
   const self = userOf(caller.user);
   const others = guestDelegates(config, vmid).filter((user) => user !== self);
   const isNamerTrusted =
-    namer === undefined
-      ? others.length === 0
-      : namer === self || privilegesOnPath(config, namer, '/vms').set.has('Permissions.Modify');
+    namer !== undefined &&
+    (namer === self || privilegesOnPath(config, namer, '/vms').set.has('Permissions.Modify'));
   const owners = [isNamerTrusted ? '' : namer, ...others].join();
   if (others.length === 0) return { level: isNamerTrusted ? 'own' : 'shared', owners };
   const supervises =
