@@ -9,10 +9,11 @@ const text = `user:ann@corp:1:0::::::
 user:gone@corp:1:0::::::
 token:gone@corp!t1:0:1::
 group:staff-corp:gone@corp::
+group:other-corp:ann@corp::
 acl:1:/:gone@corp,@staff-corp,gone@corp!t1:PVEAuditor:
 `;
 
-async function sync(store: MemoryStore, remove: { entries: boolean; acl: boolean }, names: string[] = []) {
+async function sync(store: MemoryStore, remove: { entries: boolean; acl: boolean }, names = ['other']) {
   const content = {
     url: '',
     users: [{ name: 'ann', dn: 'uid=ann', properties: new Map() }],
@@ -60,6 +61,11 @@ describe('sync of users and groups that were deleted from the directory', () => 
     expect(later.rules).toEqual([]);
   });
 
+  it('keeps the groups and their ACL rules if the directory returns no group', async () => {
+    const { actions, rules } = await sync(await stored(), { entries: true, acl: true }, []);
+    expect({ actions, rules }).toEqual({ actions: ['remove gone@corp'], rules: ['staff-corp'] });
+  });
+
   it('removes ACL rules only when requested, with or without the entries', async () => {
     const rules = await sync(await stored(), { entries: false, acl: true });
     expect(rules).toMatchObject({ users: ['ann@corp', 'gone@corp'], rules: [] });
@@ -76,7 +82,7 @@ describe('groups whose names are not valid IDs', () => {
     const names = ['営業部', '総務部', 'staff ', '/staff', 'staff 部', sales];
     await sync(store, { entries: false, acl: false }, names);
     const { groups } = readUserConfig(store);
-    expect(groups.size).toBe(names.length + 1);
+    expect(groups.size).toBe(names.length + 2);
     expect(groups.get(`${sales}-corp`)).toEqual({ users: new Set(['ann@corp']), comment: '営業部' });
     expect(groups.get('staff-corp')?.users.has('ann@corp')).toBe(false);
     const again = await sync(store, { entries: false, acl: false }, names.reverse());

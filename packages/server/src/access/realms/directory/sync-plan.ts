@@ -173,7 +173,12 @@ class Sync {
       found.add(id);
     }
     const vanished = this.namesOf('groups').filter((id) => this.isOwnGroup(id) && !found.has(id));
-    for (const id of vanished) this.removeVanished('group', id);
+    const removes = this.options.removeEntries || this.options.removeAcl;
+    if (found.size > 0) for (const id of vanished) this.removeVanished('group', id);
+    else if (removes && vanished.length > 0)
+      this.warnings.push(
+        msg`[access.syncFoundNoGroup] realm '${this.realm}': no group was found, so the groups were kept; check group_dn, group_filter and group_classes`,
+      );
   }
 
   /** Returns the IDs of existing users or groups, plus IDs that appear only in ACL rules. */

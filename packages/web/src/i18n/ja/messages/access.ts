@@ -106,6 +106,8 @@ export const access = {
   'access.storageNotInPool': 'ストレージ「{0}」はプール「{1}」に含まれていません。',
   'access.syncAttribute':
     'レルム「{0}」: sync_attributes で「{1}」は設定できません。設定できるのは {2} です。',
+  'access.syncFoundNoGroup':
+    'レルム「{0}」: グループが 1 つも見つからなかったため、既存のグループを残しました。group_dn、group_filter、group_classes を確認してください。',
   'access.syncFoundNoUser':
     'レルム「{0}」: ユーザーが 1 人も見つからなかったため、何も変更しませんでした。base_dn、filter、user_classes と bind_dn の権限を確認してください。',
   'access.theGroup': 'グループ「{0}」',
