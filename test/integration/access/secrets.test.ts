@@ -55,7 +55,15 @@ const settings: readonly (readonly [Verb, string, Parameters])[] = [
       ...{ username: 'a', password: marker('smtp') },
     },
   ],
-  ['POST', `${endpoints}/gotify`, { name: 'gotify', server: url, token: marker('gotify') }],
+  [
+    'POST',
+    `${endpoints}/gotify`,
+    {
+      name: 'gotify',
+      server: url.replace('//', `//user:${marker('gotifyLogin')}@`),
+      token: marker('gotify'),
+    },
+  ],
   [
     'POST',
     `${endpoints}/webhook`,

@@ -107,7 +107,7 @@ const smtpOptions = {
 };
 
 const gotifyOptions = {
-  server: Type.String({ maxLength: 1024, description: 'URL of the Gotify server.' }),
+  server: Type.String({ secret: 'url-password', maxLength: 1024, description: 'URL of the Gotify server.' }),
   token: Type.String({ secret: true, maxLength: 512, description: 'Application token. Stored separately.' }),
 };
 

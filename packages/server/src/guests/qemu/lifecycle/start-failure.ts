@@ -6,6 +6,7 @@ import { readTail } from '../../../host/line-file.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
+import { withoutArgsValues } from '../args-secrets.ts';
 import { qemuRunPaths } from '../run-paths.ts';
 import { qemuLogTail } from './process.ts';
 
@@ -59,8 +60,17 @@ const explanations: readonly Explanation[] = [
  * Explains a failed start from the QEMU log after byte offset `from`. Returns advice for a known problem,
  * otherwise the last log lines, or an empty string if nothing was logged.
  */
-export function startFailure(paths: DataPaths, vmid: number, from: number): AnyText {
-  const logTail = qemuLogTail(paths, vmid, from);
+export function startFailure(
+  paths: DataPaths,
+  vmid: number,
+  from: number,
+  args: string | undefined,
+): AnyText {
+  const rawTail = qemuLogTail(paths, vmid, from);
+  const logTail = withoutArgsValues(rawTail, args);
+  // An explanation would repeat the path.
+  if (logTail !== rawTail)
+    return msg`[qemu.argsHidden] ${logTail}. The values of 'args' are hidden; see ${qemuRunPaths(paths, vmid).log}`;
   // An error about a lock may name the image only in the hint on its next line.
   for (const line of readTail(qemuRunPaths(paths, vmid).log, from).split(/\n(?!Is another process using)/)) {
     for (const { pattern, text } of explanations) {

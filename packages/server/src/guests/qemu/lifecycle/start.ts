@@ -136,6 +136,7 @@ export async function startVm(
     const cgroup = guestCgroup(vmid, services.settings.controlGroup);
     for (const warning of cgroup.apply(config)) context.warn(warning);
     const logStart = logSize(qemuRunPaths(services.paths, vmid).log);
+    const explainFailure = () => startFailure(services.paths, vmid, logStart, config.args);
     const { entries, sockets } = await qemuFiles(start, host, args);
     const guard = await guardedStart(services, vmConfigRules, vmid, cgroup.folders, incoming !== undefined);
     const key = keyIdOf(host) === undefined ? undefined : await openDiskKey(services, vmid, user);
@@ -148,7 +149,7 @@ export async function startVm(
       qemu.process && startWaiting(services, vmid, qemu.process.pid, options.timeout !== undefined);
     const [client] = await Promise.all([
       qemuFolder(services.paths, vmid).publishDuring(sockets, () =>
-        waitForQmp(services, vmid, qemu, { timeout, ...waiting }, logStart, context),
+        waitForQmp(services, vmid, qemu, { timeout, ...waiting }, explainFailure, context),
       ),
       incoming?.prepare?.(),
       guard.renewClaim && qemu.passGate?.(guard.renewClaim),
@@ -321,7 +322,7 @@ async function waitForQmp(
   vmid: number,
   { exited }: ConfinedProcess,
   { timeout, ...waiting }: QmpWaiting & { readonly timeout: number },
-  logStart: number,
+  explainFailure: () => AnyText,
   context: ChangeContext,
 ): Promise<QmpClient> {
   const beginMs = performance.now();
@@ -340,7 +341,7 @@ async function waitForQmp(
   } catch (cause) {
     // The socket may close slightly before the process exit is reported.
     await waitUntil(() => exited.aborted, { intervalMs: 20, timeoutMs: 300 });
-    const details = startFailure(services.paths, vmid, logStart);
+    const details = explainFailure();
     const reason = exited.aborted
       ? msg`[qemu.endedAtOnce] QEMU exited immediately`
       : msg`[qemu.noAnswerAtStart] QEMU did not respond within ${timeout / 1000} s`;

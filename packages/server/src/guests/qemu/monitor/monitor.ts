@@ -16,9 +16,10 @@ import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
-import { guestOwner } from '../../core/guest-store.ts';
+import { guestOwner, salvageGuest } from '../../core/guest-store.ts';
 import { handleExitOutsideTask } from '../../core/on-exit.ts';
 import { isSameBoot, Outages } from '../../core/outages.ts';
+import { withoutArgsValues } from '../args-secrets.ts';
 import { connectVmQmp } from '../confinement/vm-qmp.ts';
 import { requireRunningVm } from '../lifecycle/power.ts';
 import {
@@ -308,8 +309,11 @@ export class QemuMonitor {
   }
 
   private noteCrash(vmid: number, logStart: number): void {
-    const text = crashText(new Date(), qemuLogTail(this.services.paths, vmid, logStart));
-    this.outages.begin(vmid, text);
+    const { store, paths } = this.services;
+    const owner = guestOwner(store, vmid);
+    const args = owner && salvageGuest(store, owner.type, owner.node, vmid).file.properties.args;
+    const logTail = withoutArgsValues(qemuLogTail(paths, vmid, logStart), args);
+    this.outages.begin(vmid, crashText(new Date(), logTail));
   }
 
   /** Needs the guest lock. A shutdown of the host signals all processes, so an earlier boot does not count. */

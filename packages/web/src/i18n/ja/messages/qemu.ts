@@ -371,6 +371,7 @@ export const qemu = {
     '{0}「{1}」は {2} イメージではありません: 破損しているか、拡張子が正しくありません。qemu-img info で確認するか、バックアップからリストアしてください。',
   'qemu.imageDamaged':
     '{0}イメージ「{1}」は破損しています。バックアップからリストアするか、コピーを作成して qemu-img check -r all をお試しください。',
+  'qemu.argsHidden': '{0}。args の値は伏せてあります。{1} を確認してください。',
   'qemu.explained': '{0} ({1})',
   'qemu.otherProcess': '別のプロセス (別のノードの可能性もあります)',
   'qemu.orFolders': 'またはその上のフォルダ',
