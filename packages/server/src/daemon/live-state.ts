@@ -34,6 +34,7 @@ import type { EventHub } from '../status/events.ts';
 import { MetricExport } from '../status/metric-export.ts';
 import { ResourceTable } from '../status/resources.ts';
 import { StorageMeasurements } from '../storage/core/activation/measurements.ts';
+import { storageConfigPath } from '../storage/core/config/storage-config.ts';
 import type { StorageSummary } from '../storage/core/manager.ts';
 import { collectSnapshot } from './metric-snapshot.ts';
 
@@ -141,10 +142,18 @@ export function createLiveState(services: Services, events: EventHub): LiveState
   const recordExport = () =>
     metricExport.record(Math.floor(Date.now() / 1000), resources.own(), sampler.node());
   let storages: readonly StorageSummary[] = [];
-  const refreshStorages = storageRefresher(services, sampler, (summaries) => {
-    storages = summaries;
-    resources.setStorages(summaries);
+  const measurements = new StorageMeasurements(services.storage, (all, measured) => {
+    storages = all.flatMap(({ config }) => measurements.get(config.storage) ?? []);
+    resources.setStorages(all);
+    if (measured?.active) recordUsage(sampler, measured);
   });
+  const notMeasured = (error: unknown) =>
+    log.warn({ reason: messageOf(error) }, 'storages could not be measured');
+  const refreshStorages = () => measurements.refresh().catch(notMeasured);
+  const stopStorages = store.watch(
+    storageConfigPath,
+    () => void measurements.followConfig().catch(notMeasured),
+  );
   const collect = () =>
     collectSnapshot(services, { guests, monitor, containers, sampler, resources, balancer, storages });
   const refreshPools = () => resources.setPools(readUserConfig(store).pools);
@@ -159,7 +168,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     metricSender: new MetricSender({ store, log, collect }),
     resources,
     balancer,
-    storageStatus: (name) => storages.find(({ config }) => config.storage === name),
+    storageStatus: (name) => measurements.get(name),
     measureStorages: refreshStorages,
     async open() {
       outages.open((vmid) => resources.updateGuest(vmid));
@@ -188,6 +197,7 @@ export function createLiveState(services: Services, events: EventHub): LiveState
     async close() {
       sampler.stop();
       stopPools();
+      stopStorages();
       await monitor.releaseExits();
       monitor.close();
       containers.close();
@@ -220,20 +230,7 @@ async function startAfterReboot(
 /** The daemon starts without the status of a storage that takes longer than this. */
 const firstMeasurementTimeoutMs = 5000;
 
-function storageRefresher(
-  services: Services,
-  sampler: Sampler,
-  onMeasured: (summaries: readonly StorageSummary[]) => void,
-): () => Promise<void> {
-  const measurements = new StorageMeasurements(services.storage, (all, measured) => {
-    onMeasured(all);
-    if (!measured?.active) return;
-    const { config, total, used, metadata } = measured;
-    const values = { total, used, ...(metadata === undefined ? {} : { metadata }) };
-    sampler.storage(config.storage).add(Math.floor(Date.now() / 1000), values);
-  });
-  return () =>
-    measurements.refresh().catch((error: unknown) => {
-      services.log.warn({ reason: messageOf(error) }, 'storages could not be measured');
-    });
+function recordUsage(sampler: Sampler, { config, total, used, metadata }: StorageSummary): void {
+  const values = { total, used, ...(metadata === undefined ? {} : { metadata }) };
+  sampler.storage(config.storage).add(Math.floor(Date.now() / 1000), values);
 }

@@ -29,7 +29,9 @@ async function run(line: string, responses: Record<string, unknown> = {}, system
         ? 'stopped'
         : guests.find((guest) => String(guest.vmid) === vmid)?.status;
       const key = `${path} ${params.type ?? params.volume ?? ''}`.trim();
-      const response = key === '/cluster/trash' ? (responses[key] ?? []) : responses[key];
+      const response = ['/cluster/trash', '/cluster/resources node'].includes(key)
+        ? (responses[key] ?? [])
+        : responses[key];
       return {
         data:
           (typeof response === 'function' ? response(changes) : response) ??
@@ -182,6 +184,12 @@ test('restores a guest whose VMID has been reused under a new one', async () => 
   expect((await run('ryokan restore mail', backups)).changes).toEqual([
     'POST /nodes/pve2/qemu archive=old&vmid=105',
   ]);
+});
+
+test('reports an offline node whose storages it could not search for backups', async () => {
+  const nodes = [{ node: 'pve3', status: 'offline' }];
+  const { err } = await run('ryokan restore mail', { ...backups, '/cluster/resources node': nodes });
+  expect(err).toMatch(/pve3 is offline.*newer backups/);
 });
 
 const trashed = { id: 'e1', node: 'pve1', kind: 'guest', vmid: 100, name: 'mail', uid: 'm', text: 'mail' };

@@ -38,6 +38,14 @@ const nodesWith = (rows: readonly StorageRow[], id: string): string[] =>
 async function listBackups(session: Session): Promise<Backup[]> {
   const { api, localNode } = session;
   const rows = await listStorages(session);
+  const members = (await api.call('GET', '/cluster/resources', { type: 'node' })).data as Pick<
+    StorageRow,
+    'node' | 'status'
+  >[];
+  // The storages of a node are unknown if it has been offline since this node started.
+  for (const { node, status } of members)
+    if (status !== 'online' && !rows.some((row) => row.node === node))
+      session.system.err(`The node ${node} is offline, and its storages may have newer backups`);
   const storages = rows
     .filter(({ content }) => content?.split(',').includes('backup'))
     .sort((a, b) => Number(b.node === localNode) - Number(a.node === localNode))

@@ -1,12 +1,19 @@
 /** Keeps the latest status of each storage. Each is measured on its own, so that a hung storage delays no other. */
+import { isDeepStrictEqual } from 'node:util';
+import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { Coalescer } from '../../../util/coalesce.ts';
+import { contentOf, isOn, isShared } from '../config/storage-config.ts';
+import type { StorageConfig } from '../driver.ts';
 import type { StorageManager, StorageSummary } from '../manager.ts';
 
 export class StorageMeasurements {
   private readonly latest = new Map<string, StorageSummary>();
   private readonly queries = new Coalescer<void>();
 
-  /** `onChange` receives the latest summaries of all storages, and the one that has just been measured, if any. */
+  /**
+   * `onChange` receives a summary of every configured storage, and the one that has just been measured, if any. Only
+   * the status and the space are cached, because clients choose from this list where to search for backups.
+   */
   constructor(
     private readonly manager: Pick<StorageManager, 'configs' | 'summary'>,
     private readonly onChange: (all: readonly StorageSummary[], measured?: StorageSummary) => void,
@@ -14,13 +21,23 @@ export class StorageMeasurements {
 
   /** Resolves after a measurement of each storage that began after this call. */
   async refresh(): Promise<void> {
-    const names = this.names();
-    if (names.length === 0) this.publish();
-    await Promise.all(names.map((name) => this.queries.run(name, () => this.measure(name))));
+    await this.measureEach(this.manager.configs());
   }
 
-  private names(): string[] {
-    return this.manager.configs().map(({ storage }) => storage);
+  /** Publishes a changed configuration at once, and then measures the storages that it concerns. */
+  async followConfig(): Promise<void> {
+    const isMeasured = (config: StorageConfig) => isDeepStrictEqual(config, this.get(config.storage)?.config);
+    await this.measureEach(this.manager.configs().filter((config) => !isMeasured(config)));
+  }
+
+  /** Returns undefined until the first measurement of the storage is complete. */
+  get(storage: string): StorageSummary | undefined {
+    return this.latest.get(storage);
+  }
+
+  private async measureEach(configs: readonly StorageConfig[]): Promise<void> {
+    this.publish();
+    await Promise.all(configs.map(({ storage }) => this.queries.run(storage, () => this.measure(storage))));
   }
 
   private async measure(name: string): Promise<void> {
@@ -31,11 +48,24 @@ export class StorageMeasurements {
   }
 
   private publish(measured?: StorageSummary): void {
-    const names = this.names();
-    for (const name of this.latest.keys()) if (!names.includes(name)) this.latest.delete(name);
+    const configs = this.manager.configs();
+    for (const name of this.latest.keys())
+      if (!configs.some(({ storage }) => storage === name)) this.latest.delete(name);
     this.onChange(
-      names.flatMap((name) => this.latest.get(name) ?? []),
+      configs.map((config) => this.summaryOf(config)),
       measured,
     );
+  }
+
+  private summaryOf(config: StorageConfig): StorageSummary {
+    const last = this.get(config.storage);
+    if (last && isDeepStrictEqual(last.config, config)) return last;
+    return {
+      ...(last ?? { active: false, total: 0, used: 0, available: 0 }),
+      config,
+      content: contentOf(config, storageTypeInfo(config.type)?.defaultContent),
+      enabled: !isOn(config.properties.disable),
+      shared: isShared(config),
+    };
   }
 }
