@@ -2,11 +2,21 @@
  * Decides which files a container backup excludes. As in Proxmox VE, the wildcards are those of tar for an archive,
  * where `*` also matches `/`, and those of proxmox-backup-client for a deduplicated backup.
  */
+import { posix } from 'node:path';
 import { mountedVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { type ExcludeRule, parseRule } from './changes/pxar-exclude.ts';
 
-/** Temporary files and PID files, which are not needed after a restore. */
-export const standardExcludes: readonly string[] = ['/tmp/?*', '/var/tmp/?*', '/var/run/?*.pid'];
+/**
+ * Returns the patterns for temporary files and PID files, which are not needed after a restore. They are meant for the
+ * root file system, so a pattern is dropped if it could match a file of a volume at one of `mountPaths`.
+ */
+export function standardExcludes(mountPaths: readonly string[]): string[] {
+  const mounts = mountPaths.map((path) => posix.join('/', path, '/'));
+  return ['/tmp/?*', '/var/tmp/?*', '/var/run/?*.pid'].filter((pattern) => {
+    const folder = `${posix.dirname(pattern)}/`;
+    return !mounts.some((mount) => mount.startsWith(folder) || folder.startsWith(mount));
+  });
+}
 
 /**
  * A pattern that starts with `/` or `./` is anchored at the root. Any other pattern matches in every directory. A

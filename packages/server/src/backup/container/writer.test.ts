@@ -4,7 +4,7 @@ import { MemoryStore } from '../../config-store/memory-store.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import { protectionOf } from '../check/protection/protection.ts';
 import { BackupSchedule } from '../check/protection/schedule.ts';
-import { containerWriter } from './writer.ts';
+import { containerWriter, patternsOf } from './writer.ts';
 
 test('a directory or device of the node with backup=1 is reported as excluded', () => {
   const { included, excluded } = containerWriter.coverage({
@@ -31,4 +31,16 @@ test('a mount point whose files are all excluded from the last backup is a cover
   };
   expect(gapsAfter('first')).toMatchObject({ gap: 'disks-excluded', excludedDisks: ['mp0'] });
   expect(gapsAfter('second').gap).toBeUndefined();
+});
+
+test.each([
+  ['/var/tmp', ['/tmp', '/var/run']],
+  ['/tmp/up/', ['/var/tmp', '/var/run']],
+  ['/var', ['/tmp']],
+  ['/tmpfiles', ['/tmp', '/var/tmp', '/var/run']],
+  ['/var/tmp,backup=0', ['/tmp', '/var/tmp', '/var/run']],
+])('with a volume at %s, the standard exclusions apply only to %j', (mp, folders) => {
+  const properties = { rootfs: 'local:100/vm-100-disk-0.raw', mp0: `local:100/vm-100-disk-1.raw,mp=${mp}` };
+  const patterns = patternsOf({ exclude: [], usesStandardExcludes: true }, properties);
+  expect(patterns.map((pattern) => pattern.split('/?')[0])).toEqual(folders);
 });

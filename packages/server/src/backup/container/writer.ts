@@ -1,5 +1,6 @@
 /** Writes the backup of a container. */
 
+import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { ContainerVolume } from '../../guests/lxc/volumes/task-mount.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
@@ -32,7 +33,7 @@ export const containerWriter: BackupWriter = {
   },
 
   supportsSnapshotMode: (services, properties, settings, asTree) =>
-    canSnapshot(services, properties, { exclude: patternsOf(settings), asTree }, { log() {} }),
+    canSnapshot(services, properties, { exclude: patternsOf(settings, properties), asTree }, { log() {} }),
 
   writeArchive: async (services, request, output, task) =>
     archiveContainer(services, request.guest.vmid, output, await archiveOptions(services, request), task),
@@ -53,19 +54,26 @@ export const containerWriter: BackupWriter = {
   },
 };
 
-const patternsOf = ({ exclude, usesStandardExcludes }: BackupSettings): readonly string[] =>
-  usesStandardExcludes ? [...standardExcludes, ...exclude] : exclude;
+export function patternsOf(
+  { exclude, usesStandardExcludes }: Pick<BackupSettings, 'exclude' | 'usesStandardExcludes'>,
+  properties: ConfigProperties,
+): readonly string[] {
+  const mountPaths = volumesToBackUp(properties).included.flatMap(
+    ({ key, value }) => (key !== 'rootfs' && value.mp) || [],
+  );
+  return usesStandardExcludes ? [...standardExcludes(mountPaths), ...exclude] : exclude;
+}
 
 async function archiveOptions(
   { storage }: GuestServices,
-  { settings, hooks, omitted, onVolumeExcluded }: WriteRequest,
+  { guest, settings, hooks, omitted, onVolumeExcluded }: WriteRequest,
 ): Promise<ArchiveContainerOptions> {
   const { mode, rate, tmpdir } = settings;
   return {
     mode,
     origin: settings.origin,
     limit: new RateLimit(rate),
-    exclude: patternsOf(settings),
+    exclude: patternsOf(settings, guest.config.properties),
     targetFolder: await targetFolder(storage, settings.destination),
     scratch: tmpdir,
     hooks,
