@@ -278,6 +278,29 @@ test('undoing a forced restore returns the disks, the snapshots and the config',
   expect(await volids('local', 130)).toHaveLength(1);
 });
 
+test('a guest that returns beside its restored backup gets new identifiers, also in its snapshots', async () => {
+  const [mac, uuid] = ['BC:24:11:00:01:35', '11111111-2222-4333-8444-555555555555'];
+  await create(135, undefined, { net0: `virtio=${mac}`, smbios1: `uuid=${uuid}` });
+  await post('vzdump', { vmid: 135, storage: 'local' });
+  await post('qemu/135/snapshot', { snapname: 'old' });
+  const [backup] = await lab.admin.get<{ volid: string }[]>(at('storage/local/content'), {
+    vmid: 135,
+    content: 'backup',
+  });
+  await remove('qemu/135');
+  await post('qemu', { vmid: 136, archive: backup?.volid ?? '' });
+  await restore();
+  const identifiers = async (vmid: number) => {
+    const { net0, smbios1 } = await config(vmid);
+    return `${net0} ${smbios1}`;
+  };
+  expect(await identifiers(136)).toBe(`virtio=${mac} uuid=${uuid}`);
+  const renewed = await identifiers(135);
+  expect(renewed).not.toMatch(new RegExp(`${mac}|${uuid}`));
+  await post('qemu/135/snapshot/old/rollback');
+  expect(await identifiers(135)).toBe(renewed);
+});
+
 test('a trashed linked clone follows its template, even if another template takes the VMID', async () => {
   const template = async (byte: number) => {
     await create(140, 'local:0.01,format=raw');

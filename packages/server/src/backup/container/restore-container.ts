@@ -152,7 +152,7 @@ async function restoreVolumes(
 }
 
 /** Gives a copy its own machine ID and SSH host keys. Its files are worth having even if that fails. */
-async function renewIdentity(
+export async function renewIdentity(
   services: GuestServices,
   vmid: number,
   values: ConfigProperties,

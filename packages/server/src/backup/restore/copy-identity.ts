@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
-import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { ConfigProperties, GuestConfigFile } from '../../guests/core/config/config-file.ts';
 import { generateUniqueMac } from '../../guests/core/config/mac-address.ts';
 import { guestOwner, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
 import { identityOf, isSameGuest } from '../../guests/core/identity.ts';
@@ -49,6 +49,9 @@ function findOriginal(store: ConfigStore, vmid: number, saved: ConfigProperties,
   return undefined;
 }
 
+const restoredAsCopy = (original: number) =>
+  msg`[backup.restoredAsCopy] the original still exists as guest ${original}, so the restored guest gets new MAC addresses and a new identity`;
+
 /** Decides whether the restored guest is a copy, unless the request says so. */
 export function planCopyIdentity(
   store: ConfigStore,
@@ -60,9 +63,7 @@ export function planCopyIdentity(
   const restored = { ...saved, ...changes };
   const original = findOriginal(store, vmid, saved, macsOf(restored));
   if (!original) return { unique: false };
-  task.log(
-    msg`[backup.restoredAsCopy] the original still exists as guest ${original.vmid}, so the restored guest gets new MAC addresses and a new identity`,
-  );
+  task.log(restoredAsCopy(original.vmid));
   const disconnected = keysToDisconnect(original, restored, changes, task);
   return { unique: true, disconnected };
 }
@@ -82,7 +83,43 @@ export function withOwnIdentifiers(
   task.log(
     msg`[backup.identifiersKept] the original still exists as guest ${original.vmid}, so guest ${vmid} keeps its own MAC addresses and identifiers`,
   );
-  const current = propertiesOf(store, vmid);
+  const values = withIdentifiersOf(store, propertiesOf(store, vmid), saved);
+  return withDisconnected(values, keysToDisconnect(original, saved, {}, task));
+}
+
+/**
+ * Returns the config for a guest that returns with its own disks, or undefined if no other guest has taken its place.
+ * Its snapshots and pending changes get the new identifiers too, because they would bring back the old ones.
+ */
+export function asCopy(
+  store: ConfigStore,
+  vmid: number,
+  file: GuestConfigFile,
+  task: TaskLog,
+): GuestConfigFile | undefined {
+  const original = findOriginal(store, vmid, file.properties, macsOf(file.properties));
+  if (!original) return undefined;
+  task.log(restoredAsCopy(original.vmid));
+  const disconnected = keysToDisconnect(original, file.properties, {}, task);
+  const renewed = withIdentifiersOf(store, {}, file.properties);
+  const renew = (section: ConfigProperties) =>
+    withDisconnected(withIdentifiersOf(store, renewed, section), disconnected);
+  return {
+    ...file,
+    properties: renew(file.properties),
+    pending: { ...file.pending, properties: renew(file.pending.properties) },
+    snapshots: Object.fromEntries(
+      Object.entries(file.snapshots).map(([name, saved]) => [name, renew(saved)]),
+    ),
+  };
+}
+
+/** Returns `saved` with the MAC addresses and identifiers of `current`, and with new ones where that has none. */
+function withIdentifiersOf(
+  store: ConfigStore,
+  current: ConfigProperties,
+  saved: ConfigProperties,
+): ConfigProperties {
   const values: Record<string, string> = { ...saved };
   const keep = (key: string, pattern: RegExp, generate: () => string) => {
     const text = saved[key];
@@ -92,7 +129,7 @@ export function withOwnIdentifiers(
   for (const key of netKeysOf(saved)) keep(key, macPattern, () => generateUniqueMac(store));
   keep('smbios1', uuidPattern, randomUUID);
   keep('vmgenid', /^.+-.+$/, randomUUID);
-  return withDisconnected(values, keysToDisconnect(original, saved, {}, task));
+  return values;
 }
 
 /** Returns the network devices that have an IP address of the original, and warns about each. */

@@ -23,6 +23,7 @@ import { volumesIn } from '../core/replaced-volumes.ts';
 import { withBackup } from '../core/source.ts';
 import type { BackupStrategy, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { backupStrategies } from '../strategies.ts';
+import { endExclusions } from '../take/job-changes.ts';
 import { planCopyIdentity, withDisconnected } from './copy-identity.ts';
 import { warnAboutEarlierBackups } from './leftover-warnings.ts';
 import { assertReplaceable, configToRestore, targetStorages } from './preflight.ts';
@@ -184,6 +185,7 @@ export async function commitRestore(
       earlierTests: [],
       destinations: undefined,
     });
+  if (hasNewIdentity && !isNew) await endExclusions(store, vmid, task.user);
   // If the replaced disks are gone already, a refusal would leave the guest without any.
   const recordsFact = !isNew && restoreRecords(store, vmid).restoringFrom !== undefined;
   await recordRestore(services, vmid, identityOf(properties), identity ?? identityOf(config.properties));

@@ -27,6 +27,9 @@ test.each([false, true])(
     await registerGuest(store, 'qemu', 'pve1', 100, `${settings}\n[one]\n${settings}snaptime: 1\n`, 'test');
     await store.commit([], [{ path, text: '[RULES]\nIN DROP\n' }]);
     const wiki = state();
+    const job = 'vzdump: nightly\n\tschedule daily\n\tall 1\n';
+    const exclude = () => store.commit([], [{ path: 'jobs.cfg', text: `${job}\texclude 100\n` }]);
+    await exclude();
 
     const properties = { meta: `uid=${'b'.repeat(32)}`, name: 'db', scsi0: await allocate() };
     const readFirewall = async () => '[RULES]\nIN ACCEPT\n';
@@ -40,9 +43,12 @@ test.each([false, true])(
       task,
     );
     const db = state();
+    expect(store.get('jobs.cfg')?.text).not.toContain('exclude');
+    await exclude();
     expect(trashEntries(store, 'pve1')).toMatchObject([{ kind: 'restore', guest: { name: 'wiki' } }]);
     await undo();
     expect(state()).toEqual(wiki);
+    expect(store.get('jobs.cfg')?.text).not.toContain('exclude');
     await undo();
     expect(state()).toEqual(db);
   },

@@ -1,7 +1,10 @@
-/** Gives a guest its own identity back when the restore of another guest's backup over it is undone. */
+/** Decides the identity of a guest that returns from the trash, or whose replacement by another guest is undone. */
+import { renewIdentity } from '../../backup/container/restore-container.ts';
 import { updateBackupState } from '../../backup/core/guest-state.ts';
+import { endExclusions } from '../../backup/take/job-changes.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
+import type { GuestServices } from '../../guests/core/guest-services.ts';
 import {
   identityOf,
   isSameGuest,
@@ -10,6 +13,7 @@ import {
   withUid,
 } from '../../guests/core/identity.ts';
 import type { TrashRecord } from '../../storage/trash/entries.ts';
+import type { TaskContext } from '../../tasks/task.ts';
 
 /** Returns `saved` with a uid that no other guest has, or undefined if it is a state of the present guest. */
 export function returningGuest(
@@ -24,8 +28,20 @@ export function returningGuest(
   return hasTwin ? withNewIdentity(saved) : withUid(saved);
 }
 
-/** The last backup and boot test of the guest that leaves say nothing about the one that returns. */
-export async function forgetBackupRecords(store: ConfigStore, vmid: number): Promise<void> {
+/** Gives a container its own machine ID and SSH host keys. The disks of a template must not change. */
+export async function renewContainerFiles(
+  services: GuestServices,
+  vmid: number,
+  properties: ConfigProperties,
+  task: TaskContext,
+): Promise<void> {
+  if (properties.rootfs !== undefined && properties.template !== '1')
+    await renewIdentity(services, vmid, properties, task);
+}
+
+/** The exclusions, the last backup and the boot test of the guest that leaves do not apply to the one that returns. */
+export async function forgetLeavingGuest(store: ConfigStore, vmid: number, author: string): Promise<void> {
+  await endExclusions(store, vmid, author);
   await updateBackupState(store, vmid, {
     backup: undefined,
     test: undefined,

@@ -2,6 +2,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
+import { asCopy } from '../../backup/restore/copy-identity.ts';
 import { restoreMemberships } from '../../backup/restore/memberships.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { leftoverJobReason } from '../../config-store/documents/replication-config.ts';
@@ -28,6 +29,7 @@ import { isEncrypted, ownerOf } from '../../storage/images/volume-ids.ts';
 import { entryRemoval, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
+import { renewContainerFiles } from './identity.ts';
 import { replicaRemoval, restoreAccess, restoreLinks } from './links.ts';
 import { beginRestore, followRenames, lostImages, moveOut, withImages } from './move-out.ts';
 
@@ -109,20 +111,19 @@ export async function restoreRemovedGuest(
       },
     ].flatMap(({ path, text }) => (text === undefined ? [] : [{ path, text }]));
     if (documents.length > 0) await store.commit([], documents, { author: task.user });
-    const properties = twin === undefined ? file.properties : withNewIdentity(file.properties);
-    await writeGuest(store, readGuest(store, type, settings.node, vmid), { ...file, properties }, task.user);
+    const copy = asCopy(store, vmid, file, task);
+    const next = copy ?? file;
+    const properties = twin === undefined ? next.properties : withNewIdentity(next.properties);
+    await writeGuest(store, readGuest(store, type, settings.node, vmid), { ...next, properties }, task.user);
     task.keep();
     if (links) await restoreAccess(store, links, vmid, task.user);
     await store.commit([], [entryRemoval(entry)], { author: task.user });
     if (twin === undefined) await followRenames(services, guest.uid, names, task.user);
+    if (copy) await renewContainerFiles(services, vmid, properties, task);
   });
 
   await restoreMemberships(services, { vmid, isFromTrash: true }, task);
   if (links) await restoreLinks(store, links, { former, vmid }, task);
-  if (twin !== undefined)
-    task.warn(
-      msg`[trash.twin] guest ${twin} was restored from a backup of this guest, and may have the same addresses. Do not run both`,
-    );
   task.log(
     vmid === former
       ? msg`[trash.guestRestored] restored ${guestLabel(type)} ${vmid} from the trash`

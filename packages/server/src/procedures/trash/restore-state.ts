@@ -3,6 +3,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { asCopy } from '../../backup/restore/copy-identity.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import {
   type GuestConfigFile,
@@ -53,7 +54,7 @@ import { entriesWith, isReachable, storageOf } from '../../storage/trash/trash.t
 import type { TaskContext } from '../../tasks/task.ts';
 import { presentVmid } from './access.ts';
 import { deleteDiscarded } from './cleanup.ts';
-import { forgetBackupRecords, returningGuest, withRecipient } from './identity.ts';
+import { forgetLeavingGuest, renewContainerFiles, returningGuest, withRecipient } from './identity.ts';
 import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
 
 /** Throws if the guest of a disk or state has moved to a node that cannot reach the data. */
@@ -221,10 +222,10 @@ async function replaceState(
   const names = new Map([...(await moveOut(services, moved)), ...heldNames]);
   const restored = salvageConfigFile(withImages(savedText, names, lost)).file;
   const other = returningGuest(store, entry, present.properties, restored.properties);
-  if (other) await forgetBackupRecords(store, vmid);
-  const next = other
-    ? { ...restored, properties: other }
-    : nextConfig(present, restored, kind === 'rollback');
+  if (other) await forgetLeavingGuest(store, vmid, task.user);
+  const returning = other && { ...restored, properties: other };
+  const copy = returning && asCopy(store, vmid, returning, task);
+  const next = copy ?? returning ?? nextConfig(present, restored, kind === 'rollback');
 
   const stillAttached = new Set(
     attachedVolumesIn(next.properties, driver.config).map(({ volid }) => withoutBase(volid)),
@@ -288,9 +289,11 @@ async function replaceState(
     author: task.user,
   });
   task.keep();
-  if (!replaced) return;
-  for (const volume of kept) await renameTrashed(services, volume, volume.from, volume.volid);
-  task.log(inTrashUntil(replaced));
+  if (replaced) {
+    for (const volume of kept) await renameTrashed(services, volume, volume.from, volume.volid);
+    task.log(inTrashUntil(replaced));
+  }
+  if (copy) await renewContainerFiles(services, vmid, copy.properties, task);
 }
 
 const allVolumes = ({ config }: GuestDriver, { properties, pending, snapshots }: GuestConfigFile) =>
