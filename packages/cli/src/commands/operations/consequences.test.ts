@@ -3,6 +3,17 @@ import { expect, test } from 'vitest';
 import type { Session } from '../../session.ts';
 import { confirmConsequences } from './consequences.ts';
 
+test('asks before a storage stops accepting the backups of a job', async () => {
+  const consequences = [{ action: 'break', kind: 'job', id: 'nightly', name: 'nightly' }];
+  const session = partial<Session>({
+    api: { call: async () => ({ data: { consequences } }) },
+    system: { askLine: async () => 'no', stdoutIsTerminal: true, err() {} },
+  });
+  const path = '/storage/usb';
+  const question = confirmConsequences(session, { verb: 'PUT', path, params: {} }, path, { content: '' });
+  await expect(question).rejects.toThrow('nothing was changed');
+});
+
 test.each(['template', 'migrate'])('asks before %s deletes a state in the trash', async (action) => {
   const consequences = [{ action: 'delete', kind: 'guest', id: 'a', name: 'state', detail: 'inside' }];
   const printed: string[] = [];

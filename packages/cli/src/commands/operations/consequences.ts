@@ -54,6 +54,7 @@ const mayDestroy = ({ verb, path, params: declared }: Target, params: ParamValue
   !('dry-run' in declared || 'dry-run' in params) &&
   (verb === 'DELETE' ||
     /\/(?:rollback|snapshot|clone|unlink|migrate|template|restore[\w-]*)$/.test(path) ||
+    (verb === 'PUT' && 'content' in params) ||
     ['force', 'delete', 'disable'].some((name) => name in params));
 
 /**

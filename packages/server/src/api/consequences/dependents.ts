@@ -2,9 +2,10 @@
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { storagesOfJob } from '../../backup/check/health/job-storages.ts';
 import { jobSectionType } from '../../backup/core/job-selection.ts';
-import type { PlannedConsequence } from '../../config-store/dry-run.ts';
+import type { DocumentChange, PlannedConsequence } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { guestsByBridge } from '../../network/sdn/config/cluster-rules.ts';
+import { acceptsBackups, parseStorageConfig } from '../../storage/core/config/storage-config.ts';
 import { linkedCloneText } from '../../storage/core/volumes.ts';
 import {
   configLines,
@@ -65,7 +66,24 @@ export function storageDependents(store: ConfigStore, storage: string, node?: st
       .split(/[\s,="']+/)
       .slice(1)
       .some((word) => word.startsWith(`${storage}:`));
-  const brokenJobs = jobs(store, jobSectionType)
+  return [...guestsWithLine(store, isOnStorage, node), ...jobsWritingTo(store, storage)];
+}
+
+/** For the jobs, a storage that no longer accepts backups is the same as a removed one. */
+export function contentDependents(
+  store: ConfigStore,
+  { before, after }: DocumentChange,
+): PlannedConsequence[] {
+  const accepting = parseStorageConfig(before ?? '').storages.filter(acceptsBackups);
+  return parseStorageConfig(after ?? '')
+    .storages.filter(
+      (config) => !acceptsBackups(config) && accepting.some(({ storage }) => storage === config.storage),
+    )
+    .flatMap(({ storage }) => jobsWritingTo(store, storage));
+}
+
+function jobsWritingTo(store: ConfigStore, storage: string): PlannedConsequence[] {
+  return jobs(store, jobSectionType)
     .filter((job) => storagesOfJob(job).includes(storage))
     .map(
       ({ id }): PlannedConsequence => ({
@@ -77,7 +95,6 @@ export function storageDependents(store: ConfigStore, storage: string, node?: st
         visibleWith: seesDatacenter,
       }),
     );
-  return [...guestsWithLine(store, isOnStorage, node), ...brokenJobs];
 }
 
 /** `node` is undefined for a network of the whole cluster. */

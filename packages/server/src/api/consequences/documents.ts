@@ -13,6 +13,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import { accessConsequences, seesAccess, userName } from './access.ts';
 import {
   bridgeDependents,
+  contentDependents,
   mappingDependents,
   networkName,
   seesDatacenter,
@@ -23,6 +24,8 @@ interface SectionKind {
   readonly kind: ConsequenceKind;
   name(section: Section): AnyText;
   dependents?(store: ConfigStore, id: string): PlannedConsequence[];
+  /** Returns what stops working because of a change to an entry that remains. */
+  changeDependents?(store: ConfigStore, change: DocumentChange): PlannedConsequence[];
   /** Set for the entries that belong to a guest, whose users see them. Other entries need `seesDatacenter`. */
   vmid?(id: string): number;
   /** True if an entry is only ever removed by a caller who may manage it. */
@@ -43,6 +46,7 @@ const sectionKinds: Readonly<Record<string, SectionKind>> = {
     kind: 'storage',
     name: ({ id }) => msg`[consequence.storage] the definition of storage '${id}'`,
     dependents: storageDependents,
+    changeDependents: contentDependents,
     isVisible: true,
   },
   'jobs.cfg': { kind: 'job', name: ({ id }) => msg`[consequence.job] job '${id}'` },
@@ -87,7 +91,9 @@ export function documentConsequences(
   return changes.flatMap((change) => {
     if (change.path === userCfg) return accessConsequences(change);
     const kind = Object.hasOwn(sectionKinds, change.path) && sectionKinds[change.path];
-    return kind ? sectionConsequences(store, kind, change) : [];
+    return kind
+      ? [...sectionConsequences(store, kind, change), ...(kind.changeDependents?.(store, change) ?? [])]
+      : [];
   });
 }
 

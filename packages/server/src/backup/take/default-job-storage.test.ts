@@ -3,7 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { documentConsequences } from '../../api/consequences/documents.ts';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import { formatSections, sectionValue } from '../../config-store/documents/section-document.ts';
 import { registerGuest } from '../../guests/core/guest-store.ts';
 import * as mountTable from '../../host/mount-table.ts';
@@ -91,3 +93,27 @@ test('says that a changed job does not move', async () => {
   await add();
   expect([jobStorage(), await remedy()]).toEqual(['local', expect.stringContaining('has been changed')]);
 });
+
+test('stays on a storage that a second site reads, and gives the reason', async () => {
+  const text = catalog.sitePartner.format({ storages: ['local'], allowsSwitch: false });
+  await bed.services.store.commit([], [{ path: catalog.sitePartner.path('osaka'), text }]);
+  await add();
+  expect([jobStorage(), await remedy()]).toEqual(['local', expect.stringContaining("site 'osaka' reads")]);
+});
+
+test.each([{ content: '' }, { content: 'iso' }, { delete: 'content' }])(
+  'is named as a consequence of %o, and then returns to local',
+  async (change) => {
+    await add();
+    const { store } = bed.services;
+    const text = () => store.get('storage.cfg')?.text ?? '';
+    const [before, jobsBefore] = [text(), store.get('jobs.cfg')?.text ?? ''];
+    await bed.call('PUT', '/storage/d2', change);
+    expect(jobStorage()).toBe('local');
+    // A dry run computes the consequences from the jobs before the request.
+    await store.commit([], [{ path: 'jobs.cfg', text: jobsBefore }]);
+    expect(documentConsequences(store, [{ path: 'storage.cfg', before, after: text() }])).toMatchObject([
+      { action: 'break', id: 'default-backup' },
+    ]);
+  },
+);

@@ -7,8 +7,10 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import { every } from '../../host/every.ts';
 import type { Logger } from '../../host/log.ts';
+import { partnerNames, requirePartner } from '../../sites/documents.ts';
 import { backupFolder } from '../../storage/core/backup-folder.ts';
 import {
+  acceptsBackups,
   contentOf,
   isForNode,
   isOn,
@@ -78,14 +80,15 @@ async function chooseStorage(services: Services, job: Section): Promise<StorageC
   const configs = services.storage.configs().filter(acceptsBackups);
   const others = configs.filter(({ storage }) => storage !== firstStorage);
   // A storage that is only disabled or offline keeps the job, whose failure the user then sees.
-  const present = others.find(({ storage }) => storage === sectionValue(job, 'storage'));
-  if (present) return present;
+  const present = configs.find(({ storage }) => storage === sectionValue(job, 'storage'));
+  if (present && (present.storage !== firstStorage || readerOf(services, firstStorage))) return present;
   for (const config of others) if (!(await obstacleOf(services, config))) return config;
   return configs.find(({ storage }) => storage === firstStorage);
 }
 
-const acceptsBackups = (config: StorageConfig): boolean =>
-  contentOf(config, storageTypeInfo(config.type)?.defaultContent).includes('backup');
+/** Returns a second site that reads the storage. Its standbys would stop following if the job moved away. */
+const readerOf = ({ store }: BackupServices, storage: string): string | undefined =>
+  partnerNames(store).find((site) => requirePartner(store, site).storages.includes(storage));
 
 interface Obstacle {
   readonly text: Text;
@@ -149,6 +152,9 @@ async function diskObstacleOf(
 export async function defaultJobRemedy(services: BackupServices): Promise<AnyText | undefined> {
   if (!jobs(services.store, jobSectionType).some(isUnchangedDefaultJob))
     return msg`[health.defaultJobChanged] The job has been changed, so it does not move by itself. Select a backup storage on another disk or machine in the job.`;
+  const site = readerOf(services, firstStorage);
+  if (site !== undefined)
+    return msg`[health.defaultJobRead] The job stays, because site '${site}' reads its backups there. Share a backup storage on another disk with that site, select it in the job, and make it the source of the standby job at that site.`;
   const explain = async (config: StorageConfig): Promise<Obstacle> => {
     const { storage } = config;
     const slow = { text: msg`[health.defaultJobSlow] Storage '${storage}' has not responded yet.` };

@@ -93,6 +93,7 @@ function definitionHandlers(table: HandlerTable, services: Services): void {
     const login = await renewedLogin(services, storage, values, removed);
     const change = { values: { ...values, ...login }, remove: removed, digest };
     const { type } = await updateDefinition(contextOf(call), storage, change);
+    if (!isInDryRun()) await placeDefaultJob(services);
     return { storage, type, ...shown };
   });
 

@@ -66,7 +66,10 @@ test.each([
   ['storage nas; script /root/enable-nas', false],
 ])('with %s, warns of the disabled storage before the next run: %s', async (options, warns) => {
   const { store, after } = await setUp(`schedule daily; all 1; ${options}`);
-  await store.commit([], [{ path: 'storage.cfg', text: 'dir: nas\n\tpath /mnt/nas\n\tdisable\n' }]);
+  await store.commit(
+    [],
+    [{ path: 'storage.cfg', text: 'dir: nas\n\tcontent backup\n\tpath /mnt/nas\n\tdisable\n' }],
+  );
   expect((await after(1)).includes('warning backups-storage-disabled-nas')).toBe(warns);
 });
 
@@ -75,7 +78,10 @@ test.each([
   ['pve1,pve2', false],
 ])('with the storage on %s, warns that the node of a guest lacks it: %s', async (nodes, warns) => {
   const { store, after } = await setUp('schedule daily; all 1; storage nas');
-  await store.commit([], [{ path: 'storage.cfg', text: `dir: nas\n\tpath /mnt/nas\n\tnodes ${nodes}\n` }]);
+  await store.commit(
+    [],
+    [{ path: 'storage.cfg', text: `dir: nas\n\tcontent backup\n\tpath /mnt/nas\n\tnodes ${nodes}\n` }],
+  );
   expect((await after(1)).includes('warning backups-storage-restricted-nas')).toBe(warns);
 });
 
@@ -362,4 +368,10 @@ test.each([
   await updateBackupState(store, 100, { ...good, included: { volume: good.backup.volume, keys } });
   await updateBackupState(store, 101, good);
   expect(await after(1)).toEqual(expected);
+});
+
+test("warns of a job whose storage has only its type's default content", async () => {
+  const { store, after } = await setUp('schedule daily; all 1; storage nas');
+  await store.commit([], [{ path: 'storage.cfg', text: 'dir: nas\n\tpath /mnt/nas\n' }]);
+  expect(await after(1)).toContain('warning backups-storage-unusable-nas');
 });

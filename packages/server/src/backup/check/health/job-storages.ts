@@ -4,13 +4,12 @@ import { type Section, sectionValue } from '../../../config-store/documents/sect
 import type { ConfigStore } from '../../../config-store/store.ts';
 import { type Finding, finding } from '../../../host/health-check.ts';
 import {
-  contentOf,
+  acceptsBackups,
   isForNode,
   isOn,
   parseStorageConfig,
   storageConfigPath,
 } from '../../../storage/core/config/storage-config.ts';
-import type { StorageConfig } from '../../../storage/core/driver.ts';
 import type { Protection } from '../protection/protection.ts';
 
 /** A hook script may enable the storage for each run, which is usual for removable disks. */
@@ -26,13 +25,11 @@ export function jobStorageProblem(store: ConfigStore, job: Section): AnyText | u
   const { storages } = parseStorageConfig(document.text);
   const unusable = storagesOfJob(job).find((name) => {
     const config = storages.find(({ storage }) => storage === name);
-    return !config || !allowsBackups(config) || isOn(config.properties.disable);
+    return !config || !acceptsBackups(config) || isOn(config.properties.disable);
   });
   if (unusable === undefined) return undefined;
   return msg`[backup.jobStorageGone] storage '${unusable}' does not exist, is disabled or does not allow backups. Select another storage`;
 }
-
-const allowsBackups = (config: StorageConfig): boolean => contentOf(config, ['backup']).includes('backup');
 
 export function jobStorageFindings(store: ConfigStore, covered: readonly Protection[]): Finding[] {
   const document = store.get(storageConfigPath);
@@ -40,7 +37,7 @@ export function jobStorageFindings(store: ConfigStore, covered: readonly Protect
   const { storages } = parseStorageConfig(document.text);
   return [...nodesByStorage(covered)].flatMap(([name, nodes]) => {
     const config = storages.find(({ storage }) => storage === name);
-    if (!config || !allowsBackups(config)) return unusableFinding(name);
+    if (!config || !acceptsBackups(config)) return unusableFinding(name);
     if (isOn(config.properties.disable)) return disabledFinding(name);
     const excluded = [...nodes].filter((node) => !isForNode(config, node));
     return excluded.length > 0 ? restrictedFinding(name, excluded.sort()) : [];

@@ -207,3 +207,6 @@ export function isForNode(config: StorageConfig, node: string): boolean {
   const nodes = config.properties.nodes;
   return nodes === undefined || splitList(nodes).includes(node);
 }
+
+export const acceptsBackups = (config: StorageConfig): boolean =>
+  contentOf(config, storageTypeInfo(config.type)?.defaultContent).includes('backup');

@@ -93,6 +93,7 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
       checks={contentChecks(type, shown, t)}
       onClose={props.onClose}
       request={requestOf(storageUpdate, request)}
+      preview={before.content.includes('backup') && !shown.content.includes('backup')}
       onSubmit={(send) => props.save(storage, shown, send())}
     >
       <Facts
