@@ -4,10 +4,10 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { type AnyText, joinSentences, msg, type Text } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import { every } from '../../host/every.ts';
 import type { Logger } from '../../host/log.ts';
-import { partnerNames, requirePartner } from '../../sites/documents.ts';
 import { backupFolder } from '../../storage/core/backup-folder.ts';
 import {
   acceptsBackups,
@@ -88,7 +88,10 @@ async function chooseStorage(services: Services, job: Section): Promise<StorageC
 
 /** Returns a second site that reads the storage. Its standbys would stop following if the job moved away. */
 const readerOf = ({ store }: BackupServices, storage: string): string | undefined =>
-  partnerNames(store).find((site) => requirePartner(store, site).storages.includes(storage));
+  catalog.sitePartner
+    .list(store)
+    .flatMap(({ path }) => catalog.sitePartner.match(path)?.word ?? [])
+    .find((site) => catalog.sitePartner.read(store, site)?.storages.includes(storage));
 
 interface Obstacle {
   readonly text: Text;

@@ -18,6 +18,7 @@ import {
   requireJob,
 } from '../../tasks/jobs/jobs.ts';
 import { withoutOutdatedComment } from '../core/default-job.ts';
+import { endExclusions, removeFromLists } from '../core/job-lists.ts';
 import { conflictIn, hasSelection, isGuestJob, selectsOnly, vmidsIn } from '../core/job-selection.ts';
 import type { BackupServices } from '../core/services.ts';
 
@@ -76,22 +77,6 @@ export async function purgeFromJobs(store: ConfigStore, vmid: number, author: st
     if (selectsOnly(job, vmid)) await removeJob(store, job.type, job.id, author);
   await removeFromLists(store, 'vmid', vmid, author);
   await endExclusions(store, vmid, author);
-}
-
-/** An exclusion that outlived its guest would leave out the next guest with that VMID. */
-export const endExclusions = (store: ConfigStore, vmid: number, author: string): Promise<void> =>
-  removeFromLists(store, 'exclude', vmid, author);
-
-async function removeFromLists(store: ConfigStore, key: string, vmid: number, author: string): Promise<void> {
-  const listed = (job: Section) => [...vmidsIn(sectionValue(job, key))];
-  const edit = (job: Section) => {
-    const rest = listed(job).filter((id) => id !== vmid);
-    const changed = withValues(job, { [key]: rest.length > 0 ? [rest.join(',')] : undefined });
-    // `exclude` alone selects all other guests, which must continue when the list becomes empty.
-    return key !== 'exclude' || hasSelection(changed) ? changed : withValues(changed, { all: ['1'] });
-  };
-  for (const job of jobs(store).filter(isGuestJob))
-    if (listed(job).includes(vmid)) await changeJob(store, job.type, job.id, edit, author);
 }
 
 /** Replaces each key of `vmids` with its value in the `vmid` and `exclude` lists of all jobs. */

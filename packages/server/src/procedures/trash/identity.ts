@@ -1,7 +1,7 @@
 /** Decides the identity of a guest that returns from the trash, or whose replacement by another guest is undone. */
 import { renewIdentity } from '../../backup/container/restore-container.ts';
 import { updateBackupState } from '../../backup/core/guest-state.ts';
-import { endExclusions } from '../../backup/take/job-changes.ts';
+import { endExclusions } from '../../backup/core/job-lists.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
