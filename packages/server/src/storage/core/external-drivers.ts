@@ -11,7 +11,8 @@ import { allStorageOptions, type StorageTypeInfo } from '@ryokan/api/schema/stor
 import { formatImageName, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import type { Logger } from '../../host/log.ts';
 import { type RunOptions, type RunResult, run } from '../../host/process/exec.ts';
-import { createFlatDriver, type FlatBackend } from '../drivers/block-base.ts';
+import { createFlatDriver } from '../drivers/block-base.ts';
+import type { FlatBackend } from '../drivers/flat-backend.ts';
 import { freeDiskNumber } from '../images/image-names.ts';
 import type { DriverFactory, DriverHost, StorageConfig, StorageDriver } from './driver.ts';
 import { addStorageType, findStorageType, storageTypes } from './registry.ts';

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { createFlatDriver, type FlatBackend } from './block-base.ts';
+import { createFlatDriver } from './block-base.ts';
+import type { FlatBackend } from './flat-backend.ts';
 
 const gib = 1024 ** 3;
 

@@ -18,13 +18,8 @@ import type {
 import { imageInUseError } from '../core/errors.ts';
 import { CephClient } from '../tools/ceph.ts';
 import { readPoolStatus } from '../tools/ceph-pool-status.ts';
-import {
-  createFlatDriver,
-  type FlatBackend,
-  type FlatSnapshots,
-  type FlatVolume,
-  unlessTaken,
-} from './block-base.ts';
+import { createFlatDriver, unlessTaken } from './block-base.ts';
+import type { FlatBackend, FlatSnapshots, FlatVolume } from './flat-backend.ts';
 import { type ImageClient, ImageClients } from './rbd-clients.ts';
 import { KernelMappings } from './rbd-mappings.ts';
 

@@ -18,15 +18,9 @@ import type {
 import { indexLocalHolders } from '../deletion/local-holders.ts';
 import { isHeldExclusively } from '../hardware/disks/read.ts';
 import { failedWith, zfs, zfsRows } from '../tools/zfs.ts';
-import {
-  createFlatDriver,
-  type FlatBackend,
-  type FlatSnapshots,
-  type FlatStreams,
-  type FlatVolume,
-  unlessTaken,
-} from './block-base.ts';
+import { createFlatDriver, unlessTaken } from './block-base.ts';
 import { deviceExists, grantDeviceToGuestUser } from './device.ts';
+import type { FlatBackend, FlatSnapshots, FlatStreams, FlatVolume } from './flat-backend.ts';
 import {
   assertSnapshotMounted,
   mountVolume,

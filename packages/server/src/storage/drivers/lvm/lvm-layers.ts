@@ -14,8 +14,8 @@ import { msg } from '@ryokan/api/text.ts';
 import type { QemuBlockSource } from '../../core/driver.ts';
 import { readImageHeader } from '../../images/image-header.ts';
 import { createImage } from '../../images/qemu-img.ts';
-import type { FlatSnapshots } from '../block-base.ts';
 import type { SnapshotImage } from '../dir/dir-snapshots.ts';
+import type { FlatSnapshots } from '../flat-backend.ts';
 import {
   corruptImageError,
   type Layer,

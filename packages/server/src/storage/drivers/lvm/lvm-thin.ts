@@ -13,8 +13,9 @@ import type {
   StorageStatus,
 } from '../../core/driver.ts';
 import { lvm } from '../../tools/lvm.ts';
-import { createFlatDriver, type FlatBackend, type FlatSnapshots, type FlatVolume } from '../block-base.ts';
+import { createFlatDriver } from '../block-base.ts';
 import { exists } from '../dir/dir-files.ts';
+import type { FlatBackend, FlatSnapshots, FlatVolume } from '../flat-backend.ts';
 import { type LogicalVolume, logicalVolumeInfo, tagOf, VolumeGroup } from './lvm.ts';
 import { leftoversIn } from './lvm-leftovers.ts';
 import { snapshotNameIn } from './lvm-snapshot-names.ts';

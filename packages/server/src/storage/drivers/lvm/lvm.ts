@@ -26,15 +26,10 @@ import { imageInUseError } from '../../core/errors.ts';
 import { createImage, resizeImage } from '../../images/qemu-img.ts';
 import { lvm, lvmReport } from '../../tools/lvm.ts';
 import { waitForUdev } from '../../tools/udev.ts';
-import {
-  createFlatDriver,
-  type FlatBackend,
-  type FlatSnapshots,
-  type FlatVolume,
-  unlessTaken,
-} from '../block-base.ts';
+import { createFlatDriver, unlessTaken } from '../block-base.ts';
 import { deviceExists, grantDeviceToGuestUser } from '../device.ts';
 import { exists } from '../dir/dir-files.ts';
+import type { FlatBackend, FlatSnapshots, FlatVolume } from '../flat-backend.ts';
 import { LayerSnapshots } from '../layer-snapshots.ts';
 import { readVirtualSizes } from './lvm-image-sizes.ts';
 import { chainSnapshots, VolumeLayers } from './lvm-layers.ts';
