@@ -20,7 +20,6 @@ const plainTexts: ReadonlySet<string> = new Set([
   ...[
     'archive',
     'authid',
-    'ciuser',
     'client-id',
     'oauth2-client-id',
     'comment',
@@ -73,12 +72,12 @@ const plainTexts: ReadonlySet<string> = new Set([
 
 /**
  * Returns how a parameter is recorded, or undefined for an unclassified free-text parameter. Such a parameter
- * must be marked in its schema or added to `plainTexts`.
+ * must set `secret` or `confidential` (true or false) in its schema, or be added to `plainTexts`.
  */
 export function classifyForAudit(name: string, schema: TSchema): Audited | undefined {
   if (isDeclaredSecret(schema)) return 'hidden';
   if (schema.confidential === true) return 'digest';
-  return plainTexts.has(name) || !takesAnyText(schema) ? 'text' : undefined;
+  return schema.confidential === false || plainTexts.has(name) || !takesAnyText(schema) ? 'text' : undefined;
 }
 
 export const auditedAs = (name: string, schema: TSchema): Audited =>

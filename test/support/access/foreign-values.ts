@@ -5,6 +5,7 @@
  * as a reference nor exempted.
  */
 import { allMethods, type Method } from '../../../packages/api/src/method.ts';
+import { declaredTraits } from '../../../packages/api/src/schema/traits/declare.ts';
 
 export interface Reference {
   /**
@@ -214,13 +215,12 @@ export const references: Readonly<Record<string, Reference>> = {
  */
 const exemptOptions: Readonly<Record<string, string>> = {
   'a text, a number or a switch of the object itself':
-    'volume agent amd-sev audio bios boot bootdisk ciuser cipassword cmd-opts comment command ' +
-    'ci-instance cmd run-as workdir stop-signal restart oci-image wait keep-data resume ' +
-    'display-name description digest target-digest disk entrypoint env features filename hostname hotplug hv-vendor-id idlist ' +
-    'input-data intel-tdx interface-names ipconfig key machine memory name nameserver notes numa phys-bits reported-model flags ' +
-    'rng searchdomain size smbios snapname spice_enhancements ssh-public-keys sshkeys startdate startup tags text ' +
-    'timezone vga vmgenid watchdog affinity delete revert file force-cpu migration_network checksum content ' +
-    'login-prefix roster firstname lastname email keys tokenid privs schedule rehearsal-schedule remove-vanished cputype expire retention',
+    'volume bios cmd-opts comment command cmd restart wait keep-data resume display-name description ' +
+    'digest target-digest disk env filename hostname hv-vendor-id idlist input-data key machine memory ' +
+    'name notes phys-bits reported-model flags size snapname ssh-public-keys tags text timezone affinity ' +
+    'delete revert file force-cpu migration_network checksum content login-prefix roster firstname ' +
+    'lastname email keys tokenid privs schedule rehearsal-schedule remove-vanished cputype expire ' +
+    'retention',
   'a rule of the firewall that the caller may change, with names that it may use':
     'cidr action dest dport group icmp-type iface log_ratelimit macro proto rename source sport',
   'the caller itself: its login, password, session or second factor':
@@ -367,6 +367,9 @@ export function unclassifiedOptions(methods: readonly Method[] = allMethods()): 
     for (const [option, schema] of Object.entries(method.params.properties)) {
       const [key] = referenceOf(method, option) ?? [];
       const name = baseName(option);
+      const { bootTest, imported = bootTest } = declaredTraits(schema);
+      // A guest option that an untrusted source may set references nothing outside its guest.
+      if (key === undefined && imported) continue;
       unused.delete(key ?? name);
       if (key === undefined && !isPlain(schema) && !exemptionReasons.has(name))
         missing.add(`${method.id}: ${option}`);

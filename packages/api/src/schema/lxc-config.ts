@@ -1,13 +1,14 @@
 /**
  * Schema of the container config. It covers every key of `lxc/<vmid>.conf`, plus the extra parameters of
  * create and update requests. Raw `lxc.<key>: <value>` lines are stored under the key `lxc`, separated by
- * newlines.
+ * newlines. Each option also declares its traits; see traits/declare.ts.
  */
 import { allowLaterMembers } from '../later-members.ts';
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
 import { maxReferenceLength } from './images/image-reference.ts';
 import { variablePattern } from './lxc-formats.ts';
 import { PropertyString } from './property-string.ts';
+import { disk, management, memory, network, option, processor, setting, state } from './traits/declare.ts';
 import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
 const Optional = Type.Optional;
@@ -123,11 +124,13 @@ export const lxcLocks = [
 ] as const;
 
 const generalFields = {
-  hostname: Optional(Format('dns-name', { maxLength: 255, description: 'Host name of the container.' })),
-  'display-name': Optional(DisplayName()),
-  description: text('Notes, in Markdown.', { maxLength: 8192, confidential: true }),
-  tags: Optional(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
-  ostype: Optional(
+  hostname: network(Format('dns-name', { maxLength: 255, description: 'Host name of the container.' }), {
+    imported: true,
+  }),
+  'display-name': management(DisplayName(), { cloned: false }),
+  description: management(text('Notes, in Markdown.', { maxLength: 8192, confidential: true })),
+  tags: management(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
+  ostype: setting(
     Enum(
       // biome-ignore format: keep the word list compact
       ['debian', 'devuan', 'ubuntu', 'centos', 'fedora', 'opensuse', 'archlinux', 'alpine', 'gentoo', 'nixos', 'unmanaged'],
@@ -137,47 +140,53 @@ const generalFields = {
       },
     ),
   ),
-  arch: Optional(
+  arch: setting(
     Enum(['amd64', 'i386', 'arm64', 'armhf', 'riscv32', 'riscv64'], {
       default: 'amd64',
       description: 'Processor architecture of the container.',
     }),
   ),
-  onboot: flag('Start at boot.', { default: false }),
-  startup: Optional(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' })),
-  protection: flag('Prevent the removal of the container and its disks.', { default: false }),
-  template: flag('Template: can be cloned, but not started.', { default: false }),
-  unprivileged: flag(
-    'Root in the container is mapped to an unprivileged user on the node. Cannot be changed later.',
-    {
+  onboot: management(flag('Start at boot.', { default: false })),
+  startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' })),
+  protection: management(flag('Prevent the removal of the container and its disks.', { default: false })),
+  template: management(flag('Template: can be cloned, but not started.', { default: false }), {
+    immediate: false,
+    cloned: false,
+  }),
+  unprivileged: setting(
+    flag('Root in the container is mapped to an unprivileged user on the node. Cannot be changed later.', {
       default: false,
-    },
+    }),
   ),
-  lock: Optional(Enum(lxcLocks, { description: 'Operation that locks the guest.' })),
-  hookscript: Optional(
+  lock: state(Enum(lxcLocks, { description: 'Operation that locks the guest.' }), { immediate: true }),
+  hookscript: option(
     Format('pve-volume-id', {
       description: 'Hook script (snippet), run when the guest starts and stops (root only).',
     }),
+    { immediate: true },
   ),
-  debug: flag('Write a more detailed log.', { default: false }),
-  features: Optional(PropertyString(featureFields, { description: 'Additional features.' })),
+  debug: option(flag('Write a more detailed log.', { default: false }), { immediate: true, bootTest: true }),
+  features: setting(PropertyString(featureFields, { description: 'Additional features.' })),
 };
 
 const consoleFields = {
-  console: flag('Provide a console device (/dev/console).', { default: true }),
-  tty: number('Number of terminals (TTYs).', { minimum: 0, maximum: 6, default: 2 }),
-  cmode: Optional(
+  console: setting(flag('Provide a console device (/dev/console).', { default: true })),
+  tty: setting(number('Number of terminals (TTYs).', { minimum: 0, maximum: 6, default: 2 })),
+  cmode: setting(
     Enum(['shell', 'console', 'tty'], {
       default: 'tty',
       description:
         'Console mode: a login on a terminal (tty), /dev/console (console), or a shell without login (shell).',
     }),
+    { immediate: true },
   ),
 };
 
 const resourceFields = {
-  cores: number('Number of CPU cores. Default: all cores of the node.', { minimum: 1, maximum: 8192 }),
-  cpulimit: Optional(
+  cores: processor(
+    number('Number of CPU cores. Default: all cores of the node.', { minimum: 1, maximum: 8192 }),
+  ),
+  cpulimit: processor(
     Type.Number({
       minimum: 0,
       maximum: 8192,
@@ -185,35 +194,38 @@ const resourceFields = {
       description: 'CPU limit in CPUs; 0: no limit.',
     }),
   ),
-  cpuunits: number('CPU weight relative to other guests.', { minimum: 0, maximum: 500000 }),
-  memory: number('Memory in MiB.', { minimum: 16, default: 512 }),
-  swap: number('Swap in MiB.', { minimum: 0, default: 512 }),
+  cpuunits: processor(number('CPU weight relative to other guests.', { minimum: 0, maximum: 500000 })),
+  memory: memory(number('Memory in MiB.', { minimum: 16, default: 512 })),
+  swap: memory(number('Swap in MiB.', { minimum: 0, default: 512 })),
 };
 
 const systemFields = {
-  nameserver: Optional(
+  nameserver: network(
     Format('lxc-ip-with-ll-iface-list', { description: 'DNS servers. Default: DNS servers of the node.' }),
+    { bootTest: true },
   ),
-  searchdomain: Optional(
+  searchdomain: network(
     Format('dns-name-list', { description: 'DNS search domains. Default: search domains of the node.' }),
+    { bootTest: true },
   ),
-  timezone: Optional(
+  timezone: setting(
     Format('pve-ct-timezone', { description: 'Time zone such as Asia/Tokyo; host: time zone of the node.' }),
   ),
-  entrypoint: text(
-    'Program that runs as init, with its arguments. Replaces the Entrypoint and Cmd of an OCI image.',
-    {
+  entrypoint: setting(
+    text('Program that runs as init, with its arguments. Replaces the Entrypoint and Cmd of an OCI image.', {
       default: '/sbin/init',
       secret: true,
       pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
-    },
+    }),
   ),
-  env: text(
-    'Environment variables of init: NAME=value in one line, separated by NUL characters. They are added to those of an OCI image.',
-    {
-      secret: 'variables',
-      pattern: `${variablePattern}(?:\\0${variablePattern})*`,
-    },
+  env: setting(
+    text(
+      'Environment variables of init: NAME=value in one line, separated by NUL characters. They are added to those of an OCI image.',
+      {
+        secret: 'variables',
+        pattern: `${variablePattern}(?:\\0${variablePattern})*`,
+      },
+    ),
   ),
 };
 
@@ -233,25 +245,33 @@ export const restartPolicies = ['no', 'on-failure', 'always', 'unless-stopped'] 
 
 /** Options for containers that were created from an OCI image. Proxmox VE has none of them. */
 const applicationFields = {
-  'oci-image': Optional(PropertyString(ociImageFields, { description: 'Origin of the OCI image.' })),
-  cmd: text('Replaces the Cmd of the OCI image, and keeps its Entrypoint. Quotes group words.', {
-    secret: true,
-    pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
+  'oci-image': setting(PropertyString(ociImageFields, { description: 'Origin of the OCI image.' }), {
+    immediate: true,
   }),
-  'run-as': text('Replaces the user of the OCI image: USER[:GROUP], as names or numbers.', {
-    maxLength: 129,
-    pattern: '[\\w.-]+(?::[\\w.-]+)?',
-  }),
-  workdir: text('Replaces the working directory of the OCI image.', {
-    maxLength: 4095,
-    pattern: '/[^\\x00-\\x1F\\x7F]*',
-  }),
-  'stop-signal': Optional(
+  cmd: setting(
+    text('Replaces the Cmd of the OCI image, and keeps its Entrypoint. Quotes group words.', {
+      secret: true,
+      pattern: '[^\\x00-\\x08\\x0a-\\x1F\\x7F]+',
+    }),
+  ),
+  'run-as': setting(
+    text('Replaces the user of the OCI image: USER[:GROUP], as names or numbers.', {
+      maxLength: 129,
+      pattern: '[\\w.-]+(?::[\\w.-]+)?',
+    }),
+  ),
+  workdir: setting(
+    text('Replaces the working directory of the OCI image.', {
+      maxLength: 4095,
+      pattern: '/[^\\x00-\\x1F\\x7F]*',
+    }),
+  ),
+  'stop-signal': setting(
     Enum(['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH', 'SIGPWR', 'SIGKILL'], {
       description: 'Replaces the signal with which the program of the OCI image is shut down.',
     }),
   ),
-  restart: Optional(
+  restart: management(
     Enum(restartPolicies, {
       default: 'no',
       description:
@@ -271,17 +291,23 @@ export const lxcConfigFields = {
   ...resourceFields,
   ...systemFields,
   ...applicationFields,
-  rootfs: Optional(PropertyString(rootfsFields, { description: 'Root file system of the container.' })),
+  rootfs: disk(PropertyString(rootfsFields, { description: 'Root file system of the container.' })),
   ...family(
     'mp',
     lxcMountPoints,
-    PropertyString(mountPointFields, {
-      description: 'Mount point of a volume, or of a directory of the node.',
-    }),
+    disk(
+      PropertyString(mountPointFields, {
+        description: 'Mount point of a volume, or of a directory of the node.',
+      }),
+    ),
   ),
-  ...family('net', lxcNets, PropertyString(lxcNetFields, { description: 'Network device.' })),
+  ...family('net', lxcNets, network(PropertyString(lxcNetFields, { description: 'Network device.' }))),
   ...family('dev', lxcDevices, PropertyString(deviceFields, { description: 'Device of the node.' })),
-  ...family('unused', 256, PropertyString(unusedFields, { description: 'Unused volume.' })),
+  ...family(
+    'unused',
+    256,
+    disk(PropertyString(unusedFields, { description: 'Unused volume.' }), { archive: 'omit', cloned: false }),
+  ),
 };
 
 /** Additional parameters for creating a container. */
@@ -316,18 +342,22 @@ export const lxcUpdateFields = {
 export const lxcStoredFields = {
   ...lxcConfigFields,
   lxc: text('Raw lines of LXC, `lxc.<key>: <value>` each.', { secret: 'lxc-lines' }),
-  'oci-config': text('Settings of the OCI image, as JSON. The other options take precedence over them.', {
-    secret: true,
-  }),
-  meta: text(
-    'Creation time (`ctime`), permanent ID (`uid`), the time when it got that ID (`rtime`) and its default for `nesting`.',
+  // No request can set this key, but it arrives with a migration from another cluster.
+  'oci-config': setting(
+    text('Settings of the OCI image, as JSON. The other options take precedence over them.', {
+      secret: true,
+    }),
   ),
-  parent: Optional(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
+  meta: option(
+    text(
+      'Creation time (`ctime`), permanent ID (`uid`), the time when it got that ID (`rtime`) and its default for `nesting`.',
+    ),
+    { imported: true },
+  ),
+  parent: state(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
   'unfinished-restore': text('The backup of a differential restore that has partly written the disks.'),
-  snaptime: number('When the snapshot was made, in seconds since the epoch.', { minimum: 0 }),
-  snapstate: Optional(
-    Enum(['prepare', 'delete'], { description: 'The snapshot is being created or deleted.' }),
-  ),
+  snaptime: state(number('When the snapshot was made, in seconds since the epoch.', { minimum: 0 })),
+  snapstate: state(Enum(['prepare', 'delete'], { description: 'The snapshot is being created or deleted.' })),
 };
 
 /** Container config with typed values. Property strings remain unparsed. */

@@ -1,6 +1,7 @@
 /**
  * Schema of the VM config. It covers every key of `qemu-server/<vmid>.conf`, plus the extra parameters of
  * create and update requests. The server uses it for validation, and the Web UI builds its forms from it.
+ * Each option also declares its traits; see traits/declare.ts.
  */
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
 import './qemu-formats.ts';
@@ -29,6 +30,19 @@ import {
   virtiofsFields,
   watchdogFields,
 } from './qemu-options.ts';
+import {
+  cloudInit,
+  disk,
+  hostDevice,
+  management,
+  memory,
+  network,
+  option,
+  processor,
+  setting,
+  state,
+  virtualHardware,
+} from './traits/declare.ts';
 import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
 
 const Optional = Type.Optional;
@@ -43,11 +57,11 @@ const number = (description: string, rest: Record<string, unknown> = {}) =>
 
 /** Name, metadata and lifecycle options of the VM. */
 const generalFields = {
-  name: Optional(Format('dns-name', { description: 'Name of the guest.' })),
-  'display-name': Optional(DisplayName()),
-  description: text('Notes, in Markdown.', { maxLength: 8192, confidential: true }),
-  tags: Optional(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
-  ostype: Optional(
+  name: management(Format('dns-name', { description: 'Name of the guest.' })),
+  'display-name': management(DisplayName(), { cloned: false }),
+  description: management(text('Notes, in Markdown.', { maxLength: 8192, confidential: true })),
+  tags: management(Format('pve-tag-list', { description: 'Tags for filtering and grouping guests.' })),
+  ostype: setting(
     Enum(
       [
         'other',
@@ -67,23 +81,30 @@ const generalFields = {
       { default: 'other', description: 'Operating system of the guest; determines defaults.' },
     ),
   ),
-  onboot: flag('Start at boot.', { default: false }),
-  startup: Optional(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' })),
-  protection: flag('Prevent the removal of the guest and its disks.', { default: false }),
-  template: flag('Template: can be cloned, but not started.', { default: false }),
-  autostart: flag('Obsolete; has no effect.', { default: false }),
-  hookscript: Optional(
+  onboot: management(flag('Start at boot.', { default: false })),
+  startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' }), {
+    affectsNode: true,
+  }),
+  protection: management(flag('Prevent the removal of the guest and its disks.', { default: false })),
+  template: management(flag('Template: can be cloned, but not started.', { default: false }), {
+    immediate: false,
+    cloned: false,
+  }),
+  autostart: setting(flag('Obsolete; has no effect.', { default: false }), { bootTest: false }),
+  hookscript: option(
     Format('pve-volume-id', {
       description: 'Hook script (snippet), run when the guest starts and stops (root only).',
     }),
+    { immediate: true },
   ),
-  hotplug: Optional(
+  hotplug: virtualHardware(
     Format('pve-hotplug-features', {
       default: 'network,disk,usb',
       description: 'Hotplug: network, disk, cpu, memory, usb, cloudinit; 0: none, 1: the default.',
     }),
+    { immediate: true },
   ),
-  lock: Optional(
+  lock: state(
     Enum(
       [
         'backup',
@@ -98,27 +119,30 @@ const generalFields = {
       ],
       { description: 'Operation that locks the guest.' },
     ),
+    { immediate: true },
   ),
-  freeze: flag('Freeze the CPU at startup; the monitor command c continues.'),
-  reboot: flag('Allow reboots by the guest; otherwise a reboot stops it.', { default: true }),
-  vmstatestorage: Optional(StorageId('Storage for saved memory.')),
-  migrate_downtime: Optional(
+  freeze: virtualHardware(flag('Freeze the CPU at startup; the monitor command c continues.'), {
+    bootTest: false,
+  }),
+  reboot: setting(flag('Allow reboots by the guest; otherwise a reboot stops it.', { default: true })),
+  vmstatestorage: disk(StorageId('Storage for saved memory.'), { immediate: true }),
+  migrate_downtime: management(
     Type.Number({
       minimum: 0,
       default: 0.1,
       description: 'Maximum downtime of a migration in seconds.',
     }),
   ),
-  migrate_speed: number('Limit for migrations in MB/s; 0: no limit.', { minimum: 0, default: 0 }),
+  migrate_speed: management(number('Limit for migrations in MB/s; 0: no limit.', { minimum: 0, default: 0 })),
 };
 
 const processorFields = {
-  cpu: Optional(PropertyString(cpuFields, { description: 'Emulated processor type.' })),
-  sockets: number('Processor sockets.', { minimum: 1, default: 1 }),
-  cores: number('Cores per socket.', { minimum: 1, default: 1 }),
-  vcpus: number('Number of vCPUs that are plugged in at start.', { minimum: 1, default: 0 }),
-  smp: number('Deprecated: use sockets.', { minimum: 1, default: 1 }),
-  cpulimit: Optional(
+  cpu: processor(PropertyString(cpuFields, { description: 'Emulated processor type.' })),
+  sockets: processor(number('Processor sockets.', { minimum: 1, default: 1 })),
+  cores: processor(number('Cores per socket.', { minimum: 1, default: 1 })),
+  vcpus: processor(number('Number of vCPUs that are plugged in at start.', { minimum: 1, default: 0 })),
+  smp: processor(number('Deprecated: use sockets.', { minimum: 1, default: 1 })),
+  cpulimit: processor(
     Type.Number({
       minimum: 0,
       maximum: 128,
@@ -126,68 +150,86 @@ const processorFields = {
       description: 'CPU limit in CPUs of the node; 0: no limit.',
     }),
   ),
-  cpuunits: number('CPU weight relative to other guests.', { minimum: 1, maximum: 262144 }),
-  affinity: Optional(
+  cpuunits: processor(number('CPU weight relative to other guests.', { minimum: 1, maximum: 262144 })),
+  affinity: processor(
     Format('pve-cpuset', {
       description: 'CPU affinity: CPUs of the node that run the guest, for example 0,5,8-11.',
     }),
+    { affectsNode: true, bootTest: false },
   ),
-  kvm: flag('Use KVM hardware virtualization. Without it, the guest is emulated and slow.', {
-    default: true,
+  kvm: virtualHardware(
+    flag('Use KVM hardware virtualization. Without it, the guest is emulated and slow.', {
+      default: true,
+    }),
+  ),
+  arch: option(Enum(['x86_64', 'aarch64'], { description: 'Processor architecture; x86_64 only.' }), {
+    bootTest: true,
   }),
-  arch: Optional(Enum(['x86_64', 'aarch64'], { description: 'Processor architecture; x86_64 only.' })),
-  'amd-sev': Optional(AmdSev),
-  'intel-tdx': Optional(IntelTdx),
-  numa: flag('Present NUMA nodes to the guest.', { default: false }),
-  ...family('numa', 8, PropertyString(numaFields, { description: 'One NUMA node of the guest.' })),
+  'amd-sev': option(AmdSev, { bootTest: true }),
+  'intel-tdx': option(IntelTdx, { bootTest: true }),
+  numa: processor(flag('Present NUMA nodes to the guest.', { default: false })),
+  ...family('numa', 8, processor(PropertyString(numaFields, { description: 'One NUMA node of the guest.' }))),
 };
 
 const memoryConfigFields = {
-  memory: Optional(PropertyString(memoryFields, { description: 'Memory in MiB.' })),
-  balloon: number('Minimum memory in MiB for ballooning; 0: no balloon device.', {
-    minimum: 0,
-  }),
-  shares: number('Weight of the guest for automatic ballooning.', {
-    minimum: 0,
-    maximum: 50000,
-    default: 1000,
-  }),
+  memory: memory(PropertyString(memoryFields, { description: 'Memory in MiB.' })),
+  balloon: memory(
+    number('Minimum memory in MiB for ballooning; 0: no balloon device.', {
+      minimum: 0,
+    }),
+  ),
+  shares: memory(
+    number('Weight of the guest for automatic ballooning.', {
+      minimum: 0,
+      maximum: 50000,
+      default: 1000,
+    }),
+    { immediate: true },
+  ),
   hugepages: Optional(Enum(['any', '2', '1024'], { description: 'Use huge pages of this size in MiB.' })),
   keephugepages: flag('Keep the huge pages when the guest stops.', { default: false }),
-  'allow-ksm': flag('Allow merging identical memory pages with other guests (KSM).', { default: true }),
+  'allow-ksm': memory(
+    flag('Allow merging identical memory pages with other guests (KSM).', { default: true }),
+  ),
 };
 
 const systemFields = {
-  machine: Optional(PropertyString(machineFields, { description: 'Chipset.' })),
-  bios: Optional(Enum(['seabios', 'ovmf'], { default: 'seabios', description: 'Firmware: BIOS or UEFI.' })),
-  boot: Optional(PropertyString(bootFields, { description: 'Boot order.' })),
-  bootdisk: Optional(
-    Format('pve-qm-bootdisk', { description: 'Boot disk for the deprecated form of boot.' }),
-  ),
-  scsihw: Optional(
+  machine: virtualHardware(PropertyString(machineFields, { description: 'Chipset.' })),
+  bios: setting(Enum(['seabios', 'ovmf'], { default: 'seabios', description: 'Firmware: BIOS or UEFI.' })),
+  boot: disk(PropertyString(bootFields, { description: 'Boot order.' }), { bootTest: true }),
+  bootdisk: disk(Format('pve-qm-bootdisk', { description: 'Boot disk for the deprecated form of boot.' }), {
+    bootTest: true,
+  }),
+  scsihw: virtualHardware(
     Enum(['lsi', 'lsi53c810', 'virtio-scsi-pci', 'virtio-scsi-single', 'megasas', 'pvscsi'], {
       default: 'lsi',
       description: 'Controller of the scsiN disks.',
     }),
   ),
-  acpi: flag('Enable ACPI.', { default: true }),
-  smbios1: Optional(PropertyString(smbiosFields, { maxLength: 512, description: 'SMBIOS type 1 fields.' })),
-  'interface-names': text(
-    'Names for the network devices in a Linux guest, such as net0=ens192,net1=eno1 (extension). Possible are ens3 to ens23, ens32 and above, eno1 to eno15999, and enp0s3 to enp0s23.',
-    { pattern: `${interfaceName}(?:,${interfaceName}){0,31}` },
+  acpi: virtualHardware(flag('Enable ACPI.', { default: true })),
+  smbios1: virtualHardware(
+    PropertyString(smbiosFields, { maxLength: 512, description: 'SMBIOS type 1 fields.' }),
   ),
-  vmgenid: text(
-    'VM generation ID (UUID), which changes when the guest is rolled back; 1: generate, 0: disable.',
-    {
+  'interface-names': virtualHardware(
+    text(
+      'Names for the network devices in a Linux guest, such as net0=ens192,net1=eno1 (extension). Possible are ens3 to ens23, ens32 and above, eno1 to eno15999, and enp0s3 to enp0s23.',
+      { pattern: `${interfaceName}(?:,${interfaceName}){0,31}` },
+    ),
+    { archive: 'comment' },
+  ),
+  vmgenid: virtualHardware(
+    text('VM generation ID (UUID), which changes when the guest is rolled back; 1: generate, 0: disable.', {
       pattern: '(?:[a-fA-F0-9]{8}(?:-[a-fA-F0-9]{4}){3}-[a-fA-F0-9]{12}|[01])',
-    },
+    }),
   ),
-  localtime: flag('Set the real-time clock to local time. Default for Windows.'),
-  startdate: text('Initial value of the clock: now, 2026-01-31 or 2026-01-31T12:00:00.', {
-    default: 'now',
-    pattern: '(now|\\d{4}-\\d{1,2}-\\d{1,2}(T\\d{1,2}:\\d{1,2}:\\d{1,2})?)',
-  }),
-  tdf: flag('Enable time drift fix.', { default: false }),
+  localtime: setting(flag('Set the real-time clock to local time. Default for Windows.')),
+  startdate: setting(
+    text('Initial value of the clock: now, 2026-01-31 or 2026-01-31T12:00:00.', {
+      default: 'now',
+      pattern: '(now|\\d{4}-\\d{1,2}-\\d{1,2}(T\\d{1,2}:\\d{1,2}:\\d{1,2})?)',
+    }),
+  ),
+  tdf: setting(flag('Enable time drift fix.', { default: false })),
   args: text('Additional arguments for QEMU (root@pam only).', { secret: true }),
 };
 
@@ -198,68 +240,82 @@ export const keyboards = [
 ] as const;
 
 const deviceFields = {
-  vga: Optional(PropertyString(vgaFields, { description: 'Display.' })),
-  tablet: flag('USB tablet device, for an absolute pointer position in the console.', { default: true }),
-  keyboard: Optional(
+  vga: virtualHardware(PropertyString(vgaFields, { description: 'Display.' })),
+  tablet: virtualHardware(
+    flag('USB tablet device, for an absolute pointer position in the console.', { default: true }),
+  ),
+  keyboard: setting(
     Enum(keyboards, {
       description: 'Keyboard layout for VNC clients that send characters instead of key codes.',
     }),
   ),
-  agent: Optional(PropertyString(agentFields, { description: 'QEMU guest agent.' })),
-  rng0: Optional(PropertyString(rngFields, { description: 'VirtIO random number generator.' })),
-  watchdog: Optional(PropertyString(watchdogFields, { description: 'Watchdog.' })),
-  audio0: Optional(PropertyString(audioFields, { description: 'Audio device.' })),
+  agent: setting(PropertyString(agentFields, { description: 'QEMU guest agent.' })),
+  rng0: virtualHardware(PropertyString(rngFields, { description: 'VirtIO random number generator.' })),
+  watchdog: virtualHardware(PropertyString(watchdogFields, { description: 'Watchdog.' }), {
+    bootTest: false,
+    imported: true,
+  }),
+  audio0: virtualHardware(PropertyString(audioFields, { description: 'Audio device.' })),
   ivshmem: Optional(
     PropertyString(ivshmemFields, { description: 'Memory shared with other guests and the node.' }),
   ),
-  spice_enhancements: Optional(SpiceEnhancements),
+  spice_enhancements: virtualHardware(SpiceEnhancements, { bootTest: false, imported: true }),
   ...family(
     'serial',
     4,
-    Type.String({
-      pattern: '(/dev/[^,]+|socket)',
-      description: "Serial port: 'socket' for consoles, or a device.",
-    }),
+    hostDevice(
+      Type.String({
+        pattern: '(/dev/[^,]+|socket)',
+        description: "Serial port: 'socket' for consoles, or a device.",
+      }),
+    ),
   ),
   ...family(
     'parallel',
     3,
     Type.String({ pattern: '/dev/parport\\d+|/dev/usb/lp\\d+', description: 'Parallel port of the node.' }),
   ),
-  ...family('usb', 14, PropertyString(usbFields, { description: 'USB device of the node.' })),
-  ...family('hostpci', 16, PropertyString(hostpciFields, { description: 'PCI device of the node.' })),
-  ...family('virtiofs', 10, PropertyString(virtiofsFields, { description: 'Directory of the node.' })),
+  ...family('usb', 14, hostDevice(PropertyString(usbFields, { description: 'USB device of the node.' }))),
+  ...family(
+    'hostpci',
+    16,
+    hostDevice(PropertyString(hostpciFields, { description: 'PCI device of the node.' })),
+  ),
+  ...family('virtiofs', 10, disk(PropertyString(virtiofsFields, { description: 'Directory of the node.' }))),
 };
 
 const diskFields = {
-  ...family('ide', 4, IdeDrive),
-  ...family('sata', 6, SataDrive),
-  ...family('scsi', 31, ScsiDrive),
-  ...family('virtio', 16, VirtioDrive),
-  efidisk0: Optional(Efidisk),
-  tpmstate0: Optional(Tpmstate),
-  ...family('unused', 256, UnusedDrive),
+  ...family('ide', 4, disk(IdeDrive)),
+  ...family('sata', 6, disk(SataDrive)),
+  ...family('scsi', 31, disk(ScsiDrive)),
+  ...family('virtio', 16, disk(VirtioDrive)),
+  efidisk0: disk(Efidisk),
+  tpmstate0: disk(Tpmstate),
+  ...family('unused', 256, disk(UnusedDrive, { archive: 'omit', cloned: false })),
   cdrom: Optional({ ...IdeDrive, description: 'CD/DVD drive; alias of ide2.' }),
 };
 
-const networkFields = { ...family('net', 32, QemuNetDevice) };
+const networkFields = { ...family('net', 32, network(QemuNetDevice)) };
 
 const cloudInitFields = {
-  citype: Optional(
+  citype: cloudInit(
     Enum(['configdrive2', 'nocloud', 'opennebula'], { description: 'Format of the cloud-init data.' }),
   ),
-  cicustom: Optional(CloudInitFiles),
-  'ci-instance': text(
-    'Instance ID that an imported VM keeps, as KEPT:COMPUTED (extension). cloud-init receives KEPT while the settings result in the ID COMPUTED.',
-    { pattern: '[0-9a-f]{40}:[0-9a-f]{40}' },
+  cicustom: cloudInit(CloudInitFiles, { imported: false }),
+  'ci-instance': cloudInit(
+    text(
+      'Instance ID that an imported VM keeps, as KEPT:COMPUTED (extension). cloud-init receives KEPT while the settings result in the ID COMPUTED.',
+      { pattern: '[0-9a-f]{40}:[0-9a-f]{40}' },
+    ),
+    { inCloudInitImage: false, archive: 'comment' },
   ),
-  ciuser: text('User name that cloud-init configures.'),
-  cipassword: text('Password of the cloud-init user; stored as a hash.', { secret: true }),
-  ciupgrade: flag('Upgrade packages at the first start.', { default: true }),
-  sshkeys: Optional(Format('urlencoded', { description: 'Public SSH keys, one per line, URL-encoded.' })),
-  nameserver: Optional(Format('address-list', { description: 'DNS servers.' })),
-  searchdomain: text('DNS search domains.'),
-  ...family('ipconfig', 32, QemuIpconfig),
+  ciuser: cloudInit(text('User name that cloud-init configures.', { confidential: false })),
+  cipassword: cloudInit(text('Password of the cloud-init user; stored as a hash.', { secret: true })),
+  ciupgrade: cloudInit(flag('Upgrade packages at the first start.', { default: true })),
+  sshkeys: cloudInit(Format('urlencoded', { description: 'Public SSH keys, one per line, URL-encoded.' })),
+  nameserver: cloudInit(Format('address-list', { description: 'DNS servers.' })),
+  searchdomain: cloudInit(text('DNS search domains.')),
+  ...family('ipconfig', 32, cloudInit(QemuIpconfig)),
 };
 
 /** Config keys that can be set through the API. All are optional. */
@@ -309,14 +365,15 @@ export const qemuUpdateFields = {
 
 /** Config keys that only the node writes. They cannot be set through the API. */
 export const qemuInternalFields = {
-  'hardware-version': Optional(
+  'hardware-version': option(
     Type.Integer({
       minimum: 1,
       maximum: 2,
       description: 'Where its devices sit and what they are: 2 as under Proxmox VE, 1 as in older guests.',
     }),
+    { bootTest: true, archive: 'comment' },
   ),
-  meta: Optional(
+  meta: option(
     PropertyString(
       Type.Object(
         {
@@ -330,27 +387,26 @@ export const qemuInternalFields = {
         { additionalProperties: true },
       ),
     ),
+    { bootTest: true, cloned: false, archive: 'comment' },
   ),
-  parent: Optional(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
+  parent: state(Format('pve-configid', { maxLength: 40, description: 'Parent snapshot.' })),
   'unfinished-restore': text('The backup of a differential restore that has partly written the disks.'),
-  snaptime: number('When the snapshot was made, in seconds since the epoch.', { minimum: 0 }),
-  snapstate: Optional(
-    Enum(['prepare', 'delete'], { description: 'The snapshot is being created or deleted.' }),
+  snaptime: state(number('When the snapshot was made, in seconds since the epoch.', { minimum: 0 })),
+  snapstate: state(Enum(['prepare', 'delete'], { description: 'The snapshot is being created or deleted.' })),
+  vmstate: state(Format('pve-volume-id', { description: 'Volume with the saved memory.' })),
+  runningmachine: state(PropertyString(machineFields, { description: 'Machine type of the saved state.' })),
+  runningcpu: state(text('-cpu text of the saved state.')),
+  'running-nets-host-mtu': state(
+    text('MTU of the network devices in the saved state.', {
+      pattern: 'net\\d+=\\d+(,net\\d+=\\d+)*',
+    }),
   ),
-  vmstate: Optional(Format('pve-volume-id', { description: 'Volume with the saved memory.' })),
-  runningmachine: Optional(
-    PropertyString(machineFields, { description: 'Machine type of the saved state.' }),
-  ),
-  runningcpu: text('-cpu text of the saved state.'),
-  'running-nets-host-mtu': text('MTU of the network devices in the saved state.', {
-    pattern: 'net\\d+=\\d+(,net\\d+=\\d+)*',
-  }),
 };
 
 export const qemuStoredFields = {
   ...qemuConfigFields,
   ...qemuInternalFields,
-  agent: Optional(PropertyString(storedAgentFields, { description: 'QEMU guest agent.' })),
+  agent: { ...deviceFields.agent, propertyString: storedAgentFields },
 };
 
 /** VM config with typed values. Property strings remain unparsed. */

@@ -2,7 +2,9 @@
  * Turns the untrusted config in a backup from another site into one that a restore may use. It passes the allow list of
  * the import assistant, and refers to no volume, file or device of this node.
  */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { isArchived } from '@ryokan/api/schema/traits/lookup.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { addedFlagsIn, withAddedFlagsRecord } from '../backup/container/portable-config.ts';
 import { configForBackup, configFromBackup, type MappedDisk } from '../backup/vm/disk-map.ts';
@@ -46,8 +48,8 @@ export interface ReceivedConfig {
 
 const isNetKey = (key: string): boolean => /^net\d+$/.test(key);
 /** These keys describe the state of a config file, not the guest. */
-const isStateKey = (key: string): boolean =>
-  /^(?:lock|parent|snaptime|snapstate|vmstate|running\w+|unfinished-restore|unused\d+)$/.test(key);
+const isStateKey = (type: GuestType, key: string): boolean =>
+  !isArchived(type, key) || key === 'unfinished-restore';
 
 export function receivedConfig(type: GuestType, text: string, receiving: ReceivingSite): ReceivedConfig {
   // A "storage" such as `/dev/sda,serial=` would turn a volume ID into a path.
@@ -57,7 +59,7 @@ export function receivedConfig(type: GuestType, text: string, receiving: Receivi
   const { config: rules } = guestDrivers[type];
   const saved =
     type === 'qemu' ? configFromBackup(text) : { ...salvageConfigFile(text).file, disks: [] as MappedDisk[] };
-  const entries = Object.entries(saved.properties).filter(([key]) => !isStateKey(key));
+  const entries = Object.entries(saved.properties).filter(([key]) => !isStateKey(type, key));
   const options = Object.fromEntries(entries.filter(([key]) => !rules.isVolumeKey(key)));
   const candidates: Record<string, string> = { ...allowedOptions(type, options) };
   // A Ryokan guest, which has a uid, keeps its virtual hardware. One of Proxmox VE gets that of an import.
@@ -179,7 +181,7 @@ function receivedMount(key: string, text: string, site: ReceivingSite): Received
  */
 export function ownOptions(type: GuestType, present: ConfigProperties): ConfigProperties {
   const { config: rules } = guestDrivers[type];
-  const entries = Object.entries(present).filter(([key]) => !isStateKey(key) && !isNetKey(key));
+  const entries = Object.entries(present).filter(([key]) => !isStateKey(type, key) && !isNetKey(key));
   const allowed = allowedOptions(
     type,
     Object.fromEntries(entries.filter(([key]) => !rules.isVolumeKey(key))),

@@ -7,6 +7,7 @@ import { Type } from '@ryokan/api/schema/types.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readMembers } from '../cluster/members-document.ts';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
 import type { LimitFor } from '../guests/core/copy/bandwidth.ts';
@@ -33,7 +34,12 @@ import type { TaskContext } from '../tasks/task.ts';
 import { clusterPeer, withPeerWatch } from '../transfer/peer-watch.ts';
 import { restoreBaseImages } from './base-images.ts';
 import { parseNameMapping } from './name-mapping.ts';
-import { assertTargetCompatible, assertTargetConfigured, assertTargetReadsConfig } from './preflight.ts';
+import {
+  assertTargetCompatible,
+  assertTargetConfigured,
+  assertTargetKnowsOptions,
+  assertTargetReadsConfig,
+} from './preflight.ts';
 import { reportRelease } from './release.ts';
 import { planReplica } from './replica.ts';
 import type { MigrationRequest } from './request.ts';
@@ -63,8 +69,15 @@ export async function checkMigration(
   const strategy = migrationStrategies[type];
   const guest = loadLocalGuest(services, type, vmid);
   assertGuestUnlocked(guest.config.properties, type);
-  if (!request.skipConfigCheck && guest.isRunning())
-    assertTargetReadsConfig(type, guest.config.properties, target);
+  if (!request.skipConfigCheck) {
+    assertTargetKnowsOptions(
+      type,
+      guest.config.properties,
+      target,
+      readMembers(services.store)?.nodes[target],
+    );
+    if (guest.isRunning()) assertTargetReadsConfig(type, guest.config.properties, target);
+  }
   const replica = await planReplica(services, strategy, guest, target);
   const { volumes } = await strategy.plan({ services, guest, request, replica });
   await assertTargetCompatible(services, guest, target);

@@ -1,8 +1,10 @@
-import { expect, it } from 'vitest';
+import { optionTraits } from '@ryokan/api/schema/traits/lookup.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { activeFlags } from '../cluster/features.ts';
 import { isUsable } from '../placement/fresh-verdicts.ts';
 import { neededCpu } from '../placement/qemu/cpu-requirements.ts';
 import { bridgesOf } from '../placement/requirements.ts';
-import { assertTargetReadsConfig } from './preflight.ts';
+import { assertTargetKnowsOptions, assertTargetReadsConfig } from './preflight.ts';
 
 it('lists the bridges of a guest without duplicates', () => {
   const properties = {
@@ -43,4 +45,21 @@ it.each([
   const properties = { net0, cores: 'many', later: '1' };
   expect(() => assertTargetReadsConfig(type, { net0, later: '1' }, 'pve2')).not.toThrow();
   expect(() => assertTargetReadsConfig(type, properties, 'pve2')).toThrow('options: cores.');
+});
+
+it('refuses a target that lacks the flag of an option', () => {
+  const lookup = vi.spyOn(optionTraits.qemu, 'get');
+  onTestFinished(() => lookup.mockRestore());
+  lookup.mockImplementation((key) => (key === 'tablet' ? { targetFlag: 'new' } : {}));
+  const check = (features: string[]) => () =>
+    assertTargetKnowsOptions('qemu', { cores: '2', tablet: '1' }, 'pve2', { features });
+  expect(check(['other'])).toThrow('options: tablet.');
+  expect(check(['new'])).not.toThrow();
+});
+
+it('knows every flag that an option requires of the target', () => {
+  const flags = [...optionTraits.qemu.values(), ...optionTraits.lxc.values()].flatMap(
+    ({ targetFlag }) => targetFlag ?? [],
+  );
+  expect(Object.keys(activeFlags)).toEqual(expect.arrayContaining(flags));
 });

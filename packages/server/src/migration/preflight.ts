@@ -1,8 +1,9 @@
 /** Refuses a migration before it starts if the target node cannot run the guest. */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { traitsOf } from '@ryokan/api/schema/traits/lookup.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { readMembers } from '../cluster/members-document.ts';
+import { type Member, readMembers } from '../cluster/members-document.ts';
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { GuestType } from '../guests/core/guest-store.ts';
@@ -66,12 +67,28 @@ export function missingIn(verdict: Verdict) {
  */
 export function assertTargetReadsConfig(type: GuestType, properties: ConfigProperties, target: string): void {
   const keys = guestDrivers[type].config.invalidKeys(properties, false);
-  if (keys.length === 0) return;
-  throw new RyokanError(
+  if (keys.length > 0) throw unreadableOptions(target, keys);
+}
+
+/** Throws 'state' if the target node runs the previous release, which would ignore an option of the guest. */
+export function assertTargetKnowsOptions(
+  type: GuestType,
+  properties: ConfigProperties,
+  target: string,
+  { features = [] }: Pick<Member, 'features'> = {},
+): void {
+  const keys = Object.keys(properties).filter((key) => {
+    const { targetFlag } = traitsOf(type, key);
+    return targetFlag !== undefined && !features.includes(targetFlag);
+  });
+  if (keys.length > 0) throw unreadableOptions(target, keys);
+}
+
+const unreadableOptions = (target: string, keys: readonly string[]) =>
+  new RyokanError(
     'state',
     msg`[migration.unreadableConfig] node '${target}' cannot start the guest, because it cannot read these options: ${keys.join(', ')}. Correct them, or pass --skip-config-check 1`,
   );
-}
 
 function problemOf(vmid: number, target: string, verdict: Verdict, suitableNodes: string): Text {
   const { storages, bridges, devices, files, cpuFlags } = missingIn(verdict);

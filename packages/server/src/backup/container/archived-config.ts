@@ -2,6 +2,7 @@
 
 import { chown, mkdir, readdir, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isArchived } from '@ryokan/api/schema/traits/lookup.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { loadLocalGuest } from '../../guests/guest.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
@@ -17,8 +18,6 @@ import { containerConfigText, withAddedFlagsRecord, withBackupFlag } from './por
 /** Directory inside the archive that contains the config. */
 export const configFolder = 'etc/vzdump';
 
-const omittedConfigKeys: ReadonlySet<string> = new Set(['lock', 'parent', 'snaptime', 'snapstate']);
-
 /** Returns the config as it is stored in a backup, plus the firewall rules if there are any. */
 export function containerDocuments(
   services: GuestServices,
@@ -27,9 +26,7 @@ export function containerDocuments(
   origin?: BackupOrigin,
 ): { readonly name: 'pct.conf' | 'pct.fw'; readonly text: string }[] {
   const { properties } = loadLocalGuest(services, 'lxc', vmid).config;
-  const kept = Object.entries(properties).filter(
-    ([key]) => !omittedConfigKeys.has(key) && !key.startsWith('unused'),
-  );
+  const kept = Object.entries(properties).filter(([key]) => isArchived('lxc', key));
   const added = includedByDefault(properties).flatMap(({ key }) => (omitted.includes(key) ? [] : key));
   const saved = withBackupFlag(Object.fromEntries(kept), added, true);
   const text = withAddedFlagsRecord(containerConfigText(saved), added);

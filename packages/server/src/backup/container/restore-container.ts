@@ -4,6 +4,7 @@ import { posix } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { lxcMountKeys, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { isArchived } from '@ryokan/api/schema/traits/lookup.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import {
@@ -238,8 +239,6 @@ function withSavedVolumeOptions(changes: ConfigProperties, backup: ConfigPropert
   return { ...changes, ...Object.fromEntries(merged) };
 }
 
-const omittedKeyPattern = /^(?:lock|parent|snaptime|snapstate|unused\d+)$/;
-
 /**
  * Converts the backed-up config to the options for a new container. Each volume becomes a request to allocate
  * a volume of the same size.
@@ -252,7 +251,7 @@ export async function newValues(
 ): Promise<Record<string, string>> {
   const values: Record<string, string> = {};
   for (const [key, text] of Object.entries(unique ? withoutUid(properties) : properties)) {
-    if (omittedKeyPattern.test(key)) continue;
+    if (!isArchived('lxc', key)) continue;
     if (key === 'rootfs' || (lxcMountKeys as readonly string[]).includes(key)) {
       const value = parseVolume(key, text);
       if (volumeKind(value) === 'volume') {

@@ -3,14 +3,13 @@
  * and has a comment per disk that names its device in the archive:
  * `#qmdump#map:scsi0:drive-scsi0:local:qcow2:`.
  */
-import { qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { isArchived, keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import {
   type ConfigProperties,
   newConfigFile,
   salvageConfigFile,
   serializeConfigFile,
 } from '../../guests/core/config/config-file.ts';
-import { hardwareKey } from '../../guests/qemu/command-line/hardware-version.ts';
 
 export interface MappedDisk {
   /** Config key, such as `scsi0`. */
@@ -22,16 +21,11 @@ export interface MappedDisk {
   readonly format: string;
 }
 
-const omittedKeys: ReadonlySet<string> = new Set([
-  ...['lock', 'parent', 'snaptime', 'snapstate', 'vmstate', 'runningmachine', 'runningcpu'],
-  ...qemuUnusedKeys,
-]);
-
 /**
  * These options are stored as `#qmdump#KEY: VALUE`. Proxmox VE would warn about them and ignore them, whereas it
  * drops such a comment silently.
  */
-const commentKeys = [hardwareKey, 'meta', 'interface-names', 'ci-instance'];
+const commentKeys = keysWhere('qemu', ({ archive }) => archive === 'comment');
 const commentPrefix = (key: string): string => `#qmdump#${key}: `;
 
 /** Proxmox VE 9.2 ignores the whole option if it has another member. See PVE/QemuServer/MetaInfo.pm. */
@@ -46,7 +40,7 @@ export const deviceOf = (key: string): string =>
   key === 'tpmstate0' ? 'drive-tpmstate0-backup' : `drive-${key}`;
 
 export function configForBackup(properties: ConfigProperties, disks: readonly MappedDisk[]): string {
-  const kept = Object.fromEntries(Object.entries(properties).filter(([key]) => !omittedKeys.has(key)));
+  const kept = Object.fromEntries(Object.entries(properties).filter(([key]) => isArchived('qemu', key)));
   const comments: string[] = [];
   for (const key of commentKeys) {
     const value = kept[key];
@@ -81,7 +75,7 @@ export function configFromBackup(text: string): {
     lines.filter((line) => !line.startsWith('#qmdump#')).join('\n'),
   );
   const properties = Object.fromEntries(
-    Object.entries(file.properties).filter(([key]) => !omittedKeys.has(key)),
+    Object.entries(file.properties).filter(([key]) => isArchived('qemu', key)),
   );
   for (const key of commentKeys) {
     const prefix = commentPrefix(key);

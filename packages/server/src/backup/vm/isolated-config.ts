@@ -1,5 +1,7 @@
 /** The allow list for the config of a temporary VM. See `isolated` in `RestoreOptions`. */
+
 import { qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { traitsOf } from '@ryokan/api/schema/traits/lookup.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import {
   formatDrive,
@@ -9,16 +11,6 @@ import {
   salvageDrive,
 } from '../../guests/qemu/drive-value.ts';
 
-const vmOptions: ReadonlySet<string> = new Set([
-  ...['ostype', 'arch', 'machine', 'bios', 'acpi', 'kvm', 'hardware-version', 'meta', 'smbios1', 'vmgenid'],
-  ...['cpu', 'sockets', 'cores', 'vcpus', 'smp', 'cpulimit', 'cpuunits', 'numa', 'amd-sev', 'intel-tdx'],
-  ...['memory', 'balloon', 'shares', 'allow-ksm', 'hotplug', 'boot', 'bootdisk', 'scsihw', 'reboot'],
-  ...['localtime', 'startdate', 'tdf', 'vga', 'tablet', 'keyboard', 'agent', 'rng0', 'audio0'],
-  ...['citype', 'cicustom', 'ciuser', 'cipassword', 'ciupgrade', 'sshkeys', 'nameserver', 'searchdomain'],
-  ...['interface-names', 'ci-instance'],
-]);
-const numberedVmOptions = /^(?:numa|ipconfig)\d+$/;
-
 /** `restoredKeys` are the drives that get a new volume with the data from the backup. */
 export function isolatedVmConfig(
   properties: ConfigProperties,
@@ -26,7 +18,7 @@ export function isolatedVmConfig(
 ): ConfigProperties {
   const allowed: Record<string, string> = {};
   for (const [key, text] of Object.entries(properties)) {
-    if (vmOptions.has(key) || numberedVmOptions.test(key) || restoredKeys.includes(key)) allowed[key] = text;
+    if (traitsOf('qemu', key).bootTest || restoredKeys.includes(key)) allowed[key] = text;
     // The guest may need the serial port for its console, but the port must not give it access to a device of
     // the node.
     else if (/^serial\d+$/.test(key)) allowed[key] = 'socket';

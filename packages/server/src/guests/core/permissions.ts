@@ -2,12 +2,14 @@
 
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import { traitsOf } from '@ryokan/api/schema/traits/lookup.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { hasSetAsideName, SetAsideRecords } from '../../storage/deletion/set-aside-records.ts';
 import { forbiddenTags, tagRules } from './config/tag-rules.ts';
 import type { GuestServices } from './guest-services.ts';
+import type { GuestType } from './guest-store.ts';
 
 /**
  * ACL paths on which a guest's permissions are checked. One is the guest's own path. During creation, the
@@ -30,6 +32,17 @@ export function authorizeOnGuest(
   any = false,
 ): void {
   if (pool === undefined || !caller.can(pool, privileges, any)) caller.authorize(path, privileges, any);
+}
+
+export const onlyRoot = (key: string): RyokanError =>
+  new RyokanError('forbidden', msg`[access.rootOption] only root can set '${key}' config`);
+
+/** Checks the privileges that an option declares, for a caller other than root@pam. */
+export function authorizeOption(caller: Caller, guest: GuestAclPaths, type: GuestType, key: string): void {
+  const { privileges, affectsNode } = traitsOf(type, key);
+  if (!privileges) throw onlyRoot(key);
+  authorizeOnGuest(caller, guest, privileges, privileges.length > 1);
+  if (affectsNode) caller.authorize('/', ['Sys.Modify']);
 }
 
 /**

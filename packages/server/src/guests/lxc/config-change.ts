@@ -2,20 +2,14 @@
  * Applies API requests to a container config. See guests/core/config/config-change.ts for the rules shared by
  * all guest types.
  */
+
 import { lxcConfigFields, lxcUnusedKeys, lxcVolumeKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import { configChanges, readChange } from '../core/config/config-change.ts';
 import type { ConfigChange } from '../core/config/config-file.ts';
 import { salvageVolume, volumeKind } from './volumes/volume-value.ts';
 
-/**
- * Keys that are never pending, because they do not affect the running container or are only read at its next
- * start.
- */
-const immediate: ReadonlySet<string> = new Set(
-  'display-name description tags onboot startup protection lock hookscript cmode debug restart oci-image'.split(
-    ' ',
-  ),
-);
+const immediate: ReadonlySet<string> = new Set(keysWhere('lxc', (traits) => traits.immediate));
 
 const volumeKeys: ReadonlySet<string> = new Set([...lxcVolumeKeys, ...lxcUnusedKeys]);
 

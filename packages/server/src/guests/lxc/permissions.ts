@@ -4,7 +4,6 @@
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
 import { authorizeBridgeUse } from '../../network/bridge-access.ts';
@@ -15,6 +14,7 @@ import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
 import {
   authorizeOnGuest,
+  authorizeOption,
   authorizeSetAsideUse,
   authorizeTagChange,
   type GuestAclPaths,
@@ -23,30 +23,6 @@ import { isVolumeKey, volumeOf } from './config-change.ts';
 import { isUnprivileged } from './ids.ts';
 import { parseNetDevice } from './net-device.ts';
 import { newVolumeRequest, parseVolume, volumeKind } from './volumes/volume-value.ts';
-
-const byKey = new Map<string, Privilege>();
-const assign = (privilege: Privilege, keys: string) => {
-  for (const key of keys.split(' ')) byKey.set(key, privilege);
-};
-assign('VM.Config.CPU', 'cores cpulimit cpuunits');
-assign('VM.Config.Memory', 'memory swap');
-assign('VM.Config.Network', 'nameserver searchdomain hostname');
-assign(
-  'VM.Config.Options',
-  'onboot display-name description tags startup protection template ostype arch console tty cmode timezone entrypoint env features unprivileged',
-);
-// No request can set `oci-config`, but it arrives with a migration from another cluster.
-assign('VM.Config.Options', 'oci-config oci-image cmd run-as workdir stop-signal restart');
-
-/**
- * Returns the privilege needed to set an option. Unlisted options either affect the host or are new, so only
- * root@pam may set them.
- */
-function privilegeFor(key: string): Privilege | 'root' {
-  if (isVolumeKey(key)) return 'VM.Config.Disk';
-  if (/^net\d+$/.test(key)) return 'VM.Config.Network';
-  return byKey.get(key) ?? 'root';
-}
 
 /**
  * Authorizes the creation of a container. Requires VM.Allocate and, for each option, the privilege needed to
@@ -106,9 +82,9 @@ function authorizeOptions(
   const attached = Object.entries(present).flatMap(([key, text]) =>
     isVolumeKey(key) ? (volumeOf(key, text) ?? []) : [],
   );
-  for (const key of [...change.delete, ...change.revert]) authorizeKey(caller, guest, key);
+  for (const key of [...change.delete, ...change.revert]) authorizeOption(caller, guest, 'lxc', key);
   for (const [key, text] of Object.entries(change.set)) {
-    authorizeKey(caller, guest, key);
+    authorizeOption(caller, guest, 'lxc', key);
     if (isVolumeKey(key)) {
       authorizeVolume(services, caller, key, text, attached);
       authorizeForeignVolume(caller, volumeOf(key, text) ?? '', guest.vmid);
@@ -117,13 +93,6 @@ function authorizeOptions(
     } else if (key === 'features') authorizeFeatures(text, unprivileged);
     else if (/^net\d+$/.test(key)) authorizeLxcNetDevice(services, caller, key, text);
   }
-}
-
-function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string): void {
-  const privilege = privilegeFor(key);
-  if (privilege === 'root')
-    throw new RyokanError('forbidden', msg`[access.rootOption] only root can set '${key}' config`);
-  authorizeOnGuest(caller, guest, [privilege]);
 }
 
 function authorizeVolume(

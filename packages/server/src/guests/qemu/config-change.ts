@@ -2,43 +2,18 @@
  * Parses and merges VM config changes. Determines which keys a request sets, deletes or reverts, and which
  * changes stay pending until the next start.
  */
+
 import { ParameterError } from '@ryokan/api/errors.ts';
-import {
-  qemuConfigFields,
-  qemuIpconfigKeys,
-  qemuUnusedKeys,
-  qemuVolumeKeys,
-} from '@ryokan/api/schema/qemu-config.ts';
+import { qemuConfigFields, qemuUnusedKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { requireSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
+import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { configChanges, readChange, withPending } from '../core/config/config-change.ts';
 import type { ConfigChange, GuestConfigFile } from '../core/config/config-file.ts';
 import { listedBootDevices, withoutBootDevice } from './command-line/boot-order.ts';
 import { isCdrom, isCloudInit, refersToVolume, salvageDrive } from './drive-value.ts';
 
-/**
- * Keys that take effect immediately, even on a running VM, because they are not passed to QEMU. The
- * cloud-init keys affect only the next generated image.
- */
-const immediate: ReadonlySet<string> = new Set([
-  'name',
-  'display-name',
-  'description',
-  'tags',
-  'onboot',
-  'startup',
-  'protection',
-  'lock',
-  'shares',
-  'hookscript',
-  'vmstatestorage',
-  'migrate_downtime',
-  'migrate_speed',
-  'hotplug',
-  ...['cicustom', 'cipassword', 'citype', 'ciuser', 'ciupgrade', 'nameserver', 'searchdomain', 'sshkeys'],
-  'ci-instance',
-  ...qemuIpconfigKeys,
-]);
+const immediate: ReadonlySet<string> = new Set(keysWhere('qemu', (traits) => traits.immediate));
 
 /** Builds the config change from API parameters. */
 export function parseVmConfigChange(params: Readonly<Record<string, unknown>>): ConfigChange {

@@ -4,7 +4,6 @@
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
-import type { Privilege } from '@ryokan/api/privileges.ts';
 import { parsePropertyString, readPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { cpuFields, hostpciFields, usbFields, virtiofsFields } from '@ryokan/api/schema/qemu-options.ts';
@@ -26,10 +25,12 @@ import type { GuestServices } from '../core/guest-services.ts';
 import { salvageGuest } from '../core/guest-store.ts';
 import {
   authorizeOnGuest,
+  authorizeOption,
   authorizeSetAsideUse,
   authorizeSkiplock,
   authorizeTagChange,
   type GuestAclPaths,
+  onlyRoot,
 } from '../core/permissions.ts';
 import { newCloudInitStorage } from './cloud-init/drive.ts';
 import { customVolumes } from './cloud-init/snippets.ts';
@@ -43,59 +44,16 @@ import {
   salvageDrive,
 } from './drive-value.ts';
 
-const keysOf = (text: string): string[] => text.split(' ');
-
-const byKey = new Map<string, Privilege>();
-const assign = (privilege: Privilege, keys: string) => {
-  for (const key of keysOf(keys)) byKey.set(key, privilege);
-};
-assign('VM.Config.CPU', 'cores sockets cpu cpulimit cpuunits numa smp vcpus affinity');
-assign('VM.Config.Memory', 'memory balloon shares allow-ksm');
-assign('VM.Config.Disk', 'boot bootdisk vmstatestorage');
-assign(
-  'VM.Config.Cloudinit',
-  'ci-instance cicustom cipassword citype ciuser ciupgrade nameserver searchdomain sshkeys',
-);
-assign(
-  'VM.Config.HWType',
-  'acpi hotplug kvm machine scsihw smbios1 tablet vga watchdog audio0 vmgenid freeze spice_enhancements interface-names',
-);
-assign(
-  'VM.Config.Options',
-  'agent autostart bios description keyboard localtime migrate_downtime migrate_speed name onboot ostype protection ' +
-    'reboot startdate startup tags tdf template display-name',
-);
-
-/** Options that also affect the node, because they set the guest startup order or select host CPUs. */
-const nodeAffectingKeys: ReadonlySet<string> = new Set(['startup', 'affinity']);
-
-/**
- * Returns the privilege needed to set an option. Unlisted options either affect the host or are new, so only
- * root@pam may set them.
- */
-function privilegeFor(key: string, text: string | undefined): Privilege | 'root' {
-  if (/^serial\d+$/.test(key)) return text === undefined || text === 'socket' ? 'VM.Config.HWType' : 'root';
-  if (/^usb\d+$/.test(key))
-    return text !== undefined && isSpiceUsb(text) ? 'VM.Config.HWType' : passthroughPrivilege(key, text);
-  if (/^hostpci\d+$/.test(key))
-    return readPropertyString(hostpciFields, text ?? '').value?.force
-      ? 'root'
-      : passthroughPrivilege(key, text);
+/** Returns true if this value of an option uses a device of the node without a resource mapping. */
+function isRootValue(key: string, text: string | undefined): boolean {
+  if (/^serial\d+$/.test(key)) return text !== undefined && text !== 'socket';
   // The host's hardware RNG is slow, and a single guest could exhaust it.
-  if (key === 'rng0') return text?.includes('/dev/hwrng') ? 'root' : 'VM.Config.HWType';
-  if (/^virtiofs\d+$/.test(key)) return 'VM.Config.Disk';
-  if (/^net\d+$/.test(key)) return 'VM.Config.Network';
-  if (/^numa\d+$/.test(key)) return 'VM.Config.CPU';
-  if (isVolumeKey(key)) return isCdromValue(key, text) ? 'VM.Config.CDROM' : 'VM.Config.Disk';
-  return byKey.get(key) ?? 'root';
-}
-
-/**
- * Only root may pass through a raw host device. A mapped device needs VM.Config.HWType, and the permission on
- * the mapping is checked separately.
- */
-function passthroughPrivilege(key: string, text: string | undefined): Privilege | 'root' {
-  return text !== undefined && mappingOf(key, text) !== undefined ? 'VM.Config.HWType' : 'root';
+  if (key === 'rng0') return text?.includes('/dev/hwrng') === true;
+  if (!/^(?:usb|hostpci)\d+$/.test(key)) return false;
+  if (text === undefined) return true;
+  if (key.startsWith('usb') && isSpiceUsb(text)) return false;
+  if (key.startsWith('hostpci') && readPropertyString(hostpciFields, text).value?.force) return true;
+  return mappingOf(key, text) === undefined;
 }
 
 /** Returns the ACL path of the resource mapping or custom CPU model that a value references. */
@@ -197,14 +155,11 @@ function authorizeKey(caller: Caller, guest: GuestAclPaths, key: string, text: s
   if (isCloudInitValue(key, text)) {
     return authorizeOnGuest(caller, guest, ['VM.Config.Cloudinit', 'VM.Config.CDROM']);
   }
-  if (/^ipconfig\d+$/.test(key) || byKey.get(key) === 'VM.Config.Cloudinit') {
-    return authorizeOnGuest(caller, guest, ['VM.Config.Cloudinit', 'VM.Config.Network'], true);
-  }
   if (key === 'lock') return authorizeSkiplock(caller, true);
-  const privilege = privilegeFor(key, text);
-  if (privilege === 'root') throw onlyRoot(key);
-  authorizeOnGuest(caller, guest, [privilege]);
-  if (nodeAffectingKeys.has(key)) caller.authorize('/', ['Sys.Modify']);
+  if (isVolumeKey(key) && isCdromValue(key, text))
+    return authorizeOnGuest(caller, guest, ['VM.Config.CDROM']);
+  if (isRootValue(key, text)) throw onlyRoot(key);
+  authorizeOption(caller, guest, 'qemu', key);
 }
 
 function authorizeVolume(
@@ -267,7 +222,7 @@ export function authorizeVmDevices(
   for (const [key, text] of Object.entries(properties)) {
     if (/^net\d+$/.test(key)) authorizeBridge(services, caller, text);
     else if (isMappable(key)) {
-      if (privilegeFor(key, text) === 'root') throw onlyRoot(key);
+      if (isRootValue(key, text)) throw onlyRoot(key);
       authorizeMapping(caller, key, text);
     } else if (isVolumeKey(key) && parseDrive(key, text).file === 'cdrom')
       caller.authorize('/', ['Sys.Console']);
@@ -280,9 +235,6 @@ function authorizeMapping(caller: Caller, key: string, text: string): void {
   const mapping = mappingOf(key, text);
   if (mapping !== undefined) caller.authorize(mapping, ['Mapping.Use']);
 }
-
-const onlyRoot = (key: string) =>
-  new RyokanError('forbidden', msg`[access.rootOption] only root can set '${key}' config`);
 
 const authorizeBridge = (services: GuestServices, caller: Caller, text: string): void =>
   authorizeBridgeUse(services.store, caller, parsePropertyString(qemuNetFields, text));

@@ -2,6 +2,7 @@
  * The options that a source may set, apart from volumes and network devices. This is an allow list, so that neither
  * a compromised source nor an option of a later version gives a guest access to the node.
  */
+import { traitsOf } from '@ryokan/api/schema/traits/lookup.ts';
 import { isolatedContainerConfig } from '../../backup/container/isolated-config.ts';
 import { isolatedVmConfig } from '../../backup/vm/isolated-config.ts';
 import {
@@ -11,10 +12,6 @@ import {
 } from '../../guests/core/config/config-file.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import { guestDrivers } from '../../guests/drivers.ts';
-
-const common = ['display-name', 'description', 'tags', 'onboot', 'startup', 'protection', 'template', 'meta'];
-const ofVms = [...common, 'name', 'watchdog', 'spice_enhancements', 'migrate_downtime', 'migrate_speed'];
-const ofContainers = [...common, 'hostname', 'restart'];
 
 const pick = (config: ConfigProperties, keeps: (key: string, text: string) => boolean): ConfigProperties =>
   Object.fromEntries(Object.entries(config).filter(([key, text]) => keeps(key, text)));
@@ -38,18 +35,19 @@ export function isValidValue(type: GuestType, key: string, text: string, isStric
 
 export function allowedOptions(type: GuestType, source: ConfigProperties): ConfigProperties {
   const config = pick(source, (key) => !guestDrivers[type].config.isVolumeKey(key));
-  if (type === 'qemu')
-    return {
-      ...pick(isolatedVmConfig(config, []), (key) => key !== 'cicustom'),
-      ...pick(config, (key, text) => ofVms.includes(key) || isSpiceUsb(key, text)),
-    };
-  const { features = '', ...isolated } = isolatedContainerConfig(config);
+  const imported = pick(config, (key) => traitsOf(type, key).imported === true);
+  const isolated = pick(
+    type === 'qemu' ? isolatedVmConfig(config, []) : isolatedContainerConfig(config),
+    (key) => traitsOf(type, key).imported !== false,
+  );
+  if (type === 'qemu') return { ...isolated, ...imported, ...pick(config, isSpiceUsb) };
+  const { features = '', ...others } = isolated;
   const harmless = features.split(',').filter((feature) => /^(?:nesting|keyctl|fuse)=|^\w+=0$/.test(feature));
   const lines = (config.lxc ?? '').split('\n').filter((line) => processLine.test(line));
   return {
-    ...isolated,
+    ...others,
     ...(lines.length > 0 ? { lxc: lines.join('\n') } : {}),
     ...(harmless.length > 0 ? { features: harmless.join(',') } : {}),
-    ...pick(config, (key) => ofContainers.includes(key)),
+    ...imported,
   };
 }

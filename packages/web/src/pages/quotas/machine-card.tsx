@@ -6,7 +6,6 @@ import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { useState } from 'react';
 import { Link } from 'react-router';
 import { useGuestConfig } from '../../api/hooks.ts';
-import { canOnGuest, useCan } from '../../api/privileges.ts';
 import { type Guest, guestDisplayName, guestState } from '../../api/rows.ts';
 import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
@@ -15,6 +14,7 @@ import { StateBadge } from '../../components/object-icon.tsx';
 import { useSavedSshKeys } from '../../forms/ssh-keys-field.tsx';
 import { useT } from '../../i18n/index.ts';
 import { GuestActions } from '../guest/actions/guest-actions.tsx';
+import { useMayEdit } from '../guest/config/config-privileges.ts';
 import { Connection } from '../guest/connection.tsx';
 import { amountText } from './quota-usage.tsx';
 
@@ -47,14 +47,14 @@ export function MachineCard({ guest }: { guest: Guest }) {
 /** Members usually save a key only after their guests have been created. */
 function MissingKeys({ guest }: { guest: Guest }) {
   const t = useT();
-  const can = useCan();
+  const may = useMayEdit(guest);
   const config = useGuestConfig(guest).data;
   const saved = useSavedSshKeys() ?? [];
   const [isAdded, setAdded] = useState(false);
   if (isAdded) return <p role="status">{t('quotas.keysAdded')}</p>;
   if (!config || !Object.values(config).some((value) => /vm-\d+-cloudinit/.test(String(value)))) return null;
   const sshkeys = mergeSshKeys(String(config.sshkeys ?? ''), saved);
-  if (sshkeys === undefined || !canOnGuest(can, guest, 'VM.Config.Cloudinit')) return null;
+  if (sshkeys === undefined || !may.key('sshkeys')) return null;
   const add = async () => {
     await api.call(qemuConfigSet, { node: guest.node, vmid: guest.vmid, sshkeys, digest: config.digest });
     setAdded(true);

@@ -1,8 +1,9 @@
 /** Clones containers and container templates. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
-import { lxcNetFields, lxcNetKeys, lxcUnusedKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
+import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
@@ -102,10 +103,7 @@ export async function assertContainerCopyable(
 }
 
 /** Keys that are specific to the source container or its snapshot and are not copied. */
-const excludedKeys: ReadonlySet<string> = new Set([
-  ...['lock', 'template', 'parent', 'snaptime', 'snapstate', 'display-name'],
-  ...lxcUnusedKeys,
-]);
+const excludedKeys: ReadonlySet<string> = new Set(keysWhere('lxc', ({ cloned }) => cloned === false));
 
 /**
  * Returns the source config with a new host name and new MAC addresses. The ID mapping is kept, because file

@@ -5,16 +5,14 @@
  */
 
 import { splitList } from '@ryokan/api/schema/formats.ts';
-import { qemuIpconfigKeys, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import { shownValue } from '../../core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import { cloudInitKey } from './drive.ts';
 
 /** Config keys that are used only to generate the image. */
-export const cloudInitKeys: readonly string[] = [
-  ...['cicustom', 'cipassword', 'citype', 'ciuser', 'ciupgrade', 'nameserver', 'searchdomain', 'sshkeys'],
-  ...qemuIpconfigKeys,
-];
+export const cloudInitKeys: readonly string[] = keysWhere('qemu', (traits) => traits.inCloudInitImage);
 
 /** All keys that affect the image, including those that supply the host name and MAC addresses. */
 const recordedKeys: readonly string[] = [...cloudInitKeys, 'name', ...qemuNetKeys];

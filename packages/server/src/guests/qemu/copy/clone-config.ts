@@ -2,27 +2,16 @@
  * Builds the config of a clone from its source, with a new name, UUIDs and MAC addresses. This module does no
  * I/O.
  */
+
 import { hasCreationDefault } from '@ryokan/api/methods/guests/creation-defaults.ts';
-import { qemuNetKeys, qemuUnusedKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
+import { keysWhere } from '@ryokan/api/schema/traits/lookup.ts';
 import type { ConfigProperties } from '../../core/config/config-file.ts';
 import { defaultCloneName } from '../../core/copy/clone-name.ts';
 import { disksOf } from './guest-disks.ts';
 
 /** Keys that are specific to the source VM or to a snapshot and are not copied to the clone. */
-const excludedKeys: ReadonlySet<string> = new Set([
-  'lock',
-  'template',
-  'parent',
-  'snaptime',
-  'snapstate',
-  'vmstate',
-  'runningmachine',
-  'runningcpu',
-  'running-nets-host-mtu',
-  'meta',
-  'display-name',
-  ...qemuUnusedKeys,
-]);
+const excludedKeys: ReadonlySet<string> = new Set(keysWhere('qemu', ({ cloned }) => cloned === false));
 
 export interface CloneIdentity {
   /** VMID of the source VM. */

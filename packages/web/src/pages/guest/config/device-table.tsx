@@ -136,7 +136,7 @@ function DeviceTable(props: DeviceTabProps & { entries: Entries }) {
 const nonEditableGroups = new Set(['efidisk', 'tpm', 'cloudinit']);
 
 const mayEditRow = (row: HardwareRow, may: MayEdit) =>
-  row.group === 'cdrom' ? may.group('cdrom') : may.key(row.keys[0] ?? row.id);
+  row.group === 'cdrom' || row.group === 'cloudinit' ? may.group(row.group) : may.key(row.keys[0] ?? row.id);
 
 /** Returns true if the device will be removed at the next start. */
 const isPendingRemoval = (row: HardwareRow) => Object.keys(row.next).length === 0 && isRemovable(row);

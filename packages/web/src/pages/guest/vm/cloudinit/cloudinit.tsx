@@ -13,6 +13,7 @@ import { Change, RowButton, ValueRow, ValueTable } from '../../../../components/
 import { type Translate, useT } from '../../../../i18n/index.ts';
 import { reasonText } from '../../actions/guest-run.ts';
 import { entriesOf, hasPending, valueAfterRestart } from '../../config/config-model.ts';
+import { useMayEdit } from '../../config/config-privileges.ts';
 import { configReads, dialogTarget, type Entries, revert, useEntries } from '../../config/use-entries.ts';
 import type { GuestTabProps } from '../../tab-props.ts';
 import {
@@ -42,6 +43,7 @@ export default function CloudInit(props: GuestTabProps) {
 function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: Entries }) {
   const t = useT();
   const can = useCan();
+  const may = useMayEdit(guest);
   const { node, vmid } = guest;
   const image = useCall(cloudInitPending, { node, vmid });
   const target = dialogTarget(guest, state, entries);
@@ -49,7 +51,8 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
   const inImage = useMemo(() => entriesOf(image.data ?? []), [image.data]);
   const rows = useMemo(() => cloudInitRows(entries), [entries]);
   const edit = guestAction('edit', state);
-  const allowed = edit.allowed && canOnGuest(can, guest, 'VM.Config.Cloudinit');
+  const mayEdit = (key: string) => edit.allowed && may.key(key);
+  const mayRegenerate = edit.allowed && canOnGuest(can, guest, 'VM.Config.Cloudinit');
   const drive = cloudInitDrive(entries);
   const dirty = rows.some((row) => changeOf(row.key, entries, inImage) !== undefined);
   const regenerate = () =>
@@ -66,7 +69,12 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
             <Button size="sm" variant="secondary" onClick={() => setOpen({ kind: 'preview' })}>
               {t('cloudinit.preview')}
             </Button>
-            <Button size="sm" variant="secondary" isDisabled={!allowed} onClick={() => void regenerate()}>
+            <Button
+              size="sm"
+              variant="secondary"
+              isDisabled={!mayRegenerate}
+              onClick={() => void regenerate()}
+            >
               {t('cloudinit.regenerate')}
             </Button>
           </>
@@ -82,7 +90,10 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
         <Empty
           title={t('cloudinit.noDrive')}
           action={
-            <Button isDisabled={!allowed} onClick={() => setOpen({ kind: 'drive' })}>
+            <Button
+              isDisabled={!edit.allowed || !may.group('cloudinit')}
+              onClick={() => setOpen({ kind: 'drive' })}
+            >
               {t('cloudinit.addDrive')}
             </Button>
           }
@@ -105,12 +116,12 @@ function CloudInitTable({ guest, state, entries }: GuestTabProps & { entries: En
                   ? { device, onClick: () => void revert(target, [row.key]) }
                   : undefined
               }
-              onOpen={allowed ? () => setOpen({ kind: 'edit', row }) : undefined}
+              onOpen={mayEdit(row.key) ? () => setOpen({ kind: 'edit', row }) : undefined}
               actions={
                 <RowButton
                   text={t('action.edit')}
                   label={t('hardware.editOf', { device })}
-                  disabled={!allowed}
+                  disabled={!mayEdit(row.key)}
                   onClick={() => setOpen({ kind: 'edit', row })}
                 />
               }
