@@ -1,4 +1,4 @@
-/** A teacher sets up pools for a class of 30 in the Web UI, and each member logs in. */
+/** A teacher sets up a class of 30 in the Web UI, and each member logs in. */
 import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -54,21 +54,27 @@ afterAll(async () => {
 });
 
 test('one dialog gives each member a pool and a clone', async () => {
-  await page.goto(`${node.url}/datacenter/pools`);
-  await button('Set up pools for a group').click();
-  await page.locator('#provision-group').selectOption('students');
-  await page.locator('#provision-poolid').fill('class');
-  await page.locator('#provision-templates-9000').check();
-  await page.locator('#provision-allow-create').check();
+  await page.goto(`${node.url}/datacenter/classes`);
+  await button('New class').first().click();
+  await page.locator('#class-poolid').fill('class');
+  await page.locator('#class-source').selectOption('group');
+  await page.locator('#class-group').fill('students');
+  await page.locator('#class-image-9000').check();
+  await page.locator('#class-allow-create').check();
+  const submit = page.getByRole('dialog').getByRole('button', { name: 'Create', exact: true });
   await page.locator('#quota-guests').fill('2');
   await page.locator('#quota-disk').fill('10');
   await page.locator('#quota-end').pressSequentially('03312099');
   await page.getByText('Enter both the date and the time.').waitFor();
-  expect(await button('Set up').isDisabled()).toBe(true);
+  expect(await submit.isDisabled()).toBe(true);
   await page.locator('#quota-end').fill('2099-03-31T18:00');
   await screenshot('dialog');
-  const [response] = await Promise.all([page.waitForResponse(/member-pools/), button('Set up').click()]);
+  const [response] = await Promise.all([
+    page.waitForResponse((answer) => answer.request().method() === 'POST'),
+    submit.click(),
+  ]);
   await admin.waitForTask(((await response.json()) as { data: string }).data, 500);
+  await page.goto(`${node.url}/datacenter/pools`);
   await page.getByRole('row', { name: /class\/s10.*Guests 1 \/ 2/ }).waitFor();
   await screenshot('pools');
 }, 600_000);

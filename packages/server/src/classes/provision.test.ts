@@ -159,11 +159,8 @@ test('continues a class of an earlier release without a second clone', async () 
   expect([[...usedVmids(store)], [...pools.keys()], users.size]).toEqual([[900], ['class'], 3]);
 });
 
-test.each([
-  ['ryokan class apply', []],
-  ['pveum pool provision', [150]],
-])("'%s' on a class of an earlier release leaves a former member the guests %j", async (command, guests) => {
-  const { store, run, upgrade, apply, guestsOf, addGuest } = await setUp(['ann@pve']);
+test('revokes the role of a former member in a class of an earlier release', async () => {
+  const { store, run, upgrade, guestsOf, addGuest } = await setUp(['ann@pve']);
   const access =
     'pool:class::::\npool:class/ann::::\nacl:1:/pool/class/ann:ann@pve:PVEPoolUser,PVEVMAdmin:\n';
   await store.commit([], [{ path: 'user.cfg', text: store.get('user.cfg')?.text + access }]);
@@ -173,6 +170,18 @@ test.each([
   await addGuest(150, 'class/ann');
   await upgrade();
   await changeUser(store, 'ann@pve', { groups: [] }, root);
-  await (command.startsWith('pveum') ? run({}) : apply('class', {}));
-  expect(guestsOf('ann@pve')).toEqual(guests);
+  await run({});
+  expect(guestsOf('ann@pve')).toEqual([]);
+});
+
+test('sets the end date of the class, and changes that of its pool only if it has one', async () => {
+  const { store, run } = await setUp(['ann@pve']);
+  const ends = () => ['class', 'class/ann'].map((pool) => readQuotas(store).get(pool)?.end);
+  await run({ ...first, end: 4e9 });
+  expect(ends()).toEqual([undefined, 4e9]);
+  await updateQuota(store, 'class', root, (quota) => ({ ...quota, end: 3e9 }));
+  await run({ end: 5e9 });
+  expect(ends()).toEqual([5e9, 5e9]);
+  await run({ delete: 'end' });
+  expect(ends()).toEqual([undefined, undefined]);
 });

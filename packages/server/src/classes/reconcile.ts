@@ -28,13 +28,13 @@ export async function applyClass(run: ClassRun, request: ClassRequest): Promise<
 }
 
 /** Classes under one ceiling take turns, so that they cannot exceed its number of members together. */
-export function storeChange(run: ClassRun, { before, next }: ClassChange): Promise<StoredClass> {
+function storeChange(run: ClassRun, { before, next }: ClassChange): Promise<StoredClass> {
   const { services, caller, task } = run;
   const [topPool = ''] = next.pool.split('/');
   const work = async () => {
     const users = missingUsers(services, next);
     authorizeGrowth(services, caller, before, next, users.length);
-    await savePlan(services.store, next, { keepsFormerRoles: undefined }, task.user);
+    await savePlan(services.store, next, {}, task.user);
     for (const image of next.plan.images)
       if (
         before &&

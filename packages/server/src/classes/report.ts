@@ -25,7 +25,7 @@ export function listClasses(services: GuestServices, isVisible: (pool: string) =
     .flatMap((pool) => readClass(services, pool) ?? [])
     .map((target) => {
       const { roster, keepsLogin, appointsTeacher, applied, ownsPool, ownGroup, ...rest } = target.plan;
-      const { grants, images, templates, keepsFormerRoles, ...plan } = rest;
+      const { grants, images, templates, ...plan } = rest;
       const members = plannedUsers(readUserConfig(store), target.plan).length;
       const ready = memberRows(services, target).filter(({ state }) => state === 'ready').length;
       return {

@@ -30,8 +30,6 @@ export const classDocuments = {
       ),
       /** Set for a class of `pveum pool provision`, whose clones keep the login of their template. */
       keepsLogin: flag,
-      /** Set until the first change of a converted class. `pveum pool provision` then leaves former members their roles. */
-      keepsFormerRoles: flag,
       /** What the members' pools last received. A value that differs from it was set for that member alone. */
       applied: Optional(Type.Object(allowance)),
       /** Set from the request that names the teacher until she has her role. Only then is the role granted. */

@@ -57,7 +57,7 @@ function planInQuota({ store, settings }: ClassServices, pool: string): ClassPla
   const { group, role, limits, templates } = plan;
   const [node = settings.node] = templates.flatMap((vmid) => guestOwner(store, vmid)?.node ?? []);
   const images = templates.map(String);
-  return { node, group, role, images, limits, applied: { limits }, keepsLogin: true, keepsFormerRoles: true };
+  return { node, group, role, images, limits, applied: { limits }, keepsLogin: true };
 }
 
 function unrecordedMembers(services: ClassServices, pool: string) {

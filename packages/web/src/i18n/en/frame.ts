@@ -196,7 +196,7 @@ export const frame = {
   'task.classreset': 'Reset guests of class',
   'task.classshutdown': 'Shut down guests of class',
   'task.classstart': 'Start guests of class',
-  'task.poolprovision': 'Set up pools for a group',
+  'task.poolprovision': 'Set up a class for a group',
   'task.qmclone': 'VM {{id}} – Clone',
   'task.qmconfig': 'VM {{id}} – Edit configuration',
   'task.qmcreate': 'VM {{id}} – Create',

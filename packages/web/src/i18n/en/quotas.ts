@@ -2,8 +2,6 @@
 export const quotas = {
   'quotas.addKeys': 'Add my SSH keys',
   'quotas.allowCreate': 'Let members create more guests',
-  'quotas.allowCreateHelp':
-    'Adds permissions for the group on these templates, their storages and their bridges.',
   'quotas.clone': 'Clone {{template}}',
   'quotas.cpus': 'CPUs',
   'quotas.disk': 'Disk space',
@@ -21,22 +19,13 @@ export const quotas = {
   'quotas.keysFailed': 'Could not add the SSH keys',
   'quotas.launch': 'New guest',
   'quotas.left': '{{left}} left, {{used}} used',
-  'quotas.members': 'Members: {{members}}',
-  'quotas.noTemplates': 'No template is available to you. Convert a guest to a template first.',
   'quotas.none': 'No guests in your pools',
   'quotas.noneBody': 'Guests appear here when they are in a pool that has a quota or was set up for you.',
-  'quotas.parent': 'Parent pool',
-  'quotas.provision': 'Set up pools for a group',
-  'quotas.provisionAgain': 'Update member pools',
-  'quotas.provisionBody':
-    'Each member gets a pool with the role, clones and limits below. Repeat this after adding members.',
-  'quotas.provisionSubmit': 'Set up',
   'quotas.quota': 'Quota',
   'quotas.runningCpus': 'Running CPUs',
   'quotas.runningMemory': 'Running memory',
   'quotas.snapshots': 'Snapshots',
   'quotas.ssh': 'SSH to guest {{vmid}}',
   'quotas.sshKeys': 'SSH keys',
-  'quotas.templates': 'Templates to clone',
   'quotas.unlimited': 'No limit',
 } as const;

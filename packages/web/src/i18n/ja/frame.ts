@@ -196,7 +196,7 @@ export const frame = {
   'task.classreset': 'クラスのゲストの初期化',
   'task.classshutdown': 'クラスのゲストのシャットダウン',
   'task.classstart': 'クラスのゲストの起動',
-  'task.poolprovision': 'グループ用プールの作成',
+  'task.poolprovision': 'グループのクラスの作成',
   'task.qmclone': 'VM {{id}} – クローン',
   'task.qmconfig': 'VM {{id}} – 設定の編集',
   'task.qmcreate': 'VM {{id}} – 作成',

@@ -2,8 +2,6 @@
 export const quotas = {
   'quotas.addKeys': '自分の SSH 鍵を追加',
   'quotas.allowCreate': 'メンバーにゲストの追加作成を許可する',
-  'quotas.allowCreateHelp':
-    '選択したテンプレートと、そのストレージ、ブリッジへのアクセス権をグループに追加します。',
   'quotas.clone': '{{template}} をクローン',
   'quotas.cpus': 'CPU 数',
   'quotas.disk': 'ディスク容量',
@@ -22,22 +20,13 @@ export const quotas = {
   'quotas.keysFailed': 'SSH 鍵を追加できませんでした',
   'quotas.launch': 'ゲストを追加',
   'quotas.left': '残り {{left}}、使用中 {{used}}',
-  'quotas.members': 'メンバー: {{members}} 人',
-  'quotas.noTemplates': '利用できるテンプレートがありません。先にゲストをテンプレートに変換してください。',
   'quotas.none': '自分のプールにゲストがありません',
   'quotas.noneBody': 'クォータのあるプールや、自分用に作成されたプールのゲストがここに表示されます。',
-  'quotas.parent': '親プール',
-  'quotas.provision': 'グループ用プールの作成',
-  'quotas.provisionAgain': 'メンバーのプールを更新',
-  'quotas.provisionBody':
-    '各メンバーに、以下のロール、クローン、上限を持つプールを用意します。メンバーを追加したら、もう一度実行してください。',
-  'quotas.provisionSubmit': '実行',
   'quotas.quota': 'クォータ',
   'quotas.runningCpus': '実行中の CPU 数',
   'quotas.runningMemory': '実行中のメモリ',
   'quotas.snapshots': 'スナップショット数',
   'quotas.ssh': 'ゲスト {{vmid}} への SSH 接続',
   'quotas.sshKeys': 'SSH 鍵',
-  'quotas.templates': 'クローンするテンプレート',
   'quotas.unlimited': '上限なし',
 } as const;

@@ -19,8 +19,8 @@ import { TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
-import { ProvisionDialog, QuotaDialog } from '../quotas/quota-dialogs.tsx';
-import { type Quota, QuotaCell, useQuotas } from '../quotas/quota-usage.tsx';
+import { QuotaDialog } from '../quotas/quota-dialogs.tsx';
+import { QuotaCell, useQuotas } from '../quotas/quota-usage.tsx';
 import ObjectPermissions from './object-permissions.tsx';
 import { PoolMembers } from './pool-members.tsx';
 
@@ -42,7 +42,6 @@ export default function Pools() {
     can('/pool/*', 'Pool.Allocate');
   const quotas = useQuotas();
   const quotaOf = (pool: string) => quotas.data?.find(({ poolid }) => poolid === pool);
-  const provision = (saved?: Quota) => setQuotaDialog(<ProvisionDialog saved={saved} onClose={close} />);
   const quotaEntries = (pool: string): MenuEntry[] => {
     if (!quotas.data || !can(`/pool/${pool}`, 'Pool.Allocate')) return [];
     const quota = quotaOf(pool);
@@ -52,9 +51,6 @@ export default function Pools() {
         label: t('quotas.quota'),
         onClick: () => setQuotaDialog(<QuotaDialog pool={pool} quota={quota} onClose={close} />),
       },
-      ...(quota?.plan
-        ? [{ key: 'provision', label: t('quotas.provisionAgain'), onClick: () => provision(quota) }]
-        : []),
     ];
   };
   const entries = ({ poolid: pool }: Pool): MenuEntry[] => [
@@ -120,14 +116,9 @@ export default function Pools() {
             }
             actions={
               mayAdd && (
-                <>
-                  <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
-                    {t('rights.poolAdd')}
-                  </Button>
-                  <Button size="sm" variant="secondary" onClick={() => provision()}>
-                    {t('quotas.provision')}
-                  </Button>
-                </>
+                <Button size="sm" icon={<PlusIcon />} onClick={() => setOpen({ kind: 'add' })}>
+                  {t('rights.poolAdd')}
+                </Button>
               )
             }
           />

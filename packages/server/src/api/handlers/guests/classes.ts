@@ -33,7 +33,7 @@ import { type ClassChange, planChange } from '../../../classes/change.ts';
 import { readClass, requireClass } from '../../../classes/documents.ts';
 import { namedMembers, plannedUsers } from '../../../classes/ownership.ts';
 import { previewRoster } from '../../../classes/preview.ts';
-import { planProvision, provisionClass } from '../../../classes/provision.ts';
+import { classRequestOf, provisionClass } from '../../../classes/provision.ts';
 import { applyClass } from '../../../classes/reconcile.ts';
 import {
   planRemoval,
@@ -140,7 +140,8 @@ function taskHandlers(table: HandlerTable, services: Services): void {
     run: locked(applyClass),
   });
   table.onTask(poolProvision, {
-    check: async (params, call) => describe(await planProvision(services, call, params)),
+    check: async (params, call) =>
+      describe(await planChange(services, call, classRequestOf(services, params))),
     run: locked(provisionClass),
   });
   const check = ({ poolid, member }: ParamsOf<typeof classStart>, call: Caller) =>
