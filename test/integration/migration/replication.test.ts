@@ -6,8 +6,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { minIoThreadBackupQemu } from '../../../packages/api/src/schema/qemu-drive.ts';
 import { qemuVersion } from '../../../packages/server/src/guests/qemu/qemu-facts.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
-import { endRecord, recordHead } from '../../../packages/server/src/replication/increment.ts';
 import type { Replica } from '../../../packages/server/src/replication/target/replica.ts';
+import { endRecord, recordHead } from '../../../packages/server/src/transfer/increment/format.ts';
 import { type ClusterNode, clusterNodes, joinCluster } from '../../support/cluster/cluster.ts';
 
 const waitOptions = { timeout: 60_000, interval: 200 };

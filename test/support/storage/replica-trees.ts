@@ -1,4 +1,5 @@
 /** Replicates the subvolumes of a stopped container between two real storages named `pool`, without nodes. */
+
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
@@ -12,10 +13,10 @@ import { receiveTrees } from '../../../packages/server/src/replication/lxc/recei
 import { sendTrees } from '../../../packages/server/src/replication/lxc/send.ts';
 import { offerFieldFor, type ReplicaVolume } from '../../../packages/server/src/replication/protocol.ts';
 import { prepareReplicaVolumes } from '../../../packages/server/src/replication/target/receive.ts';
-import type { ReplicaSnapshot } from '../../../packages/server/src/replication/target/snapshots.ts';
 import { replicaEndpointName } from '../../../packages/server/src/replication/target/source-connection.ts';
 import { streamAddressOf } from '../../../packages/server/src/transfer/endpoint.ts';
 import { readTargetEndpoint } from '../../../packages/server/src/transfer/endpoint-file.ts';
+import type { ReplicaSnapshot } from '../../../packages/server/src/transfer/increment/format.ts';
 import { waitFor } from '../node/wait.ts';
 
 const [job, vmid] = ['100-0', 100];

@@ -3,11 +3,11 @@ import type { TLSSocket } from 'node:tls';
 import { expect, onTestFinished, test } from 'vitest';
 import { testTask } from '../node/testing/services.ts';
 import { listenForNode, openStream } from '../storage/copy/streams/node-stream.ts';
+import { readLine } from '../transfer/increment/lines.ts';
+import { IncrementWriter } from '../transfer/increment/writer.ts';
 import { ByteReader } from '../util/byte-reader.ts';
 import { RateLimit } from '../util/rate-limit.ts';
 import { backgroundRun, GaveWayError } from './give-way.ts';
-import { readLine } from './lines.ts';
-import { IncrementWriter } from './qemu/increment-writer.ts';
 
 test.each(['reads', 'writes'])('a run gives way while it %s and the target hangs', async (direction) => {
   const { server, address } = await listenForNode('127.0.0.1');

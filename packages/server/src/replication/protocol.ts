@@ -1,7 +1,7 @@
 import type { GuestType } from '../guests/core/guest-store.ts';
 import type { VolumeFormat } from '../storage/core/driver.ts';
 import type { SetAsideRecord } from '../storage/deletion/set-aside-records.ts';
-import type { ReplicaSnapshot } from './target/snapshots.ts';
+import type { ReplicaSnapshot } from '../transfer/increment/format.ts';
 
 export interface ReplicaVolume {
   /**

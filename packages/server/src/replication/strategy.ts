@@ -1,13 +1,14 @@
 /** The part of replication that depends on the guest type. It is implemented in qemu/ and lxc/. */
+
 import type { ConfigProperties } from '../guests/core/config/config-file.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import type { LockedGuest } from '../guests/guest.ts';
 import type { StreamAddress } from '../storage/copy/streams/node-stream.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import type { ReplicaSnapshot } from '../transfer/increment/format.ts';
 import type { ReplicationJob, ReplicationState } from './jobs.ts';
 import type { ReplicaOffer, ReplicaVolume } from './protocol.ts';
 import type { Replica } from './target/replica.ts';
-import type { ReplicaSnapshot } from './target/snapshots.ts';
 
 export interface ReplicationStrategy {
   /** Returns the volumes in the current config or in a snapshot section, on any storage. */

@@ -5,7 +5,7 @@
  *   which is `S` (same), `Z` (zeros) or `D` with the data, followed by the digest of the chunk.
  * - `changes SNAPSHOT` responds with two bitmaps of chunks, `written` and `freed`, or with `error`.
  */
-import { chunkBytes } from '../../storage/images/writer/changed-chunks.ts';
+import { chunkBytes } from '../../storage/copy/blocks/changed-chunks.ts';
 
 /** The usual block size of a zvol. Hashes of this many bytes add 0.1% to the transfer of a chunk. */
 export const patchBlockBytes = 16 * 1024;

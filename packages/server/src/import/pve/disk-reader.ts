@@ -1,7 +1,7 @@
 /** A disk that reader-program.ts has opened. See disk-program.ts for the requests that compare it with a copy. */
 import { createHash } from 'node:crypto';
 import { Type } from '@ryokan/api/schema/types.ts';
-import { chunkBytes } from '../../storage/images/writer/changed-chunks.ts';
+import { chunkBytes } from '../../storage/copy/blocks/changed-chunks.ts';
 import { digestBytes } from '../assistant/copy/chunk-digests.ts';
 import type { ByteRange, DiskChanges, DiskReader } from '../assistant/source.ts';
 import { blockHashBytes, patchBlockBytes } from './disk-program.ts';

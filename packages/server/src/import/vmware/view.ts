@@ -1,7 +1,7 @@
 /** Opens the disks of a VMware VM for the import assistant. Nothing is created at the source. */
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { chunkBytes } from '../../storage/images/writer/changed-chunks.ts';
+import { chunkBytes } from '../../storage/copy/blocks/changed-chunks.ts';
 import { LockedFileError } from '../../storage/sources/vmware/files.ts';
 import { VmdkReader, windowBytes } from '../../storage/sources/vmware/vmdk-reader.ts';
 import type { ImportSource, PeekedDisk, SourceView, ViewRequest } from '../assistant/source.ts';

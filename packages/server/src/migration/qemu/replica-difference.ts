@@ -12,9 +12,9 @@ import { type Mirror, startMirror, waitForBlockJobs } from '../../guests/qemu/co
 import { imageNode, removeNodes, runningDiskSize } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
-import { piecesIn, rangesIn } from '../../replication/qemu/disk-difference.ts';
+import type { Range } from '../../storage/copy/blocks/ranges.ts';
 import { NbdClient } from '../../storage/images/nbd/client.ts';
-import type { Range } from '../../storage/images/nbd/extents.ts';
+import { piecesIn, rangesIn } from '../../transfer/increment/disk-difference.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { isWrittenReplica, type MovingVolume } from './offer.ts';

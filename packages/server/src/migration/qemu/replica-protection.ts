@@ -8,9 +8,9 @@ import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
 import { endJob } from '../../guests/qemu/copy/block-jobs.ts';
 import { imageNode, nodeSize, removeNodes } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
-import type { IncrementRecord } from '../../replication/increment.ts';
 import { RollbackLog } from '../../replication/target/rollback-log.ts';
 import { NbdServer, type ServedDisk } from '../../storage/images/nbd/server.ts';
+import type { IncrementRecord } from '../../transfer/increment/format.ts';
 import type { IncomingMigration } from '../strategy.ts';
 import { isWrittenReplica, type VmOffer } from './offer.ts';
 

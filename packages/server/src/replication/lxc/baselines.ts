@@ -2,9 +2,10 @@
  * Tracks which state of each file tree the target has during a run. rsync skips files with an equal size and mtime, and
  * change times reveal such changes only in a state that descends from the one on the target.
  */
+
 import type { TreeBaseline } from '../../guests/lxc/copy/tree-sender.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import type { ReplicationState } from '../jobs.ts';
-import type { ReplicaSnapshot } from '../target/snapshots.ts';
 
 type Snapshot = Pick<ReplicaSnapshot, 'name' | 'time'>;
 

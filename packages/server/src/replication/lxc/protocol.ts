@@ -2,8 +2,9 @@
  * The lines on the control connection of a container's run. The target sends a greeting and the source a plan. The
  * source then announces snapshots and streams, which the target confirms, and ends with the ID of the point in time.
  */
+
 import type { IdentifiedSnapshot, SnapshotStep } from '../../storage/copy/streams/snapshot-streams.ts';
-import type { ReplicaSnapshot } from '../target/snapshots.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 
 export interface TreesGreeting {
   readonly snapshots: readonly ReplicaSnapshot[];

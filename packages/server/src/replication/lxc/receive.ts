@@ -2,6 +2,7 @@
  * Target side of container replication. Synchronizes the replica's file trees with the source's trees at one
  * point in time.
  */
+
 import type { Server, TLSSocket } from 'node:tls';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -10,12 +11,13 @@ import { withTreeReceiver } from '../../guests/lxc/copy/tree-transfer.ts';
 import { growUnmounted } from '../../guests/lxc/volumes/file-system.ts';
 import { initEmptyVolume } from '../../guests/lxc/volumes/volumes.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
+import { readLine } from '../../transfer/increment/lines.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { readLine } from '../lines.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import type { IncomingReplica } from '../strategy.ts';
 import { mergeIncrement, withPointInTime, writeReplica } from '../target/replica.ts';
-import { type ReplicaSnapshot, takeReplicaSnapshot } from '../target/snapshots.ts';
+import { takeReplicaSnapshot } from '../target/snapshots.ts';
 import { withSource } from '../target/source-connection.ts';
 import {
   createReplicaCheckpoint,

@@ -1,14 +1,18 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it } from 'vitest';
+import { digestedParts, encodeDigests, type ReadDisk } from '../../transfer/increment/compared-disk.ts';
+import type {
+  IncrementPart,
+  IncrementRecord,
+  ReplicaSnapshot,
+  SendMode,
+} from '../../transfer/increment/format.ts';
+import { IncrementWriter, type SentDisk } from '../../transfer/increment/writer.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import type { IncrementPart, IncrementRecord } from '../increment.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import { applyParts, type CopyVolumes } from '../target/apply-increment.ts';
-import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
-import { digestedParts, encodeDigests, type ReadDisk } from './compared-disk.ts';
+import { hasDisk } from '../target/snapshots.ts';
 import { sendStates, sizesFrom } from './disk-states.ts';
-import { IncrementWriter, type SentDisk } from './increment-writer.ts';
-import type { SendMode } from './protocol.ts';
 
 const block = 64 * 1024;
 

@@ -3,10 +3,11 @@
  * by the current state. Only the differences between consecutive states are sent.
  */
 
+import { type ReadDisk, withSize } from '../../transfer/increment/compared-disk.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
+import type { IncrementWriter, SentDisk } from '../../transfer/increment/writer.ts';
 import type { ReplicaVolume } from '../protocol.ts';
-import { hasDisk, type ReplicaSnapshot } from '../target/snapshots.ts';
-import { type ReadDisk, withSize } from './compared-disk.ts';
-import type { IncrementWriter, SentDisk } from './increment-writer.ts';
+import { hasDisk } from '../target/snapshots.ts';
 
 /** Opens a disk at the given snapshot, or in its current state if `snapshot` is undefined. */
 export type OpenState = (

@@ -1,6 +1,7 @@
 /** The lines that the two nodes exchange before the disks of a VM are sent. */
+
 import type { DataAddress } from '../../transfer/data-connections.ts';
-import type { ReplicaSnapshot } from '../target/snapshots.ts';
+import type { ReplicaSnapshot, SendMode } from '../../transfer/increment/format.ts';
 
 /** The first line that the target sends, describing its replica. */
 export interface ReplicaGreeting {
@@ -18,15 +19,6 @@ export interface ReplicaGreeting {
   /** Only the previous release reads it. */
   readonly digestCounts: true;
 }
-
-/**
- * How a disk is transferred:
- * - `changes`: only the changes since a point in time that both nodes know.
- * - `compare`: only the parts whose digests differ.
- * - `all`: the whole disk.
- * - `kept`: nothing, because the volume never changes.
- */
-export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
 
 /** The first line that the source sends. */
 export interface ReplicaHead {

@@ -4,16 +4,21 @@ import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { type DataAddress, DataConnections } from '../../transfer/data-connections.ts';
+import { digestedParts, encodeDigests, withSize } from '../../transfer/increment/compared-disk.ts';
+import {
+  type IncrementPart,
+  isMark,
+  readSplitRecords,
+  type SnapshotMark,
+} from '../../transfer/increment/format.ts';
+import { readLine } from '../../transfer/increment/lines.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, isMark, readSplitRecords, type SnapshotMark } from '../increment.ts';
-import { readLine } from '../lines.ts';
 import { commitIncrement } from '../staging/pending.ts';
 import { StagedIncrement } from '../staging/staged-increment.ts';
 import type { IncomingReplica } from '../strategy.ts';
 import { applyIncrement, fitVolumes, type ReplicaDisk, shrinkVolumes } from '../target/apply-increment.ts';
 import { mergeIncrement, withPointInTime, writeReplica } from '../target/replica.ts';
 import { withSource } from '../target/source-connection.ts';
-import { digestedParts, encodeDigests, withSize } from './compared-disk.ts';
 import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
 export function receiveDisks(incoming: IncomingReplica): Promise<void> {

@@ -2,6 +2,7 @@
  * Source side of VM replication. It captures the disks at one point in time and sends the data that the
  * target lacks. The dirty bitmaps are cleared only after the target has received everything.
  */
+
 import { stat } from 'node:fs/promises';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,19 +17,20 @@ import { openStream } from '../../storage/copy/streams/node-stream.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { DataConnections } from '../../transfer/data-connections.ts';
+import type { ReadDisk } from '../../transfer/increment/compared-disk.ts';
+import type { ReplicaSnapshot, SendMode, SnapshotDisk } from '../../transfer/increment/format.ts';
+import { readLine } from '../../transfer/increment/lines.ts';
+import { IncrementWriter, type SentDisk } from '../../transfer/increment/writer.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { readableSize } from '../../util/readable-size.ts';
 import type { ReplicationJob } from '../jobs.ts';
-import { readLine } from '../lines.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';
-import { isSameReplicaSnapshot, type ReplicaSnapshot, type SnapshotDisk } from '../target/snapshots.ts';
-import type { ReadDisk } from './compared-disk.ts';
+import { isSameReplicaSnapshot } from '../target/snapshots.ts';
 import { type OpenState, sendStates, sizesFrom } from './disk-states.ts';
-import { IncrementWriter, type SentDisk } from './increment-writer.ts';
 import { momentPrefix, newMoment, usableMoments } from './moments.ts';
-import type { ReplicaGreeting, ReplicaHead, SendMode } from './protocol.ts';
+import type { ReplicaGreeting, ReplicaHead } from './protocol.ts';
 
 /** Number of bytes covered by one bit of QEMU's dirty bitmaps. */
 const granularity = 64 * 1024;

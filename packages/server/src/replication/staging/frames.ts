@@ -5,7 +5,7 @@
  */
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
 import type { NbdClient } from '../../storage/images/nbd/client.ts';
-import { maxRecordBytes } from '../increment.ts';
+import { maxRecordBytes } from '../../transfer/increment/format.ts';
 
 const algorithm = 'aes-256-gcm';
 const lengthBytes = 4;

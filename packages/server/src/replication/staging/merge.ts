@@ -2,8 +2,8 @@
 import { createReadStream } from 'node:fs';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { type IncrementPart, readLoggedRecords, readRecords } from '../../transfer/increment/format.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, readLoggedRecords, readRecords } from '../increment.ts';
 import { replicaPaths } from '../replica-files.ts';
 import { applyIncrement, partsForVolumes } from '../target/apply-increment.ts';
 import { removeUncommittedData, stagingMark } from './cleanup.ts';

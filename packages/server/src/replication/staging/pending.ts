@@ -1,9 +1,10 @@
 /** The record of a committed increment, which must be merged before anything else uses the replica. */
+
 import { rm } from 'node:fs/promises';
 import { syncFolder, writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import { inDataFolder, readReplicaFile, replicaPaths } from '../replica-files.ts';
-import type { ReplicaSnapshot } from '../target/snapshots.ts';
 import type { Segment } from './segment.ts';
 
 export interface ReplicaPointInTime {

@@ -11,8 +11,8 @@ import { imageFailure, type ServeOptions, withImage } from '../../storage/images
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { type IncrementPart, readLoggedRecords } from '../../transfer/increment/format.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import { type IncrementPart, readLoggedRecords } from '../increment.ts';
 import { inDataFolder } from '../replica-files.ts';
 import { encodeFrame, frameBytes, newFrameKey, readFrame } from './frames.ts';
 

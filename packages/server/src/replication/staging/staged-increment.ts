@@ -1,8 +1,13 @@
 /** Stages an increment until it is merged. The changes to each volume go to the storage of that volume. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { type IncrementPart, isMark, maxRecordBytes, type SnapshotMark } from '../increment.ts';
-import { releaseRecordBuffer } from '../record-buffers.ts';
+import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import {
+  type IncrementPart,
+  isMark,
+  maxRecordBytes,
+  type SnapshotMark,
+} from '../../transfer/increment/format.ts';
 import { hasDisk } from '../target/snapshots.ts';
 import { removeUncommittedData, stagingMark } from './cleanup.ts';
 import type { Segment, StagingTask } from './segment.ts';

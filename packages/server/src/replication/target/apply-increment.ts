@@ -4,6 +4,7 @@
  */
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
@@ -16,11 +17,11 @@ import {
   type IncrementPart,
   type IncrementRecord,
   isMark,
+  type ReplicaSnapshot,
   type SnapshotMark,
-} from '../increment.ts';
+} from '../../transfer/increment/format.ts';
 import type { ReplicaVolume } from '../protocol.ts';
-import { releaseRecordBuffer } from '../record-buffers.ts';
-import { type ReplicaSnapshot, takeReplicaSnapshot } from './snapshots.ts';
+import { takeReplicaSnapshot } from './snapshots.ts';
 
 type CopyTask = Pick<TaskContext, 'signal' | 'undo'>;
 

@@ -13,7 +13,7 @@ import { registerGuest } from '../../guests/core/guest-store.ts';
 import { createLogger } from '../../host/log.ts';
 import { dataPaths } from '../../host/paths.ts';
 import { createStorageManager } from '../../storage/core/configured-storages.ts';
-import { bytesOf, endRecord } from '../increment.ts';
+import { bytesOf, endRecord } from '../../transfer/increment/format.ts';
 import { replicaPaths } from '../replica-files.ts';
 import { commitIncrement } from '../staging/pending.ts';
 import { forgetMissingReplicaVolumes } from './missing-volumes.ts';

@@ -1,4 +1,5 @@
 /** Target side of a replication run, for both guest types. Creates volumes that match the source's. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -7,6 +8,7 @@ import { guestOwner, requireGuestOwner } from '../../guests/core/guest-store.ts'
 import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { findReference } from '../../guests/core/undo-volume.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import { clusterPeer, withPeerWatch } from '../../transfer/peer-watch.ts';
 import { backgroundRun } from '../give-way.ts';
 import { offeredType, type ReplicaOffer, type ReplicaVolume } from '../protocol.ts';
@@ -16,13 +18,7 @@ import { claimVolumes } from './claim-volumes.ts';
 import { recordModificationTimes } from './ownership.ts';
 import { removeReplicaVolume } from './removal.ts';
 import { isReplicaVolumeComplete, type Replica, readReplica, replicaLock, writeReplica } from './replica.ts';
-import {
-  hasDisk,
-  isSameReplicaSnapshot,
-  type ReplicaSnapshot,
-  removeReplicaSnapshots,
-  volumesIn,
-} from './snapshots.ts';
+import { hasDisk, isSameReplicaSnapshot, removeReplicaSnapshots, volumesIn } from './snapshots.ts';
 
 /** Maximum time to wait for an outgoing migration of the guest to turn its volumes into the replica. */
 const lockTimeoutMs = 60_000;

@@ -7,6 +7,7 @@
  * An increment is merged only after it is complete and on disk, and an interrupted merge is repeated. The
  * volumes therefore always match one point in time, or can be brought to one without the source node.
  */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { withoutBase } from '@ryokan/api/schema/volume-id.ts';
@@ -17,6 +18,7 @@ import { guestDriver } from '../../guests/drivers.ts';
 import { writeFileAtomic } from '../../host/files.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import { type ReplicationJob, reverseJob } from '../jobs.ts';
 import type { ReplicaGuest } from '../protocol.ts';
 import { inDataFolder, readReplicaFile, replicaPaths, replicationFolder } from '../replica-files.ts';
@@ -24,7 +26,7 @@ import { removeUncommittedData } from '../staging/cleanup.ts';
 import { applyPendingIncrement } from '../staging/merge.ts';
 import { dropPendingIncrement, type ReplicaPointInTime, readPendingIncrement } from '../staging/pending.ts';
 import { LostSegmentError } from '../staging/segment.ts';
-import { type ReplicaSnapshot, replicaSnapshots } from './snapshots.ts';
+import { replicaSnapshots } from './snapshots.ts';
 import { removeReplicaCheckpoint, rollBackToReplicaCheckpoint } from './tree-snapshots.ts';
 
 export interface Replica {

@@ -4,7 +4,7 @@
  */
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { DataPaths } from '../../host/paths.ts';
-import type { IncrementRecord } from '../increment.ts';
+import type { IncrementRecord } from '../../transfer/increment/format.ts';
 import { changeReplicationState } from '../job-state.ts';
 import type { ReplicationJob } from '../jobs.ts';
 import { stagingMark } from '../staging/cleanup.ts';

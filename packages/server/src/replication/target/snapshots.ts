@@ -10,21 +10,7 @@ import { volumeExists } from '../../guests/core/owned-volumes.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { keepsSnapshots } from '../../storage/core/volumes.ts';
 import { isHeldSnapshot } from '../../storage/images/image-names.ts';
-
-export interface SnapshotDisk {
-  readonly volid: string;
-  /** Size in bytes at the time of the snapshot, or 0 if the config does not record it. */
-  readonly size: number;
-}
-
-export interface ReplicaSnapshot {
-  readonly name: string;
-  /** Creation time in seconds since the epoch. It distinguishes snapshots that reuse a name. */
-  readonly time: number;
-  readonly disks: readonly SnapshotDisk[];
-  /** Volume that holds the VM's saved memory. */
-  readonly memory?: string;
-}
+import type { ReplicaSnapshot, SnapshotDisk } from '../../transfer/increment/format.ts';
 
 /**
  * Returns the guest's complete snapshots, oldest first. `has` reports whether a volume is part of the

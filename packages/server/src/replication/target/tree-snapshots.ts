@@ -8,8 +8,9 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { driverOf, hasSnapshot } from '../../guests/core/snapshots/operations.ts';
 import { keepsSnapshots } from '../../storage/core/volumes.ts';
+import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import { isPointOf, removeSyncPoints, streamedVolume, syncPointName } from '../lxc/sync-points.ts';
-import { hasDisk, type ReplicaSnapshot, removeReplicaSnapshots } from './snapshots.ts';
+import { hasDisk, removeReplicaSnapshots } from './snapshots.ts';
 
 const snapshotOf = (job: string): string => `replica-${job}`;
 

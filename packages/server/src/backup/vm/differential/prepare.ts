@@ -9,10 +9,6 @@ import { driverOf } from '../../../guests/core/snapshots/operations.ts';
 import type { LockedGuest } from '../../../guests/guest.ts';
 import { salvageDrive } from '../../../guests/qemu/drive-value.ts';
 import { qemuDriver } from '../../../guests/qemu/driver.ts';
-import { chunkConcurrency, digestOf, type StoredBackup } from '../../../storage/datastore/datastore.ts';
-import type { FixedIndex } from '../../../storage/datastore/index-file.ts';
-import { withImage } from '../../../storage/images/image-server.ts';
-import type { NbdClient } from '../../../storage/images/nbd/client.ts';
 import {
   type ChangedChunks,
   type ChunkedContent,
@@ -22,7 +18,11 @@ import {
   findChangedChunks,
   verifyChunks,
   writeChunks,
-} from '../../../storage/images/writer/changed-chunks.ts';
+} from '../../../storage/copy/blocks/changed-chunks.ts';
+import { chunkConcurrency, digestOf, type StoredBackup } from '../../../storage/datastore/datastore.ts';
+import type { FixedIndex } from '../../../storage/datastore/index-file.ts';
+import { withImage } from '../../../storage/images/image-server.ts';
+import type { NbdClient } from '../../../storage/images/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { readableSize } from '../../../util/readable-size.ts';
 import { volumesIn } from '../../core/replaced-volumes.ts';

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { errorCode, writeFileAtomic } from '../../../host/files.ts';
 import { sha256OnThread } from '../../../host/native/sha256.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import { chunkBytes, isAllZeros } from '../../../storage/images/writer/changed-chunks.ts';
+import { chunkBytes, isAllZeros } from '../../../storage/copy/blocks/changed-chunks.ts';
 
 export const digestBytes = 32;
 /** Represents a chunk of zeros, so that holes need no hashing. */

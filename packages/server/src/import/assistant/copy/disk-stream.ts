@@ -4,10 +4,10 @@ import { crc32 } from 'node:zlib';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
+import { chunkBytes } from '../../../storage/copy/blocks/changed-chunks.ts';
 import { splitZeroRanges } from '../../../storage/copy/streams/image-stream.ts';
 import type { NewImage } from '../../../storage/images/image-writer.ts';
 import type { NbdClient } from '../../../storage/images/nbd/client.ts';
-import { chunkBytes } from '../../../storage/images/writer/changed-chunks.ts';
 import type { ByteRange, DiskReader } from '../source.ts';
 import { ChunkDigests, digestChunk } from './chunk-digests.ts';
 

@@ -1,7 +1,7 @@
 /** Streams the content of a disk from or to an NBD server, with several requests in flight. */
 import type { ByteReader } from '../../../util/byte-reader.ts';
 import type { NbdClient } from '../../images/nbd/client.ts';
-import { extentsIn } from '../../images/nbd/extents.ts';
+import { extentsIn } from '../blocks/ranges.ts';
 import { type ByteSink, streamTooLongError, streamTruncatedError } from './format.ts';
 
 const partSize = 1024 ** 2;

@@ -3,9 +3,9 @@ import { PassThrough, Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { isMark, maxRecordBytes as part } from '../increment.ts';
 import { digestedParts, encodeDigests, type ReadDisk } from './compared-disk.ts';
-import { IncrementWriter } from './increment-writer.ts';
+import { isMark, maxRecordBytes as part } from './format.ts';
+import { IncrementWriter } from './writer.ts';
 
 const signal = new AbortController().signal;
 

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { ByteReader } from '../util/byte-reader.ts';
+import { ByteReader } from '../../util/byte-reader.ts';
 import {
   applyRecord,
   bytesOf,
@@ -8,7 +8,7 @@ import {
   type IncrementPart,
   type IncrementRecord,
   readRecords,
-} from './increment.ts';
+} from './format.ts';
 
 const records: IncrementPart[] = [
   { disk: 0, offset: 5 * 1024 ** 4, length: 3, data: Buffer.from('abc') },

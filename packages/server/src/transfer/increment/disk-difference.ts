@@ -3,11 +3,11 @@
  * states of a disk.
  */
 
+import { releaseRecordBuffer, shareRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { extentsIn, type Range } from '../../storage/copy/blocks/ranges.ts';
 import type { NbdClient } from '../../storage/images/nbd/client.ts';
-import { extentsIn, type Range } from '../../storage/images/nbd/extents.ts';
-import { type IncrementRecord, maxRecordBytes } from '../increment.ts';
-import { releaseRecordBuffer, shareRecordBuffer } from '../record-buffers.ts';
 import type { ReadDisk } from './compared-disk.ts';
+import { type IncrementRecord, maxRecordBytes } from './format.ts';
 
 /** Yields the changed ranges, or the whole disk if the changes are unknown. */
 export async function* rangesIn(

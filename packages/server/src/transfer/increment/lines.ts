@@ -1,7 +1,7 @@
-/** Reads the line of JSON with which each node starts a replication connection. */
+/** Reads the line of JSON with which each node starts the connection of an increment. */
 
-import { streamTruncatedError } from '../storage/copy/streams/format.ts';
-import type { ByteReader } from '../util/byte-reader.ts';
+import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 
 const maxLineBytes = 1024 ** 2;
 

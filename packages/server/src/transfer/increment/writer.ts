@@ -1,9 +1,13 @@
 /** Sends the parts of a disk that the target does not have yet. */
+
 import type { Writable } from 'node:stream';
+import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
-import type { DataConnections } from '../../transfer/data-connections.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
+import type { DataConnections } from '../data-connections.ts';
+import { digestedParts, type ReadDisk, readDigests } from './compared-disk.ts';
+import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
 import {
   bytesOf,
   endRecord,
@@ -13,12 +17,9 @@ import {
   maxLargeRecordBytes,
   maxRecordBytes,
   recordHead,
+  type SendMode,
   withData,
-} from '../increment.ts';
-import { releaseRecordBuffer } from '../record-buffers.ts';
-import { digestedParts, type ReadDisk, readDigests } from './compared-disk.ts';
-import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
-import type { SendMode } from './protocol.ts';
+} from './format.ts';
 
 export interface SentDisk {
   readonly number: number;

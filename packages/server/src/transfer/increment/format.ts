@@ -5,11 +5,10 @@
  * JSON.
  */
 
-import { streamTruncatedError } from '../storage/copy/streams/format.ts';
-import type { NbdClient } from '../storage/images/nbd/client.ts';
-import type { ByteReader } from '../util/byte-reader.ts';
-import { takeRecordBuffer } from './record-buffers.ts';
-import type { ReplicaSnapshot } from './target/snapshots.ts';
+import { takeRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
+import type { NbdClient } from '../../storage/images/nbd/client.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
 const headerBytes = 15;
@@ -19,6 +18,15 @@ export const maxRecordBytes = 1024 ** 2;
 /** Maximum data size of a record for a node with data connections. Fewer records mean less work for the main thread. */
 export const maxLargeRecordBytes = 4 * 1024 ** 2;
 
+/**
+ * How a disk is transferred:
+ * - `changes`: only the changes since a point in time that both nodes know.
+ * - `compare`: only the parts whose digests differ.
+ * - `all`: the whole disk.
+ * - `kept`: nothing, because the volume never changes.
+ */
+export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
+
 export interface IncrementRecord {
   /** Index of the disk in the offer. */
   readonly disk: number;
@@ -26,6 +34,21 @@ export interface IncrementRecord {
   readonly length: number;
   /** Absent if the range is all zeros. */
   readonly data?: Buffer;
+}
+
+export interface SnapshotDisk {
+  readonly volid: string;
+  /** Size in bytes at the time of the snapshot, or 0 if the config does not record it. */
+  readonly size: number;
+}
+
+export interface ReplicaSnapshot {
+  readonly name: string;
+  /** Creation time in seconds since the epoch. It distinguishes snapshots that reuse a name. */
+  readonly time: number;
+  readonly disks: readonly SnapshotDisk[];
+  /** Volume that holds the VM's saved memory. */
+  readonly memory?: string;
 }
 
 /**

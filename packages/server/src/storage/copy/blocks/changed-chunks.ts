@@ -5,7 +5,7 @@
  */
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../images/nbd/client.ts';
 
 /** The size of a pooled buffer. Only the last chunk may be shorter. */
 export const chunkBytes = 4 * 1024 ** 2;

@@ -1,5 +1,5 @@
 /** Lists which parts of a disk hold data, in order. */
-import { maxNbdRangeBytes, type NbdClient } from './client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../images/nbd/client.ts';
 
 export interface Range {
   readonly offset: number;

@@ -1,5 +1,5 @@
 /** Lends pooled buffers for the data of records, because allocating one per record keeps the garbage collector busy. */
-import { releasePooledBuffer, takePooledBuffer } from '../host/native/buffer-pool.ts';
+import { releasePooledBuffer, takePooledBuffer } from '../../../host/native/buffer-pool.ts';
 
 interface Loan {
   readonly memory: Buffer;

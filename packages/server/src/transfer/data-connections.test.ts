@@ -4,9 +4,9 @@ import { connect, Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { DataConnections } from '../../transfer/data-connections.ts';
-import { ByteReader } from '../../util/byte-reader.ts';
-import { RateLimit } from '../../util/rate-limit.ts';
+import { ByteReader } from '../util/byte-reader.ts';
+import { RateLimit } from '../util/rate-limit.ts';
+import { DataConnections } from './data-connections.ts';
 import {
   endRecord,
   type IncrementPart,
@@ -14,8 +14,8 @@ import {
   maxLargeRecordBytes,
   readSplitRecords,
   recordHead,
-} from '../increment.ts';
-import { IncrementWriter } from './increment-writer.ts';
+} from './increment/format.ts';
+import { IncrementWriter } from './increment/writer.ts';
 
 const { signal } = new AbortController();
 

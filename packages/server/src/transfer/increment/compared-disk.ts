@@ -4,11 +4,11 @@
  */
 
 import { sha256OnThread } from '../../host/native/sha256.ts';
+import { extentsIn } from '../../storage/copy/blocks/ranges.ts';
 import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
-import { extentsIn } from '../../storage/images/nbd/extents.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
-import { maxRecordBytes } from '../increment.ts';
+import { maxRecordBytes } from './format.ts';
 
 const digestSize = 32;
 /** Number of parts that are read and hashed concurrently. */

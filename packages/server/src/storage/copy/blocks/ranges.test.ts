@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { extentsIn } from './extents.ts';
+import { extentsIn } from './ranges.ts';
 
 test.each([2 ** 28 + 512, 2 ** 30, 2 ** 36])(
   'covers a range once with overlapping queries if data and holes alternate every %d bytes',
