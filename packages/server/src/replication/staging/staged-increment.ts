@@ -1,7 +1,7 @@
 /** Stages an increment until it is merged. The changes to each volume go to the storage of that volume. */
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { releaseBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
 import {
   type IncrementPart,
   isMark,
@@ -63,7 +63,7 @@ export class StagedIncrement {
       const data = all.subarray(at, at + maxRecordBytes);
       await stage.add({ disk, offset: offset + at, length: data.length, data });
     }
-    releaseRecordBuffer(all);
+    releaseBlockBuffer(all);
   }
 
   /** Resolves when all parts are on disk. */

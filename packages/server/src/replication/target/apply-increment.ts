@@ -4,7 +4,7 @@
  */
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { releaseBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
@@ -105,7 +105,7 @@ export async function* partsForVolumes(
     const volid = all[part.disk];
     if (volid === undefined) throw new Error('the increment names a disk that does not exist');
     if (kept.includes(volid)) yield { ...part, disk: kept.indexOf(volid) };
-    else releaseRecordBuffer(part.data);
+    else releaseBlockBuffer(part.data);
   }
 }
 
@@ -130,7 +130,7 @@ async function applyUpToMark(
       }
       while (writes.length >= maxConcurrentWrites || writes.some(({ record }) => overlap(record, part)))
         await writes.shift()?.done;
-      const done = applyTo(disks, part).then(() => releaseRecordBuffer(part.data));
+      const done = applyTo(disks, part).then(() => releaseBlockBuffer(part.data));
       // The error is thrown when this write is awaited in order.
       done.catch(() => {});
       writes.push({ record: part, done });

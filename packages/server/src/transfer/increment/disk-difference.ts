@@ -3,7 +3,7 @@
  * states of a disk.
  */
 
-import { releaseRecordBuffer, shareRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { releaseBlockBuffer, shareBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { extentsIn, type Range } from '../../storage/copy/blocks/ranges.ts';
 import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import type { ReadDisk } from './compared-disk.ts';
@@ -52,10 +52,10 @@ export function withoutZeroBlocks(record: IncrementRecord): IncrementRecord[] {
     let end = blockEnd(begin);
     while (end < length && isZero(end) === zero) end = blockEnd(end);
     const range = { disk, offset: offset + begin, length: end - begin };
-    records.push(zero ? range : { ...range, data: shareRecordBuffer(data, begin, end) });
+    records.push(zero ? range : { ...range, data: shareBlockBuffer(data, data.subarray(begin, end)) });
     begin = end;
   }
-  releaseRecordBuffer(data);
+  releaseBlockBuffer(data);
   return records;
 }
 

@@ -5,7 +5,7 @@
  * JSON.
  */
 
-import { takeRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { takeBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
 import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
@@ -112,7 +112,7 @@ export async function* readSplitRecords(
   const ahead: Promise<IncrementPart>[] = [];
   for await (const { part, hasData } of readHeads(input, streamTruncatedError)) {
     // The transfers must begin in the order of the records.
-    const data = hasData ? await takeRecordBuffer(part.length) : undefined;
+    const data = hasData ? await takeBlockBuffer(part.length) : undefined;
     const complete = data
       ? connections.transfer('receive', data).then(() => ({ ...part, data }))
       : Promise.resolve(part);
@@ -152,7 +152,7 @@ export async function withData(
   record: IncrementRecord,
   fill: (data: Buffer) => Promise<void>,
 ): Promise<IncrementRecord> {
-  const data = await takeRecordBuffer(record.length);
+  const data = await takeBlockBuffer(record.length);
   await fill(data);
   return { ...record, data };
 }

@@ -1,7 +1,7 @@
 /** Sends the parts of a disk that the target does not have yet. */
 
 import type { Writable } from 'node:stream';
-import { releaseRecordBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { releaseBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
@@ -87,10 +87,10 @@ export class IncrementWriter {
     const { dataConnections, sending } = this;
     if (isMark(part) || !part.data || !dataConnections) {
       for (const bytes of bytesOf(part)) await this.write(bytes);
-      if (!isMark(part)) releaseRecordBuffer(part.data);
+      if (!isMark(part)) releaseBlockBuffer(part.data);
       return;
     }
-    const sent = dataConnections.transfer('send', part.data).then(() => releaseRecordBuffer(part.data));
+    const sent = dataConnections.transfer('send', part.data).then(() => releaseBlockBuffer(part.data));
     // This makes the target give up too. The error is thrown when the transfer is awaited in order.
     sent.catch(() => this.connection.destroy());
     sending.push(sent);
