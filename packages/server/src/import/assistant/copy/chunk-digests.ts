@@ -1,11 +1,13 @@
 /** The content of a disk as one SHA-256 per chunk, which takes 8 MiB per TiB. */
+
 import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorCode, writeFileAtomic } from '../../../host/files.ts';
 import { sha256OnThread } from '../../../host/native/sha256.ts';
 import type { DataPaths } from '../../../host/paths.ts';
-import { chunkBytes, isAllZeros } from '../../../storage/copy/blocks/changed-chunks.ts';
+import { chunkBytes } from '../../../storage/copy/blocks/changed-chunks.ts';
+import { isAllZeros } from '../../../storage/copy/blocks/compare.ts';
 
 export const digestBytes = 32;
 /** Represents a chunk of zeros, so that holes need no hashing. */

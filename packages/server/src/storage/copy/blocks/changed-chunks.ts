@@ -3,9 +3,14 @@
  * chunk and a function that fetches a chunk, so it can come from any source. Both steps can be repeated after an
  * interruption, because neither relies on a record of its progress.
  */
+
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../images/nbd/client.ts';
+import type { NbdClient } from '../../images/nbd/client.ts';
+import { isAllZeros } from './compare.ts';
+import { chunksIn } from './ranges.ts';
+import { type ReadDisk, readBlocks } from './reader.ts';
+import { writeDifferences } from './writer.ts';
 
 /** The size of a pooled buffer. Only the last chunk may be shorter. */
 export const chunkBytes = 4 * 1024 ** 2;
@@ -61,18 +66,6 @@ export class ChangedChunks extends ChunkSet {
   }
 }
 
-/** Granularity of the comparison within a changed chunk. It is the cluster size of qcow2. */
-const blockBytes = 64 * 1024;
-const zeroBlock = Buffer.alloc(blockBytes);
-
-export function isAllZeros(data: Buffer): boolean {
-  for (let start = 0; start < data.length; start += blockBytes) {
-    const end = Math.min(data.length, start + blockBytes);
-    if (data.compare(zeroBlock, 0, end - start, start, end) !== 0) return false;
-  }
-  return true;
-}
-
 const lengthIn = (size: number, chunk: number): number =>
   Math.max(0, Math.min(chunkBytes, size - chunk * chunkBytes));
 
@@ -92,7 +85,7 @@ export function compareDigests(
 
 /** Reads and hashes the disk, except for its holes. */
 export async function findChangedChunks(
-  disk: Pick<NbdClient, 'size' | 'read' | 'extents'>,
+  disk: ReadDisk,
   wanted: ChunkedContent,
   { concurrency, signal, onProgress }: ChunkOptions,
 ): Promise<ChangedChunks> {
@@ -104,39 +97,18 @@ export async function findChangedChunks(
     const digest = await wanted.hash(data.subarray(0, length));
     return digest.equals(wanted.digest(chunk)) && isAllZeros(data.subarray(length));
   };
-  for (let start = 0; start < disk.size; start += maxNbdRangeBytes) {
-    signal.throwIfAborted();
-    const end = Math.min(disk.size, start + maxNbdRangeBytes);
-    const allocated = await allocatedChunks(disk, start, end);
-    for (let chunk = start / chunkBytes; chunk * chunkBytes < end; chunk++)
-      if (!allocated.has(chunk) && hasData(wanted, chunk)) changed.add(chunk, true);
-    const range = (fraction: number) => onProgress?.((start + fraction * (end - start)) / disk.size);
-    await forEachChunk(allocated, { concurrency, signal, onProgress: range }, async (chunk, memory) => {
-      const data = memory.subarray(0, lengthIn(disk.size, chunk));
-      await disk.read(chunk * chunkBytes, data);
-      if (!(await matches(chunk, data))) changed.add(chunk, isAllZeros(data));
-    });
-    range(1);
-  }
+  let done = 0;
+  const chunks = chunksIn(disk, disk.size, chunkBytes);
+  await readBlocks(disk, chunks, { depth: concurrency, signal }, async ({ offset, length, data }) => {
+    const first = offset / chunkBytes;
+    if (!data) {
+      for (let chunk = first; chunk * chunkBytes < offset + length; chunk++)
+        if (hasData(wanted, chunk)) changed.add(chunk, true);
+    } else if (!(await matches(first, data))) changed.add(first, isAllZeros(data));
+    done += length;
+    onProgress?.(done / disk.size);
+  });
   return changed;
-}
-
-/** Returns the chunks in a range that are not known to read as zeros. */
-async function allocatedChunks(
-  disk: Pick<NbdClient, 'extents'>,
-  start: number,
-  end: number,
-): Promise<Set<number>> {
-  const chunks = new Set<number>();
-  for (let offset = start; offset < end; )
-    for (const { length, zero } of await disk.extents(offset, end - offset)) {
-      const next = Math.min(end, offset + length);
-      if (!zero && offset < next)
-        for (let chunk = Math.floor(offset / chunkBytes); chunk * chunkBytes < next; chunk++)
-          chunks.add(chunk);
-      offset = next;
-    }
-  return chunks;
 }
 
 /** Fetches the chunks and discards them, so that a damaged source is noticed before the first write. */
@@ -165,30 +137,11 @@ export async function writeChunks(
     await withPooledBuffer(async (other) => {
       const present = other.subarray(0, length);
       await disk.read(offset, present);
-      for (const { start, end, isZero } of differingRuns(present, data)) {
-        if (isZero) await disk.writeZeroes(offset + start, end - start);
-        else await disk.write(offset + start, data.subarray(start, end));
-        written += end - start;
-      }
+      const bytes = await writeDifferences(disk, offset, present, data);
+      written += bytes;
     });
   });
   return written;
-}
-
-/** Zeros are separate runs, so that they take no space on a thin storage. */
-function* differingRuns(present: Buffer, wanted: Buffer) {
-  const kindAt = (start: number) => {
-    const block = wanted.subarray(start, start + blockBytes);
-    if (block.equals(present.subarray(start, start + blockBytes))) return 'same';
-    return isAllZeros(block) ? 'zero' : 'data';
-  };
-  for (let start = 0; start < wanted.length; ) {
-    const kind = kindAt(start);
-    let end = start + blockBytes;
-    while (end < wanted.length && kindAt(end) === kind) end += blockBytes;
-    if (kind !== 'same') yield { start, end: Math.min(end, wanted.length), isZero: kind === 'zero' };
-    start = end;
-  }
 }
 
 /** Returns an empty buffer for a chunk of zeros. */
@@ -200,7 +153,7 @@ async function fetchChunk(wanted: ChunkedContent, chunk: number, memory: Buffer)
 }
 
 function forEachChunk(
-  chunks: ChunkSet | ReadonlySet<number>,
+  chunks: ChunkSet,
   { concurrency, signal, onProgress }: ChunkOptions,
   work: (chunk: number, memory: Buffer) => Promise<void>,
 ): Promise<void> {
