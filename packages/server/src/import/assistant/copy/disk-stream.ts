@@ -1,34 +1,28 @@
 /** Copies a disk in constant memory, keeps its holes, and verifies the copy. */
+
 import { createCipheriv } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
 import { chunkBytes } from '../../../storage/copy/blocks/changed-chunks.ts';
-import { splitZeroRanges } from '../../../storage/copy/streams/image-stream.ts';
+import { splitAtZeros } from '../../../storage/copy/blocks/compare.ts';
+import { type Block, chunksIn } from '../../../storage/copy/blocks/ranges.ts';
+import { readBlocks } from '../../../storage/copy/blocks/reader.ts';
+import { WriteQueue, writeBlock } from '../../../storage/copy/blocks/writer.ts';
 import type { NewImage } from '../../../storage/images/image-writer.ts';
-import type { NbdClient } from '../../../storage/images/nbd/client.ts';
+import { maxNbdRangeBytes, type NbdClient } from '../../../storage/images/nbd/client.ts';
 import type { ByteRange, DiskReader } from '../source.ts';
 import { ChunkDigests, digestChunk } from './chunk-digests.ts';
 
 const partSize = chunkBytes;
 const maxPartsInFlight = 4;
-/** Maximum length of one NBD request that carries no data. */
-const maxHoleBytes = 1024 ** 3;
 const checkpointIntervalMs = 10_000;
 
 /** `crc` covers the position and content of all data before `offset`. Holes cost no time to check. */
 export interface Checkpoint {
   readonly offset: number;
   readonly crc: number;
-}
-
-/** Starts at a multiple of `partSize`, so that the CRC does not depend on how the data arrived. */
-interface Part {
-  readonly offset: number;
-  readonly length: number;
-  /** Absent for zeros. Stays valid while `maxPartsInFlight` further parts are read. */
-  readonly data?: Buffer;
 }
 
 export const invalidData = (): RyokanError =>
@@ -81,12 +75,15 @@ async function* contentOf(reader: DiskReader, start: number): AsyncGenerator<Buf
   yield reader.size - position;
 }
 
-/** `buffers` are used in turn. */
+/**
+ * Yields parts that start at multiples of `partSize`, so that the CRC does not depend on how the data arrived. `buffers`
+ * are used in turn, so the data of a part stays valid while `maxPartsInFlight` further parts are read.
+ */
 async function* partsOf(
   content: AsyncIterable<Buffer | number>,
   start: number,
   [first, ...buffers]: Buffers,
-): AsyncGenerator<Part> {
+): AsyncGenerator<Block> {
   let buffer = first;
   let offset = start;
   let filled = 0;
@@ -94,7 +91,7 @@ async function* partsOf(
     const total = typeof item === 'number' ? item : item.length;
     for (let left = total; left > 0; ) {
       if (typeof item === 'number' && filled === 0 && left >= partSize) {
-        const length = Math.min(left - (left % partSize), maxHoleBytes);
+        const length = Math.min(left - (left % partSize), maxNbdRangeBytes);
         yield { offset, length };
         offset += length;
         left -= length;
@@ -116,21 +113,13 @@ async function* partsOf(
   if (filled > 0) yield { offset, length: filled, data: buffer.subarray(0, filled) };
 }
 
-function splitHoles(part: Part): Part[] {
-  const { offset, data } = part;
-  if (!data) return [part];
-  return splitZeroRanges(data).map(({ begin, end, zero }) => ({
-    offset: offset + begin,
-    length: end - begin,
-    ...(zero ? {} : { data: data.subarray(begin, end) }),
-  }));
-}
+const splitHoles = (part: Block): Block[] => (part.data ? splitAtZeros(part.offset, part.data) : [part]);
 
 /** The key is no secret, because the checksum only has to detect accidental damage. */
 const gmacKey = Buffer.from('ryokan disk copy');
 
 /** Reduces the data with GMAC first, which OpenSSL computes twice as fast as Node.js computes a CRC. */
-function addToCrc(crc: number, { offset, data }: Part): number {
+function addToCrc(crc: number, { offset, data }: Block): number {
   if (!data) return crc;
   const gmac = createCipheriv('aes-128-gcm', gmacKey, Buffer.alloc(12)).setAAD(data);
   gmac.final();
@@ -169,16 +158,14 @@ async function copyParts(
   options: CopyOptions,
 ): Promise<void> {
   const { from, isZeroed, signal } = options;
-  const write = ({ offset, length, data }: Part) =>
-    data ? image.write(offset, data) : isZeroed || image.writeZeroes(offset, length);
-  const writing: Promise<unknown>[] = [];
+  const writes = new WriteQueue(maxPartsInFlight);
   let reached = from;
   let saving = Promise.resolve();
   let dueMs = performance.now() + checkpointIntervalMs;
-  // A failed write stays in `writing` and a failed flush in `saving`, so no later checkpoint can cover lost data.
+  // A failed write stays in `writes` and a failed flush in `saving`, so no later checkpoint can cover lost data.
   const checkpoint = async (point: Checkpoint) => {
     dueMs = Infinity;
-    for (const result of await Promise.allSettled([saving, ...writing]))
+    for (const result of await Promise.allSettled([saving, writes.drain()]))
       if (result.status === 'rejected') throw result.reason;
     await image.flush();
     await options.save(point);
@@ -188,18 +175,14 @@ async function copyParts(
     for await (const part of partsOf(contentOf(reader, from.offset), from.offset, buffers)) {
       signal.throwIfAborted();
       const ranges = splitHoles(part);
-      const written = Promise.all(ranges.map(write));
-      written.catch(() => {});
-      writing.push(written);
+      writes.add(Promise.all(ranges.map((range) => writeBlock(image, range, isZeroed))));
       reached = { offset: part.offset + part.length, crc: ranges.reduce(addToCrc, reached.crc) };
       options.onProgress(reached.offset);
       if (performance.now() >= dueMs) {
         saving = checkpoint(reached);
         saving.catch(() => {});
       }
-      if (writing.length < maxPartsInFlight) continue;
-      await writing[0];
-      void writing.shift();
+      await writes.waitForSlot();
     }
   } catch (error) {
     await checkpoint(reached).catch(() => {});
@@ -216,37 +199,12 @@ export async function digestContent(
 ): Promise<{ crc: number; digests: ChunkDigests }> {
   const digests = new ChunkDigests(size);
   let crc = 0;
-  let extent = { end: 0, zero: false };
-  await withBuffers(maxPartsInFlight, async (buffers) => {
-    const free = [...buffers];
-    // The CRC needs the chunks in order, so they are read ahead and completed oldest first.
-    const reading: Promise<{ offset: number; data: Buffer; buffer: Buffer }>[] = [];
-    const completeOldest = async () => {
-      const part = await reading.shift();
-      if (!part) return;
-      crc = splitHoles({ ...part, length: part.data.length }).reduce(addToCrc, crc);
-      free.push(part.buffer);
-    };
-    for (let chunk = 0; chunk < digests.count; chunk++) {
-      signal.throwIfAborted();
-      const [offset, length] = [chunk * partSize, digests.lengthOf(chunk)];
-      onProgress(offset);
-      if (offset >= extent.end) {
-        const [first] = await image.extents(offset, Math.min(maxHoleBytes, size - offset));
-        extent = { end: offset + (first?.length ?? 0), zero: first?.zero === true };
-      }
-      if (extent.zero && offset + length <= extent.end) continue;
-      if (free.length === 0) await completeOldest();
-      const buffer = free.pop() ?? buffers[0];
-      const data = buffer.subarray(0, length);
-      const read = image.read(offset, data).then(async () => {
-        digests.set(chunk, await digestChunk(data));
-        return { offset, data, buffer };
-      });
-      read.catch(() => {});
-      reading.push(read);
-    }
-    while (reading.length > 0) await completeOldest();
+  const chunks = chunksIn(image, size, partSize);
+  await readBlocks(image, chunks, { depth: maxPartsInFlight, signal }, async (part, waitForTurn) => {
+    if (part.data) digests.set(part.offset / partSize, await digestChunk(part.data));
+    await waitForTurn();
+    crc = splitHoles(part).reduce(addToCrc, crc);
+    onProgress(part.offset);
   });
   return { crc, digests };
 }

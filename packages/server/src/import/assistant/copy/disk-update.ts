@@ -1,11 +1,11 @@
 /** Brings an existing copy of a disk up to date by transferring only what differs, and reads back what it has written. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { driverOf } from '../../../guests/core/snapshots/operations.ts';
-import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
 import { chunkBytes, compareDigests, writeChunks } from '../../../storage/copy/blocks/changed-chunks.ts';
+import { readBlocks } from '../../../storage/copy/blocks/reader.ts';
 import type { NbdClient } from '../../../storage/images/nbd/client.ts';
-import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { DiskChanges, DiskReader } from '../source.ts';
 import { ChunkDigests, digestChunk } from './chunk-digests.ts';
 import { invalidData, readInto } from './disk-stream.ts';
@@ -153,12 +153,10 @@ const rereadChunks = (
   digests: ChunkDigests,
 ): Promise<void> =>
   withCopy(destination, volid, false, (disk) =>
-    mapConcurrent(chunks.length, concurrency, (index) =>
-      withPooledBuffer(async (memory) => {
-        const chunk = chunks[index] ?? 0;
-        const data = memory.subarray(0, digests.lengthOf(chunk));
-        await disk.read(chunk * chunkBytes, data);
-        digests.set(chunk, await digestChunk(data));
-      }),
+    readBlocks(
+      disk,
+      chunks.map((chunk) => ({ offset: chunk * chunkBytes, length: digests.lengthOf(chunk), zero: false })),
+      { depth: concurrency, signal: destination.task.signal },
+      async ({ offset, data }) => data && digests.set(offset / chunkBytes, await digestChunk(data)),
     ),
   );
