@@ -2,7 +2,7 @@ import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { readSizeHeader, sizeHeader } from './format.ts';
-import { receiveDisk, sendDisk, splitZeroRanges } from './image-stream.ts';
+import { receiveDisk, sendDisk } from './image-stream.ts';
 
 const KiB = 1024;
 const MiB = KiB * KiB;
@@ -74,16 +74,6 @@ it('rejects a truncated stream and an invalid size header', async () => {
   expect(await read(sizeHeader(5 * MiB))).toBe(5 * MiB);
   await expect(read(Buffer.alloc(3))).rejects.toMatchObject({ code: 'failed' });
   await expect(read(Buffer.alloc(8, 0xff))).rejects.toMatchObject({ code: 'failed' });
-});
-
-it('splits a buffer into zero and data ranges', () => {
-  const part = Buffer.alloc(256 * KiB);
-  part[130 * KiB] = 1;
-  expect(splitZeroRanges(part)).toEqual([
-    { begin: 0, end: 128 * KiB, zero: true },
-    { begin: 128 * KiB, end: 192 * KiB, zero: false },
-    { begin: 192 * KiB, end: 256 * KiB, zero: true },
-  ]);
 });
 
 it('rejects data after the disk if the input must end with it', async () => {

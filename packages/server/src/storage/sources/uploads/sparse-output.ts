@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readableSize } from '../../../util/readable-size.ts';
-import { splitZeroRanges } from '../../copy/streams/image-stream.ts';
+import { splitAtZeros } from '../../copy/blocks/compare.ts';
 import type { MakeRoomIn } from '../../core/space-reservations.ts';
 
 /** Other writers use the same file system, so its free space is checked again after this many bytes. */
@@ -42,11 +42,11 @@ export class SparseOutput {
   /** Rejects with 'no-space' if the data exceeds `maxBytes` or the usable space. */
   async append(bytes: Buffer): Promise<void> {
     if (this.size + bytes.length > this.maxBytes) throw tooLargeError(this.maxBytes);
-    for (const { begin, end, zero } of splitZeroRanges(bytes)) {
-      if (zero) continue;
-      await this.claim(end - begin);
-      for (let at = begin; at < end; )
-        at += (await this.file.write(bytes, at, end - at, this.size + at)).bytesWritten;
+    for (const { offset, length, data } of splitAtZeros(this.size, bytes)) {
+      if (!data) continue;
+      await this.claim(length);
+      for (let done = 0; done < length; )
+        done += (await this.file.write(data, done, length - done, offset + done)).bytesWritten;
     }
     this.size += bytes.length;
   }
