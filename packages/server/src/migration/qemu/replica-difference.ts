@@ -6,15 +6,18 @@
  *
  * The replication job's dirty bitmap keeps recording, so that the job can continue if the migration fails.
  */
+
 import { rm } from 'node:fs/promises';
 import { msg } from '@ryokan/api/text.ts';
 import { type Mirror, startMirror, waitForBlockJobs } from '../../guests/qemu/copy/block-jobs.ts';
 import { imageNode, removeNodes, runningDiskSize } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { qemuRunPaths } from '../../guests/qemu/run-paths.ts';
-import type { Range } from '../../storage/copy/blocks/ranges.ts';
+import { changedRanges, piecesIn, type Range } from '../../storage/copy/blocks/ranges.ts';
+import { readBlocks } from '../../storage/copy/blocks/reader.ts';
+import { writeBlock } from '../../storage/copy/blocks/writer.ts';
 import { NbdClient } from '../../storage/images/nbd/client.ts';
-import { piecesIn, rangesIn } from '../../transfer/increment/disk-difference.ts';
+import { maxRecordBytes } from '../../transfer/increment/format.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
 import { isWrittenReplica, type MovingVolume } from './offer.ts';
@@ -124,20 +127,16 @@ async function copyChanges({ options, task }: SourceState, socket: string, size:
   try {
     const [disk, replica] = [await connect(socket, 'disk'), await connect(socket, 'replica')];
     const ranges: Range[] = [];
-    for await (const range of rangesIn(await connect(socket, 'disk', { bitmap }), size)) ranges.push(range);
+    for await (const range of changedRanges(await connect(socket, 'disk', { bitmap }), size))
+      ranges.push(range);
     const limit = new RateLimit(options.rateLimit);
     await mapConcurrent(ranges.length, concurrentCopies, async (index) => {
       task.progress(index / ranges.length / 2, msg`[task.copyingDisks] copying disks`);
-      for await (const { offset, length, zero } of piecesIn(disk, ranges[index] as Range)) {
-        task.signal.throwIfAborted();
-        if (zero) await replica.writeZeroes(offset, length);
-        else {
-          const data = Buffer.allocUnsafe(length);
-          await disk.read(offset, data);
-          await limit.throttle(length, task.signal);
-          await replica.write(offset, data);
-        }
-      }
+      const pieces = piecesIn(disk, ranges[index] as Range, maxRecordBytes);
+      await readBlocks(disk, pieces, { depth: 1, signal: task.signal }, async (block) => {
+        if (block.data) await limit.throttle(block.length, task.signal);
+        await writeBlock(replica, block);
+      });
     });
     await replica.flush();
   } finally {

@@ -1,6 +1,7 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { expect, it } from 'vitest';
-import { digestedParts, encodeDigests, type ReadDisk } from '../../transfer/increment/compared-disk.ts';
+import type { ReadDisk } from '../../storage/copy/blocks/reader.ts';
+import { digestParts, encodeDigests } from '../../transfer/increment/compared-disk.ts';
 import type {
   IncrementPart,
   IncrementRecord,
@@ -128,8 +129,10 @@ async function partsOf(
       if (modes[number] === 'compare') {
         const copy = Buffer.alloc(sizes[number] ?? 0);
         target.now.get(volid)?.copy(copy);
-        for await (const part of digestedParts(readableDisk(copy), new AbortController().signal))
-          yield encodeDigests(part);
+        const encoded: Buffer[] = [];
+        const { signal } = new AbortController();
+        await digestParts(readableDisk(copy), signal, async (part) => void encoded.push(encodeDigests(part)));
+        yield* encoded;
       }
   })();
   const input = partial<ConstructorParameters<typeof IncrementWriter>[1]>({

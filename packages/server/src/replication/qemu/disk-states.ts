@@ -3,7 +3,8 @@
  * by the current state. Only the differences between consecutive states are sent.
  */
 
-import { type ReadDisk, withSize } from '../../transfer/increment/compared-disk.ts';
+import type { ReadDisk } from '../../storage/copy/blocks/reader.ts';
+import { withSize } from '../../transfer/increment/compared-disk.ts';
 import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import type { IncrementWriter, SentDisk } from '../../transfer/increment/writer.ts';
 import type { ReplicaVolume } from '../protocol.ts';

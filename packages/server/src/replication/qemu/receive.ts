@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import type { TLSSocket } from 'node:tls';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { type DataAddress, DataConnections } from '../../transfer/data-connections.ts';
-import { digestedParts, encodeDigests, withSize } from '../../transfer/increment/compared-disk.ts';
+import { digestParts, encodeDigests, withSize } from '../../transfer/increment/compared-disk.ts';
 import {
   type IncrementPart,
   isMark,
@@ -123,8 +123,9 @@ async function sendDigests(
   for (const [index, disk] of disks.entries()) {
     if (modes[index] !== 'compare') continue;
     if (!('read' in disk)) throw new Error('the source compares a volume that has just been created');
-    for await (const part of digestedParts(withSize(disk, sizes[index] ?? disk.size), signal))
+    await digestParts(withSize(disk, sizes[index] ?? disk.size), signal, async (part) => {
       if (!connection.write(encodeDigests(part)))
         await Promise.race([once(connection, 'drain'), once(connection, 'close')]);
+    });
   }
 }

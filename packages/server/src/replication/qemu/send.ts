@@ -13,11 +13,11 @@ import { needsDiskCopies } from '../../guests/qemu/point-in-time/copied-disks.ts
 import { trackedSince } from '../../guests/qemu/point-in-time/dirty-bitmaps.ts';
 import { readVm } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { advanceSavedBitmaps } from '../../guests/qemu/saved-bitmaps/records.ts';
+import type { ReadDisk } from '../../storage/copy/blocks/reader.ts';
 import { openStream } from '../../storage/copy/streams/node-stream.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { DataConnections } from '../../transfer/data-connections.ts';
-import type { ReadDisk } from '../../transfer/increment/compared-disk.ts';
 import type { ReplicaSnapshot, SendMode, SnapshotDisk } from '../../transfer/increment/format.ts';
 import { readLine } from '../../transfer/increment/lines.ts';
 import { IncrementWriter, type SentDisk } from '../../transfer/increment/writer.ts';

@@ -5,6 +5,7 @@
 
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { releaseBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { writeBlock } from '../../storage/copy/blocks/writer.ts';
 import { readImageHeader } from '../../storage/images/image-header.ts';
 import { withImage } from '../../storage/images/image-server.ts';
 import { type NewImage, withNewImage } from '../../storage/images/image-writer.ts';
@@ -13,7 +14,6 @@ import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { shrinkImage } from '../../storage/images/qemu-img.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import {
-  applyRecord,
   type IncrementPart,
   type IncrementRecord,
   isMark,
@@ -143,7 +143,7 @@ async function applyUpToMark(
 async function applyTo(disks: WrittenDisks, record: IncrementRecord): Promise<void> {
   const disk = disks[record.disk];
   if (!disk) throw new Error('the increment names a disk that does not exist');
-  await applyRecord(disk, record);
+  await writeBlock(disk, record);
 }
 
 /**

@@ -1,9 +1,11 @@
 /** Tests the comparison of two sparse disks by their digests. */
+
 import { PassThrough, Readable } from 'node:stream';
 import { expect, test } from 'vitest';
+import type { ReadDisk } from '../../storage/copy/blocks/reader.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { digestedParts, encodeDigests, type ReadDisk } from './compared-disk.ts';
+import { digestParts, encodeDigests } from './compared-disk.ts';
 import { isMark, maxRecordBytes as part } from './format.ts';
 import { IncrementWriter } from './writer.ts';
 
@@ -33,7 +35,7 @@ test('sends only the differing parts, for which the target sends few digests', a
   const target = sparseDisk(size, { 0: 1, 1023: 2, 1024: 3, 2000: 4, 2500: 0, [parts]: 5 });
   const disk = sparseDisk(size, { 0: 1, 7: 6, 2000: 7 });
   const digests: Buffer[] = [];
-  for await (const digested of digestedParts(target, signal)) digests.push(encodeDigests(digested));
+  await digestParts(target, signal, async (digested) => void digests.push(encodeDigests(digested)));
   expect(Buffer.concat(digests).length).toBeLessThanOrEqual(1024 ** 2);
 
   const input = new ByteReader(Readable.from([Buffer.concat(digests)]));

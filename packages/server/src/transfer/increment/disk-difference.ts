@@ -1,99 +1,87 @@
-/**
- * Computes the disk ranges to replicate: those that may have changed, and those that differ between two
- * states of a disk.
- */
+/** Reads the blocks of a disk that an increment must carry. Each function passes them to `send` in the order of the disk. */
+import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { shareBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { differingBlocks, splitAtZeros } from '../../storage/copy/blocks/compare.ts';
+import {
+  type Block,
+  changedRanges,
+  type DiskMap,
+  extentsIn,
+  piecesIn,
+} from '../../storage/copy/blocks/ranges.ts';
+import { type ReadDisk, readBlocks } from '../../storage/copy/blocks/reader.ts';
+import type { ByteReader } from '../../util/byte-reader.ts';
+import { type DiskPart, digestParts, readDigests } from './compared-disk.ts';
+import { maxRecordBytes } from './format.ts';
 
-import { releaseBlockBuffer, shareBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
-import { extentsIn, type Range } from '../../storage/copy/blocks/ranges.ts';
-import type { NbdClient } from '../../storage/images/nbd/client.ts';
-import type { ReadDisk } from './compared-disk.ts';
-import { type IncrementRecord, maxRecordBytes } from './format.ts';
+/** Maximum number of concurrent reads. */
+const depth = 4;
 
-/** Yields the changed ranges, or the whole disk if the changes are unknown. */
-export async function* rangesIn(
-  changes: Pick<NbdClient, 'extents'> | undefined,
-  size: number,
-): AsyncGenerator<Range> {
-  if (!changes) return yield { offset: 0, length: size };
-  for await (const { zero, ...range } of extentsIn(changes, { offset: 0, length: size }))
-    if (!zero) yield range;
+export interface BlockSource {
+  readonly disk: ReadDisk;
+  /** Without it, any range may have changed. */
+  readonly changes: DiskMap | undefined;
+  readonly signal: AbortSignal;
+  /** Must release the data with `releaseBlockBuffer`. */
+  send(block: Block): Promise<void>;
 }
 
-/** Splits a range into pieces that each fit in one record. */
-export async function* piecesIn(
-  disk: Pick<NbdClient, 'extents'>,
-  range: Range,
-  recordBytes = maxRecordBytes,
-): AsyncGenerator<Range & { readonly zero: boolean }> {
-  for await (const { offset, length, zero } of extentsIn(disk, range)) {
-    const step = zero ? length : recordBytes;
-    for (let done = 0; done < length; done += step)
-      yield { offset: offset + done, length: Math.min(step, length - done), zero };
+/** Makes a block that is a part of `whole` outlive the visit of the reader. */
+const shared = (block: Block, whole: Buffer | undefined): Block =>
+  whole && block.data ? { ...block, data: shareBlockBuffer(whole, block.data) } : block;
+
+/** Sends the changed ranges. Zeros that a thick storage reports as data stay holes on the target. */
+export function sendChanges(
+  { disk, changes, signal, send }: BlockSource,
+  recordBytes: number,
+): Promise<void> {
+  async function* pieces() {
+    for await (const range of changedRanges(changes, disk.size)) yield* piecesIn(disk, range, recordBytes);
   }
+  return readBlocks(disk, pieces(), { depth, signal }, async (block, waitForTurn) => {
+    const { offset, data } = block;
+    await waitForTurn();
+    for (const run of data ? splitAtZeros(offset, data) : [block]) await send(shared(run, data));
+  });
 }
 
-/** Granularity of the comparison, and the smallest range that is sent (bytes). */
-const blockSize = 64 * 1024;
-
-const zeros = Buffer.alloc(blockSize);
-
-/**
- * Splits a record at its all-zero blocks, so that these stay holes on the target. Thick storage reports them as data.
- * The records take over the buffer of `record`.
- */
-export function withoutZeroBlocks(record: IncrementRecord): IncrementRecord[] {
-  const { disk, offset, length, data } = record;
-  if (!data) return [record];
-  const blockEnd = (at: number) => Math.min(length, at + blockSize - ((offset + at) % blockSize));
-  const isZero = (at: number) => zeros.compare(data, at, blockEnd(at), 0, blockEnd(at) - at) === 0;
-  const records: IncrementRecord[] = [];
-  for (let begin = 0; begin < length; ) {
-    const zero = isZero(begin);
-    let end = blockEnd(begin);
-    while (end < length && isZero(end) === zero) end = blockEnd(end);
-    const range = { disk, offset: offset + begin, length: end - begin };
-    records.push(zero ? range : { ...range, data: shareBlockBuffer(data, data.subarray(begin, end)) });
-    begin = end;
-  }
-  releaseBlockBuffer(data);
-  return records;
-}
-
-/**
- * Yields the records that turn `before` into `after`. If `changes` is given, only its ranges are compared.
- */
-export async function* differences(
-  number: number,
+/** Sends the blocks that turn `before` into the disk. Only the changed ranges are compared. */
+export function sendDifferences(
+  { disk, changes, signal, send }: BlockSource,
   before: ReadDisk,
-  after: ReadDisk,
-  changes: Pick<NbdClient, 'extents'> | undefined,
-): AsyncGenerator<IncrementRecord> {
-  for await (const range of rangesIn(changes, after.size))
-    for await (const { zero, ...piece } of piecesIn(after, range)) {
-      if (!zero) yield* differingBlocks(number, piece, before, after);
-      else
-        for await (const { zero: isSame, ...old } of piecesIn(before, piece))
-          if (!isSame) yield { disk: number, ...old };
+): Promise<void> {
+  async function* pieces() {
+    for await (const range of changedRanges(changes, disk.size))
+      for await (const piece of piecesIn(disk, range, maxRecordBytes)) {
+        if (!piece.zero) yield piece;
+        else for await (const old of extentsIn(before, piece)) if (!old.zero) yield { ...old, zero: true };
+      }
+  }
+  const compare = (offset: number, data: Buffer) =>
+    withPooledBuffer(async (memory) => {
+      const old = memory.subarray(0, data.length);
+      await before.read(offset, old);
+      return differingBlocks(offset, old, data);
+    });
+  return readBlocks(disk, pieces(), { depth, signal }, async (block, waitForTurn) => {
+    const runs = block.data ? await compare(block.offset, block.data) : [block];
+    await waitForTurn();
+    for (const run of runs) await send(shared(run, block.data));
+  });
+}
+
+/** Sends the parts whose digests differ from those of the target, which arrive on `input`. */
+export function sendMismatches({ disk, signal, send }: BlockSource, input: ByteReader): Promise<void> {
+  let other: Pick<DiskPart, 'digest' | 'count'> = { digest: Buffer.alloc(0), count: 0 };
+  return digestParts(disk, signal, async ({ digest, count, ...block }) => {
+    const partBytes = block.length / count;
+    for (let done = 0; done < count; ) {
+      if (other.count === 0) other = await readDigests(input);
+      const common = Math.min(count - done, other.count);
+      const range = { offset: block.offset + done * partBytes, length: common * partBytes };
+      if (!other.digest.equals(digest)) await send(shared({ ...block, ...range }, block.data));
+      other = { ...other, count: other.count - common };
+      done += common;
     }
-}
-
-async function* differingBlocks(
-  disk: number,
-  { offset, length }: Range,
-  before: ReadDisk,
-  after: ReadDisk,
-): AsyncGenerator<IncrementRecord> {
-  const [old, current] = [Buffer.allocUnsafe(length), Buffer.allocUnsafe(length)];
-  await Promise.all([before.read(offset, old), after.read(offset, current)]);
-  if (old.equals(current)) return;
-  const isSame = (at: number) =>
-    old.subarray(at, at + blockSize).equals(current.subarray(at, at + blockSize));
-  for (let begin = 0; begin < length; begin += blockSize) {
-    if (isSame(begin)) continue;
-    let end = begin + blockSize;
-    while (end < length && !isSame(end)) end += blockSize;
-    const data = current.subarray(begin, end);
-    yield { disk, offset: offset + begin, length: data.length, data };
-    begin = end - blockSize;
-  }
+  });
 }

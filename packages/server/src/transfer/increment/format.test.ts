@@ -1,14 +1,8 @@
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
+import { writeBlock } from '../../storage/copy/blocks/writer.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
-import {
-  applyRecord,
-  bytesOf,
-  endRecord,
-  type IncrementPart,
-  type IncrementRecord,
-  readRecords,
-} from './format.ts';
+import { bytesOf, endRecord, type IncrementPart, type IncrementRecord, readRecords } from './format.ts';
 
 const records: IncrementPart[] = [
   { disk: 0, offset: 5 * 1024 ** 4, length: 3, data: Buffer.from('abc') },
@@ -46,7 +40,7 @@ it('gives the same result when an interrupted merge is repeated', async () => {
     { disk: 0, offset: 0, length: 8 },
     { disk: 0, offset: 4, length: 3, data: Buffer.from('abc') },
   ];
-  await applyRecord(target, changes[0] as IncrementRecord);
-  for (const record of changes) await applyRecord(target, record);
+  await writeBlock(target, changes[0] as IncrementRecord);
+  for (const record of changes) await writeBlock(target, record);
   expect(disk.toString('latin1')).toBe('\0\0\0\0abc\0xxxxxxxx');
 });

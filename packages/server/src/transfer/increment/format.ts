@@ -6,8 +6,8 @@
  */
 
 import { takeBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
+import type { Block } from '../../storage/copy/blocks/ranges.ts';
 import { streamTruncatedError } from '../../storage/copy/streams/format.ts';
-import type { NbdClient } from '../../storage/images/nbd/client.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 
 const kinds = { data: 1, zeros: 2, end: 3, mark: 4 } as const;
@@ -27,13 +27,9 @@ export const maxLargeRecordBytes = 4 * 1024 ** 2;
  */
 export type SendMode = 'changes' | 'compare' | 'all' | 'kept';
 
-export interface IncrementRecord {
+export interface IncrementRecord extends Block {
   /** Index of the disk in the offer. */
   readonly disk: number;
-  readonly offset: number;
-  readonly length: number;
-  /** Absent if the range is all zeros. */
-  readonly data?: Buffer;
 }
 
 export interface SnapshotDisk {
@@ -94,8 +90,11 @@ export async function* readRecords(
   input: ByteReader,
   truncated: () => Error = streamTruncatedError,
 ): AsyncGenerator<IncrementPart> {
-  for await (const { part, hasData } of readHeads(input, truncated))
-    yield hasData ? await withData(part, (data) => input.fillExactly(data, truncated)) : part;
+  for await (const { part, hasData } of readHeads(input, truncated)) {
+    const data = hasData ? await takeBlockBuffer(part.length) : undefined;
+    if (data) await input.fillExactly(data, truncated);
+    yield data ? { ...part, data } : part;
+  }
 }
 
 /** The receiving end of transfer/data-connections.ts. */
@@ -147,16 +146,6 @@ async function* readHeads(input: ByteReader, truncated: () => Error): AsyncGener
   }
 }
 
-/** Adds a pooled buffer to a record, and lets `fill` read the data into it. */
-export async function withData(
-  record: IncrementRecord,
-  fill: (data: Buffer) => Promise<void>,
-): Promise<IncrementRecord> {
-  const data = await takeBlockBuffer(record.length);
-  await fill(data);
-  return { ...record, data };
-}
-
 /** Like `readRecords`, for a log without an end record. Skips an incomplete last record, which was never confirmed. */
 export async function* readLoggedRecords(input: ByteReader): AsyncGenerator<IncrementPart> {
   const end = new Error('the log has ended');
@@ -165,13 +154,4 @@ export async function* readLoggedRecords(input: ByteReader): AsyncGenerator<Incr
   } catch (error) {
     if (error !== end) throw error;
   }
-}
-
-/** Writes a record to its disk. Idempotent. */
-export async function applyRecord(
-  disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
-  { offset, length, data }: IncrementRecord,
-): Promise<void> {
-  if (data) await disk.write(offset, data);
-  else await disk.writeZeroes(offset, length);
 }

@@ -2,12 +2,13 @@
 
 import type { Writable } from 'node:stream';
 import { releaseBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
-import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
+import type { Block, DiskMap } from '../../storage/copy/blocks/ranges.ts';
+import type { ReadDisk } from '../../storage/copy/blocks/reader.ts';
+import { maxNbdRangeBytes } from '../../storage/images/nbd/client.ts';
 import type { ByteReader } from '../../util/byte-reader.ts';
 import type { RateLimit } from '../../util/rate-limit.ts';
 import type { DataConnections } from '../data-connections.ts';
-import { digestedParts, type ReadDisk, readDigests } from './compared-disk.ts';
-import { differences, piecesIn, rangesIn, withoutZeroBlocks } from './disk-difference.ts';
+import { sendChanges, sendDifferences, sendMismatches } from './disk-difference.ts';
 import {
   bytesOf,
   endRecord,
@@ -18,14 +19,13 @@ import {
   maxRecordBytes,
   recordHead,
   type SendMode,
-  withData,
 } from './format.ts';
 
 export interface SentDisk {
   readonly number: number;
   readonly disk: ReadDisk;
   /** Client whose extents report the changed ranges. */
-  readonly changes: Pick<NbdClient, 'extents'> | undefined;
+  readonly changes: DiskMap | undefined;
   readonly mode: SendMode;
   /**
    * An earlier state of the disk that the target also receives in this run. If set, only the differences from
@@ -34,9 +34,6 @@ export interface SentDisk {
   readonly before?: ReadDisk;
   readonly onProgress: (fraction: number) => void;
 }
-
-/** Maximum number of concurrent reads. */
-const maxConcurrentReads = 4;
 
 const isContinuedBy = (zeros: IncrementRecord, next: IncrementRecord): boolean =>
   !next.data && zeros.offset + zeros.length === next.offset && zeros.length + next.length <= maxNbdRangeBytes;
@@ -59,14 +56,10 @@ export class IncrementWriter {
   async sendDisk(sent: SentDisk): Promise<number> {
     const { number, disk, mode, before, changes, onProgress } = sent;
     let bytes = 0;
-    const records = before
-      ? differences(number, before, disk, changes)
-      : mode === 'compare'
-        ? this.differing(number, disk)
-        : this.changed(sent);
     // Zeros cause no backpressure. Unmerged, their records would fill the connection while the target writes the first ones.
     let zeros: IncrementRecord | undefined;
-    for await (const record of records) {
+    const send = async (block: Block) => {
+      const record = { disk: number, ...block };
       this.signal.throwIfAborted();
       await this.limit.throttle(record.data?.length ?? 0, this.signal);
       if (zeros && isContinuedBy(zeros, record)) zeros = { ...zeros, length: zeros.length + record.length };
@@ -77,7 +70,16 @@ export class IncrementWriter {
       }
       bytes += record.data?.length ?? 0;
       onProgress(record.offset / disk.size);
-    }
+    };
+    const source = { disk, changes, signal: this.signal, send };
+    // Small records keep to a rate limit more evenly.
+    const recordBytes =
+      this.dataConnections && this.limit.rate === undefined ? maxLargeRecordBytes : maxRecordBytes;
+    if (before) await sendDifferences(source, before);
+    else if (mode === 'compare') await sendMismatches(source, this.input);
+    else if (mode !== 'changes') await sendChanges({ ...source, changes: undefined }, recordBytes);
+    else if (changes) await sendChanges(source, recordBytes);
+    else throw new Error('QEMU no longer knows what has changed');
     if (zeros) await this.add(zeros);
     return bytes;
   }
@@ -109,46 +111,5 @@ export class IncrementWriter {
       if (this.connection.destroyed) return reject(new Error('the target closed the connection'));
       this.connection.write(bytes, (error) => (error ? reject(error) : resolve()));
     });
-  }
-
-  private async *differing(number: number, disk: SentDisk['disk']): AsyncGenerator<IncrementRecord> {
-    let other: Awaited<ReturnType<typeof readDigests>> = { digest: Buffer.alloc(0), count: 0 };
-    for await (const { offset, length, digest, count, data } of digestedParts(disk, this.signal)) {
-      const partBytes = length / count;
-      for (let done = 0; done < count; ) {
-        if (other.count === 0) other = await readDigests(this.input);
-        const common = Math.min(count - done, other.count);
-        if (!other.digest.equals(digest))
-          yield {
-            disk: number,
-            offset: offset + done * partBytes,
-            length: common * partBytes,
-            ...(data ? { data } : {}),
-          };
-        other = { ...other, count: other.count - common };
-        done += common;
-      }
-    }
-  }
-
-  private async *changed({ number, disk, changes, mode }: SentDisk): AsyncGenerator<IncrementRecord> {
-    if (mode === 'changes' && !changes) throw new Error('QEMU no longer knows what has changed');
-    // Small records keep to a rate limit more evenly.
-    const recordBytes =
-      this.dataConnections && this.limit.rate === undefined ? maxLargeRecordBytes : maxRecordBytes;
-    const reading: Promise<IncrementRecord>[] = [];
-    for await (const range of rangesIn(mode === 'changes' ? changes : undefined, disk.size)) {
-      for await (const { offset, length, zero } of piecesIn(disk, range, recordBytes)) {
-        const record = zero
-          ? Promise.resolve({ disk: number, offset, length })
-          : withData({ disk: number, offset, length }, (data) => disk.read(offset, data));
-        // The error is handled when this read is awaited in order.
-        record.catch(() => {});
-        reading.push(record);
-        if (reading.length >= maxConcurrentReads)
-          yield* withoutZeroBlocks((await reading.shift()) as IncrementRecord);
-      }
-    }
-    for (const record of reading) yield* withoutZeroBlocks(await record);
   }
 }
