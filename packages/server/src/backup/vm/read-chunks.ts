@@ -1,9 +1,10 @@
-/** Reads a disk in chunks of 4 MiB, which archives and datastores then process concurrently. */
+/** Chooses the chunks of 4 MiB that a backup reads, and their order. Archives and datastores process them concurrently. */
+
 import type { ChunkOrder } from '../../guests/qemu/point-in-time/overwrite-buffer.ts';
-import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { extentsIn, type Piece } from '../../storage/copy/blocks/ranges.ts';
+import { readBlocks } from '../../storage/copy/blocks/reader.ts';
 import { chunkSize } from '../../storage/datastore/index-file.ts';
 import { maxNbdRangeBytes, type NbdClient } from '../../storage/images/nbd/client.ts';
-import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
 
@@ -39,22 +40,23 @@ export function readChunks(
       if (only[next] === chunk) next++;
       else order.release(chunk);
     }
-  const reads = new ConcurrencyLimit(workers, Number.POSITIVE_INFINITY);
-  const read = async (position: number, memory: Buffer): Promise<Chunk> => {
-    signal.throwIfAborted();
-    // Choose the chunk as late as possible, so that one that a guest write is waiting for comes next.
-    const number = order?.next() ?? only?.[position] ?? position;
-    const length = Math.min(chunkSize, disk.size - number * chunkSize);
-    const data = dataBytes(number) > 0 ? memory.subarray(0, length) : undefined;
-    if (data) {
-      await limit.throttle(dataBytes(number), signal);
-      await disk.read(number * chunkSize, data);
+  // The reader takes a chunk as late as possible, so one that a guest write is waiting for comes next.
+  function* chunks(): Generator<Piece> {
+    for (let position = 0; position < (only?.length ?? count); position++) {
+      const number = order?.next() ?? only?.[position] ?? position;
+      const [offset, zero] = [number * chunkSize, dataBytes(number) === 0];
+      if (zero) order?.release(number);
+      yield { offset, length: Math.min(chunkSize, disk.size - offset), zero };
     }
-    order?.release(number);
-    return { number, length, data };
+  }
+  const read = async (offset: number, data: Buffer) => {
+    await limit.throttle(dataBytes(offset / chunkSize), signal);
+    await disk.read(offset, data);
+    order?.release(offset / chunkSize);
   };
-  return mapConcurrent(only?.length ?? count, Math.max(depth, workers), (position) =>
-    withPooledBuffer(async (memory) => process(await reads.run(() => read(position, memory)))),
+  const options = { depth: Math.max(depth, workers), maxReads: workers, signal };
+  return readBlocks({ read }, chunks(), options, ({ offset, length, data }) =>
+    process({ number: offset / chunkSize, length, data }),
   );
 }
 
@@ -82,19 +84,15 @@ export async function dataBytesByChunk(
   await mapConcurrent(Math.ceil(size / maxNbdRangeBytes), maxConcurrentQueries, async (range) => {
     if (wanted && !wanted.subarray(range * chunksPerQuery, (range + 1) * chunksPerQuery).some(Boolean))
       return;
-    const rangeEnd = Math.min(size, (range + 1) * maxNbdRangeBytes);
-    for (let offset = range * maxNbdRangeBytes; offset < rangeEnd; ) {
-      for (const { length, zero } of await disk.extents(offset, rangeEnd - offset)) {
-        const end = Math.min(rangeEnd, offset + length);
-        while (!zero && offset < end) {
-          const chunk = Math.floor(offset / chunkSize);
-          const next = Math.min(end, (chunk + 1) * chunkSize);
-          chunks[chunk] = (chunks[chunk] ?? 0) + next - offset;
-          offset = next;
-        }
-        offset = end;
+    const start = range * maxNbdRangeBytes;
+    const queried = { offset: start, length: Math.min(maxNbdRangeBytes, size - start) };
+    for await (const { offset, length, zero } of extentsIn(disk, queried))
+      for (let at = offset; !zero && at < offset + length; ) {
+        const chunk = Math.floor(at / chunkSize);
+        const next = Math.min(offset + length, (chunk + 1) * chunkSize);
+        chunks[chunk] = (chunks[chunk] ?? 0) + next - at;
+        at = next;
       }
-    }
   });
   return chunks;
 }
