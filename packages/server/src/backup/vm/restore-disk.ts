@@ -2,7 +2,9 @@
  * Writes restored data to a new image. Small pieces are merged into large writes, and several writes are in
  * flight at once.
  */
-import type { NbdClient } from '../../storage/images/nbd/client.ts';
+
+import { releaseBlockBuffer, takeBlockBuffer } from '../../storage/copy/blocks/buffers.ts';
+import { WriteQueue, type WrittenDisk } from '../../storage/copy/blocks/writer.ts';
 
 const writeSize = 1024 ** 2;
 const maxWritesInFlight = 4;
@@ -10,8 +12,7 @@ const maxWritesInFlight = 4;
 const maxZeroRangeBytes = 1024 ** 3;
 
 export class RestoredDisk {
-  private readonly free: Buffer[] = [];
-  private readonly writing: { buffer: Buffer; done: Promise<void> }[] = [];
+  private readonly writes = new WriteQueue(maxWritesInFlight);
   private buffer: Buffer | undefined;
   private begin = 0;
   private filled = 0;
@@ -20,16 +21,16 @@ export class RestoredDisk {
 
   /** `zeroed` is true if the image already reads as zeros. */
   constructor(
-    private readonly disk: Pick<NbdClient, 'write' | 'writeZeroes'>,
+    private readonly disk: WrittenDisk,
     private readonly zeroed: boolean,
   ) {}
 
   async data(offset: number, data: Buffer): Promise<void> {
     if (this.filled > 0 && (offset !== this.begin + this.filled || this.filled + data.length > writeSize))
-      await this.send();
+      this.send();
     if (!this.buffer) {
-      if (this.writing.length === maxWritesInFlight) await this.awaitOldestWrite();
-      this.buffer = this.free.pop() ?? Buffer.allocUnsafeSlow(writeSize);
+      await this.writes.waitForSlot();
+      this.buffer = await takeBlockBuffer(writeSize);
       this.begin = offset;
     }
     data.copy(this.buffer, this.filled);
@@ -53,18 +54,16 @@ export class RestoredDisk {
 
   /** Flushes buffered data and waits for all writes to complete. */
   async finish(): Promise<void> {
-    await this.send();
+    this.send();
     await this.sendZeros();
-    while (this.writing.length > 0) await this.awaitOldestWrite();
+    await this.writes.drain();
   }
 
-  private async send(): Promise<void> {
+  private send(): void {
     const { buffer } = this;
     if (!buffer) return;
-    const done = this.disk.write(this.begin, buffer.subarray(0, this.filled));
-    // The error is handled when this write is awaited in order.
-    done.catch(() => {});
-    this.writing.push({ buffer, done });
+    const written = this.disk.write(this.begin, buffer.subarray(0, this.filled));
+    this.writes.add(written.then(() => releaseBlockBuffer(buffer)));
     this.buffer = undefined;
     this.filled = 0;
   }
@@ -72,12 +71,5 @@ export class RestoredDisk {
   private async sendZeros(): Promise<void> {
     if (this.zeros > 0) await this.disk.writeZeroes(this.zerosFrom, this.zeros);
     this.zeros = 0;
-  }
-
-  private async awaitOldestWrite(): Promise<void> {
-    const first = this.writing.shift();
-    if (!first) return;
-    await first.done;
-    this.free.push(first.buffer);
   }
 }

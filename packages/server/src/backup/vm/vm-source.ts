@@ -1,6 +1,7 @@
 /** Provides a common interface for reading VM backups from VMA archives and from datastores. */
 
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
+import { splitAtZeros } from '../../storage/copy/blocks/compare.ts';
 import { chunkConcurrency, type StoredBackup } from '../../storage/datastore/datastore.ts';
 import { chunkSize, type FixedIndex } from '../../storage/datastore/index-file.ts';
 import { maxNbdRangeBytes } from '../../storage/images/nbd/client.ts';
@@ -93,9 +94,6 @@ function withArchive<T>(
 }
 
 export const maxDownloads = 6;
-/** Granularity of zero detection within a chunk. All-zero parts take up no space in the new image. */
-const partSize = 64 * 1024;
-const zeroPart = Buffer.alloc(partSize);
 
 async function storedSource(backup: StoredBackup, signal: AbortSignal): Promise<VmSource> {
   const config = await backup.blob('qemu-server.conf');
@@ -153,16 +151,6 @@ function* piecesOf(index: FixedIndex, zeros: ReadonlySet<string>) {
  * separately.
  */
 async function writeParts(target: DiskTarget, offset: number, data: Buffer): Promise<void> {
-  const isZero = (place: number) => {
-    const end = Math.min(data.length, place + partSize);
-    return data[place] === 0 && data.compare(zeroPart, 0, end - place, place, end) === 0;
-  };
-  for (let begin = 0; begin < data.length; ) {
-    const zero = isZero(begin);
-    let end = begin + partSize;
-    while (end < data.length && isZero(end) === zero) end += partSize;
-    const part = data.subarray(begin, end);
-    await (zero ? target.nothing(offset + begin, part.length) : target.part(offset + begin, part));
-    begin = end;
-  }
+  for (const block of splitAtZeros(offset, data))
+    await (block.data ? target.part(block.offset, block.data) : target.nothing(block.offset, block.length));
 }
