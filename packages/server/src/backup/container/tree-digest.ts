@@ -2,13 +2,14 @@
  * Checksums the names and contents of the files in a tar stream, so that an unpacked copy can be verified. The result
  * does not depend on the order of the files, on which of several hard links comes first, or on where the holes are.
  */
+
 import { crc32 } from 'node:zlib';
 import { type RootSandbox, runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
+import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 import { readTar, type TarMember } from '../../util/tar-stream/tar-reader.ts';
 import { TarPipe } from './tar-pipe.ts';
 
 const blockBytes = 64 * 1024;
-const zeros = Buffer.alloc(blockBytes);
 /** These entries come from the file system itself. */
 const fileSystemPath = /^(?:$|lost\+found$|\.zfs(?:\/|$))/;
 
@@ -24,7 +25,7 @@ async function contentCrc({ entry, ranges, data }: TarMember, block: Buffer): Pr
   let start = 0;
   const finishBlock = () => {
     const used = block.subarray(0, Math.min(blockBytes, entry.size - start));
-    if (!used.equals(zeros.subarray(0, used.length))) crc = crc32(used, crc32(String(start), crc));
+    if (!isAllZeros(used)) crc = crc32(used, crc32(String(start), crc));
     used.fill(0);
   };
   for (const { offset, length } of entry.type === 'file' ? ranges : []) {

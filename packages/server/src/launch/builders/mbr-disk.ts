@@ -1,5 +1,7 @@
 /** Writes a raw disk image with an MBR from file system images. It needs no loop devices or mounts. */
+
 import { open, stat, truncate, writeFile } from 'node:fs/promises';
+import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
 
 export const sectorSize = 512;
 export const mebibyte = 1024 * 1024;
@@ -53,12 +55,11 @@ async function copyInto(source: string, target: string, offset: number): Promise
   const to = await open(target, 'r+');
   try {
     const block = Buffer.alloc(mebibyte);
-    const zeros = Buffer.alloc(mebibyte);
     for (let position = 0; ; ) {
       const { bytesRead } = await from.read(block, 0, block.length, position);
       if (bytesRead === 0) return;
       const part = block.subarray(0, bytesRead);
-      if (!part.equals(zeros.subarray(0, bytesRead))) await to.write(part, 0, bytesRead, offset + position);
+      if (!isAllZeros(part)) await to.write(part, 0, bytesRead, offset + position);
       position += bytesRead;
     }
   } finally {

@@ -2,11 +2,11 @@
  * Finds the holes of a file, which pxar stores as zeros. tar needs them before the data, so a file is either held in
  * memory or read twice. A full restore avoids the latter with large-files.ts.
  */
+import { splitAtZeros } from '../../../storage/copy/blocks/compare.ts';
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import type { DataRange } from '../../../util/tar-stream/file-entry.ts';
 
 export const holeBlockBytes = 4096;
-const zeroBlock = Buffer.alloc(holeBlockBytes);
 export const maxHeldBytes = 64 * 1024 ** 2;
 
 export interface FileLayout {
@@ -15,29 +15,13 @@ export interface FileLayout {
   readonly content?: Buffer;
 }
 
-/**
- * Splits `data`, which is at `position` in a file, at the file's block boundaries. Yields the start and the end in `data` of
- * each run of blocks that are not all zeros.
- */
-export function* dataBlocks(position: number, data: Buffer): Generator<[from: number, to: number]> {
-  let start = 0;
-  for (let from = 0; from < data.length; ) {
-    const to = Math.min(data.length, from + holeBlockBytes - ((position + from) % holeBlockBytes));
-    if (data[from] === 0 && data.compare(zeroBlock, 0, to - from, from, to) === 0) {
-      if (start < from) yield [start, from];
-      start = to;
-    }
-    from = to;
-  }
-  if (start < data.length) yield [start, data.length];
-}
-
 export async function findHoles({ stream, offset, length: size }: Payload): Promise<FileLayout> {
   const ranges: { offset: number; length: number }[] = [];
   const scan = (position: number, data: Buffer) => {
-    for (const [from, to] of dataBlocks(position, data)) {
-      const start = Math.floor((position + from) / holeBlockBytes) * holeBlockBytes;
-      const end = Math.min(size, Math.ceil((position + to) / holeBlockBytes) * holeBlockBytes);
+    for (const block of splitAtZeros(position, data, holeBlockBytes)) {
+      if (!block.data) continue;
+      const start = Math.floor(block.offset / holeBlockBytes) * holeBlockBytes;
+      const end = Math.min(size, Math.ceil((block.offset + block.length) / holeBlockBytes) * holeBlockBytes);
       const last = ranges.at(-1);
       if (last && last.offset + last.length >= start) last.length = end - last.offset;
       else ranges.push({ offset: start, length: end - start });

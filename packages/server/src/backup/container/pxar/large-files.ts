@@ -1,9 +1,11 @@
 /** Keeps the data of large files out of the tar stream of a restore. See guests/lxc/template/deferred-files.ts. */
+
 import type { DeferredFile } from '../../../guests/lxc/template/deferred-files.ts';
 import { repeatedName } from '../../../guests/lxc/template/unpack-errors.ts';
+import { splitAtZeros } from '../../../storage/copy/blocks/compare.ts';
 import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
 import { configFolder } from '../archived-config.ts';
-import { dataBlocks, maxHeldBytes, type Payload } from './holes.ts';
+import { holeBlockBytes, maxHeldBytes, type Payload } from './holes.ts';
 import type { FoundFile } from './reader.ts';
 
 /**
@@ -41,7 +43,7 @@ function readData(
   write: Parameters<DeferredFile['read']>[0],
 ): Promise<void> {
   return stream.visitData(offset, length, async (position, piece) => {
-    for (const [from, to] of dataBlocks(position, piece))
-      await write(position + from, piece.subarray(from, to));
+    for (const block of splitAtZeros(position, piece, holeBlockBytes))
+      if (block.data) await write(block.offset, block.data);
   });
 }

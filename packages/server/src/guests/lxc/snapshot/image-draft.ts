@@ -1,13 +1,14 @@
 /** A copy of an image that is still in use. It becomes a snapshot once it has caught up with the frozen image. */
+
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { differingBlocks } from '../../../storage/copy/blocks/compare.ts';
 import { copySparse } from '../../../storage/images/sparse-copy.ts';
 import { asDiskFullError, stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { loopDevicesOf } from '../volumes/foreign-use.ts';
 import type { ByteRange, WriteTracker } from './write-tracker.ts';
 
 const chunkBytes = 1024 ** 2;
-const sliceBytes = 64 * 1024;
 
 export class ImageDraft {
   readonly path: string;
@@ -75,23 +76,11 @@ async function copyDifferences(
         readFully(source, buffers[0].subarray(0, length), position),
         readFully(target, buffers[1].subarray(0, length), position),
       ]);
-      for (const { start, end } of differences(wanted, present))
-        for (let done = start; done < end; )
-          done += (await target.write(wanted, done, end - done, position + done)).bytesWritten;
+      for (const { offset, data } of differingBlocks(position, present, wanted))
+        for (let done = 0; done < data.length; )
+          done += (await target.write(data, done, data.length - done, offset + done)).bytesWritten;
     }
   }
-}
-
-function differences(wanted: Buffer, present: Buffer): ByteRange[] {
-  const ranges: { start: number; end: number }[] = [];
-  for (let start = 0; start < wanted.length; start += sliceBytes) {
-    const end = Math.min(start + sliceBytes, wanted.length);
-    if (wanted.compare(present, start, end, start, end) === 0) continue;
-    const last = ranges.at(-1);
-    if (last?.end === start) last.end = end;
-    else ranges.push({ start, end });
-  }
-  return ranges;
 }
 
 async function readFully(file: FileHandle, buffer: Buffer, position: number): Promise<Buffer> {
