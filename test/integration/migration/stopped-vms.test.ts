@@ -142,9 +142,10 @@ test('copies all disks, and leaves their zeros unallocated', async () => {
   expect(await first.cli('pvesm', 'list', 'local')).not.toContain('vm-100');
 });
 
-test('copies the disks without encryption if that is chosen', async () => {
+test('sends an increment also if the migration type is insecure', async () => {
   await second.cli('qm', 'migrate', '100', 'pve1', '--migration_type', 'insecure');
   await expectDisksOn(first);
+  expect(statSync(await diskPath(first, 'scsi0')).blocks * 512).toBeLessThan(18 * mib);
 });
 
 test('names the storage and keeps the VM if the target runs out of space', async () => {

@@ -15,6 +15,11 @@ export const activeFlags = {
   'encrypted-state': '0.5.0',
   /** The node accepts the option `permanent` in removals. */
   trash: '0.5.0',
+  /**
+   * The node sends the disks of every stopped VM as an increment, which all supported nodes accept. When this expires,
+   * delete migration/qemu/receive-images.ts and the method `qemuMigrationDisksSent`.
+   */
+  'stopped-increments': '0.5.0',
 } as const satisfies Record<string, string>;
 
 /** Every supported node has these flags. They are published only because the previous release checks them. */

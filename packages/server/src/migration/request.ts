@@ -23,7 +23,7 @@ export interface MigrationRequest {
   readonly withLocalDisks?: boolean | undefined;
   /** Allow migrating a stopped VM that uses devices that only this node has. */
   readonly force?: boolean | undefined;
-  /** `insecure` sends memory and disks unencrypted. Overrides the datacenter option. */
+  /** `insecure` sends the memory and disks of a running VM unencrypted. Overrides the datacenter option. */
   readonly channel?: string | undefined;
   /** Also transfer the VM's conntrack entries. The default is true. */
   readonly withConnections?: boolean | undefined;

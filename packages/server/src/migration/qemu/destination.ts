@@ -1,4 +1,4 @@
-/** Connects the source node's QEMU and qemu-img to the endpoint of the target node. */
+/** Connects the source node's QEMU to the endpoint of the target node. */
 import { urlHost } from '@ryokan/api/host-port.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { QemuSocketAddress } from '../../storage/core/driver.ts';

@@ -60,16 +60,13 @@ export interface VmOffer extends MigrationOffer {
     /** Maximum number of parallel connections for the memory. */
     readonly channels?: number;
   };
-  /** False only if the administrator has chosen to transfer memory and disks unencrypted. */
+  /** False only if the administrator has chosen to transfer a running guest unencrypted. See also receive-images.ts. */
   readonly encrypted: boolean;
   /** Hex key for the connections of a running guest. Absent without encryption. */
   readonly key?: string;
   /** Set for a running guest. Only the previous release reads it. */
   readonly hasTunnel?: boolean;
-  /**
-   * Maximum number of parallel connections for the disks of a stopped guest. An unencrypted migration has none,
-   * and uses qemu-img.
-   */
+  /** Maximum number of parallel connections for the disks of a stopped guest. */
   readonly connections?: number;
   readonly replication?: ReversedReplication;
   /** Addresses from which the target node fetches volumes, by volume ID. */

@@ -1,6 +1,6 @@
 /**
- * Receives the disks of a stopped guest without encryption. qemu-storage-daemon exports them
- * over NBD, and the source node's qemu-img writes to them.
+ * Receives the disks of a stopped guest without encryption, which only a node without the flag `stopped-increments`
+ * offers. qemu-storage-daemon exports them over NBD, and the source node's qemu-img writes to them.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,7 +1,6 @@
 /** Source side of a VM migration. The source node owns the guest until the target has taken it over. */
 
 import { randomBytes } from 'node:crypto';
-import { qemuMigrationDisksSent } from '@ryokan/api/methods/migration/qemu-migration.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import type { StoredGuest } from '../../guests/core/guest-store.ts';
@@ -12,7 +11,6 @@ import { runningHardware } from '../../guests/qemu/saved-state/save.ts';
 import type { StreamFormat } from '../../storage/copy/streams/format.ts';
 import { offerStream, type StreamOffer } from '../../storage/copy/streams/node-stream.ts';
 import { sendVolume } from '../../storage/copy/streams/volume-streams.ts';
-import { fillImage } from '../../storage/images/qemu-img.ts';
 import { parallelConnections } from '../../transfer/connection-settings.ts';
 import { migrationAddress, streamAddressOf } from '../../transfer/endpoint.ts';
 import { targetMustWait } from '../../transfer/target-space.ts';
@@ -20,7 +18,6 @@ import {
   cancelTargetTask,
   preconnectToTarget,
   startTargetTask,
-  targetClient,
   waitForTargetEndpoint,
   waitForTargetTask,
 } from '../../transfer/target-task.ts';
@@ -33,7 +30,6 @@ import type { OutgoingMigration, TargetReplica } from '../strategy.ts';
 import { recoverMigrationSourceUndo } from '../undo-names.ts';
 import { newKey } from './channel.ts';
 import { removeSourceConntrack } from './conntrack.ts';
-import { connectDisks } from './destination.ts';
 import { killSourceAfterHandover, sendRunning } from './live.ts';
 import { memoryChannels } from './memory-channels.ts';
 import { isWrittenReplica, type MovingVolume, type ReversedReplication, type VmOffer } from './offer.ts';
@@ -83,14 +79,14 @@ async function sendThrough(tunnels: Tunnels, migration: OutgoingMigration): Prom
     differences.length > 0 && differences.length === volumes.filter(isWrittenReplica).length;
   const moment = randomBytes(16).toString('hex');
   const streams = await offerStreams(services, volumes, request.target, network);
-  const encrypted = request.channel !== 'insecure';
+  // The disks of a stopped guest travel as an increment, whose connections are always encrypted.
+  const encrypted = !running || request.channel !== 'insecure';
   const offer: VmOffer = {
     source: services.settings.node,
     digest: lock.digest,
     volumes,
     encrypted,
-    ...(running ? { running, hasTunnel: true } : {}),
-    ...(!running && encrypted ? { connections: parallelConnections() } : {}),
+    ...(running ? { running, hasTunnel: true } : { connections: parallelConnections() }),
     ...(running && encrypted ? { key: newKey() } : {}),
     ...(network === undefined ? {} : { network }),
     ...(replica ? { replication: reversedReplication(replica, moment, keepsReplica) } : {}),
@@ -217,7 +213,7 @@ async function sendStreams(
 }
 
 async function sendStopped(sourceState: SourceState, upid: string): Promise<void> {
-  const { services, vmid, target, offer, options, task } = sourceState;
+  const { services, offer, options, task } = sourceState;
   // Skip replicas. Their source volumes have not been written to since the last update.
   const images = offer.volumes.filter((volume) => !volume.generated && !volume.isReplica && !volume.stream);
   if (images.length === 0) return;
@@ -226,27 +222,7 @@ async function sendStopped(sourceState: SourceState, upid: string): Promise<void
     sourceState,
     images.map(({ storage }) => storage),
   );
-  if (endpoint.diskPort === undefined) {
-    const waitForTarget = () => waitForTargetTask(sourceState, upid);
-    const sent = { volumes: images, rateLimit: options.rateLimit, mustWait, waitForTarget };
-    return sendStoppedDisks(services, { ...sent, address: streamAddressOf(endpoint) }, task);
-  }
-  const server = await connectDisks(sourceState, endpoint);
-  for (const [index, { key, volid }] of images.entries()) {
-    await fillImage({
-      from: await services.storage.imageSource(volid),
-      to: {
-        format: 'raw',
-        mustWait,
-        source: { driver: 'nbd', export: key, server },
-      },
-      zeroed: false,
-      signal: task.signal,
-      onProgress: (fraction) =>
-        task.progress((index + fraction) / images.length, msg`[task.copyingVolume] copying '${volid}'`),
-      ...(options.rateLimit === undefined ? {} : { rateLimit: options.rateLimit }),
-    });
-    task.log(msg`[migration.copied] copied '${volid}'`);
-  }
-  await targetClient(sourceState).send(target, qemuMigrationDisksSent, { node: target, vmid });
+  const waitForTarget = () => waitForTargetTask(sourceState, upid);
+  const sent = { volumes: images, rateLimit: options.rateLimit, mustWait, waitForTarget };
+  await sendStoppedDisks(services, { ...sent, address: streamAddressOf(endpoint) }, task);
 }
