@@ -1,9 +1,10 @@
 /** Writes a VMA archive as a stream. The format accepts the clusters of all disks in any order. */
+
 import { hash, randomBytes } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
-import { callOnThreadPool, ownLibrary } from '../../../host/native/ffi.ts';
+import { splitAtZeros } from '../../../storage/copy/blocks/compare.ts';
 import {
   at,
   blockSize,
@@ -39,10 +40,6 @@ const clustersInPart = 64;
 /** Extents without data consist of a header alone, so this many are collected for one call of the sink. */
 const emptyExtentsInPart = 256;
 
-const copyNonzeroBlocks = ownLibrary((library) =>
-  library.func('size_t copy_nonzero_blocks(void *target, void *source, size_t length, void *masks)'),
-);
-
 /** Each cluster of each device must be added exactly once. Calls may be concurrent. */
 export class VmaWriter {
   private readonly uuid = randomBytes(16);
@@ -66,8 +63,7 @@ export class VmaWriter {
         let end = 0;
         for (const first of [done, done + clustersInPart / 2]) {
           const half = bytes.subarray(first * clusterSize, (first + clustersInPart / 2) * clusterSize);
-          if (half.length > 0)
-            end += await this.fillExtent(memory.subarray(end), device, cluster + first, half);
+          if (half.length > 0) end += this.fillExtent(memory.subarray(end), device, cluster + first, half);
         }
         await this.sink(memory.subarray(0, end));
       });
@@ -100,17 +96,24 @@ export class VmaWriter {
   }
 
   /** Writes an extent with the non-zero blocks of `bytes` to `target`, and returns its length. */
-  private async fillExtent(target: Buffer, device: number, cluster: number, bytes: Buffer): Promise<number> {
-    const masks = Buffer.alloc(Math.ceil(bytes.length / clusterSize) * 2);
-    const copy = await copyNonzeroBlocks();
-    const length = Number(
-      await callOnThreadPool(copy, target.subarray(extentHeader), bytes, bytes.length, masks),
-    );
+  private fillExtent(target: Buffer, device: number, cluster: number, bytes: Buffer): number {
+    const masks = new Uint16Array(Math.ceil(bytes.length / clusterSize));
+    let blocks = 0;
+    for (const { offset, length, data } of splitAtZeros(0, bytes, blockSize)) {
+      if (!data) continue;
+      data.copy(target, extentHeader + blocks * blockSize);
+      for (let start = offset; start < offset + length; start += blockSize, blocks++) {
+        const index = Math.floor(start / clusterSize);
+        masks[index] = (masks[index] ?? 0) | (1 << ((start % clusterSize) / blockSize));
+      }
+      // The last block of a device may be short.
+      const end = extentHeader + blocks * blockSize;
+      if (length % blockSize > 0) target.fill(0, end - blockSize + (length % blockSize), end);
+    }
     const header = target.subarray(0, extentHeader).fill(0);
-    for (let index = 0; index * 2 < masks.length; index++)
-      setEntry(header, index, device, cluster + index, masks.readUInt16LE(index * 2));
-    this.completeHeader(header, length / blockSize);
-    return extentHeader + length;
+    for (const [index, mask] of masks.entries()) setEntry(header, index, device, cluster + index, mask);
+    this.completeHeader(header, blocks);
+    return extentHeader + blocks * blockSize;
   }
 
   private completeHeader(header: Buffer, blocks: number): void {
