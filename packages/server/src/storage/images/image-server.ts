@@ -88,7 +88,7 @@ export async function withImage<T>(
   let disk: NbdClient | undefined;
   try {
     await waitForNbdServer(socket, ended, options.signal);
-    disk = await NbdClient.connect(socket, '', { readsOnThreads: !options.writable });
+    disk = await NbdClient.connect(socket);
     try {
       const result = await work(disk);
       if (options.writable) await disk.flush();

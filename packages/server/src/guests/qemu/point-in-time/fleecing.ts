@@ -175,7 +175,7 @@ export async function withFleecing<T>(
       const later = () =>
         openLaterWrites(services, vmid, key, images.get(key) ?? '', options.tracking as Tracking, task);
       return {
-        disk: await NbdClient.connect(socket, key, { readsOnThreads: true }),
+        disk: await NbdClient.connect(socket, key),
         ...(bitmap === undefined ? {} : { changes: await NbdClient.connect(socket, key, { bitmap }) }),
         ...(path === undefined ? {} : { direct: { path, later } }),
       };

@@ -3,12 +3,10 @@
  * location. Supports concurrent requests. See
  * https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md
  */
+
 import type { Socket } from 'node:net';
-import { messageOf } from '@ryokan/api/errors.ts';
-import { ByteReader } from '../../../util/byte-reader.ts';
-import { connectInChunks } from '../../../util/socket-chunks.ts';
+import { connectWithParser, nextBytes, type Parser } from '../../../util/parsing-socket.ts';
 import { errorInChunk, NbdRequestError } from './errors.ts';
-import { ThreadReader } from './thread-reader.ts';
 
 const magics = { server: 'NBDMAGIC', option: 'IHAVEOPT' };
 const optionReply = 0x3e889045565a9n;
@@ -51,16 +49,13 @@ export interface NbdOptions {
    * is unchanged.
    */
   readonly bitmap?: string;
-  /**
-   * Makes large reads on further connections, off the main thread. The export must be read-only, and its server must
-   * accept several clients.
-   */
-  readonly readsOnThreads?: boolean;
 }
 
 interface Pending {
   /** Destination buffer of a read request. */
   readonly target?: Buffer;
+  /** Number of bytes of `target` that the server has sent. */
+  filled: number;
   readonly offset: number;
   readonly extents: Extent[];
   problem?: NbdRequestError;
@@ -75,49 +70,39 @@ export class NbdClient {
   private lastCookie = 0n;
   private ended: Error | undefined;
   private supportsBlockStatus = false;
-  private hasStructuredReplies = false;
-  private threadReader: ThreadReader | undefined;
   private readonly errors = new WeakSet<Error>();
+  private readonly socket: Socket;
+  private readonly negotiated: Promise<void>;
 
   private constructor(
-    private readonly socket: Socket,
-    private readonly bytes: ByteReader,
-    private readonly bitmap: string | undefined,
-  ) {}
-
-  /** Rejects if the connection fails or the server has no such export. */
-  static async connect(
     path: string,
-    name = '',
-    { bitmap, readsOnThreads }: NbdOptions = {},
-  ): Promise<NbdClient> {
-    const client = await NbdClient.open(path, name, bitmap);
-    if (readsOnThreads && client.hasStructuredReplies)
-      client.threadReader = new ThreadReader(
-        async () => (await NbdClient.open(path, name, undefined)).socket,
-      );
-    void client.receive();
-    return client;
+    name: string,
+    private readonly bitmap: string | undefined,
+  ) {
+    let onReady = () => {};
+    this.socket = connectWithParser(
+      path,
+      this.receive(name, () => onReady()),
+    );
+    this.negotiated = new Promise((resolve, reject) => {
+      onReady = resolve;
+      const onEnd = (cause?: Error) => {
+        reject(cause ?? closedError());
+        this.failPending(cause);
+      };
+      this.socket.on('error', onEnd);
+      for (const event of ['end', 'close']) this.socket.on(event, () => onEnd());
+    });
   }
 
-  /** Negotiates a connection, whose socket stays paused until `receive` is called. */
-  private static async open(path: string, name: string, bitmap: string | undefined): Promise<NbdClient> {
-    const { socket, chunks } = await connectInChunks(path);
-    const client = new NbdClient(socket, new ByteReader(chunks), bitmap);
-    try {
-      await client.negotiate(name);
-    } catch (error) {
-      socket.destroy();
-      throw error;
-    }
+  /** Rejects if the connection fails or the server has no such export. */
+  static async connect(path: string, name = '', { bitmap }: NbdOptions = {}): Promise<NbdClient> {
+    const client = new NbdClient(path, name, bitmap);
+    await client.negotiated;
     return client;
   }
 
   async read(offset: number, target: Buffer): Promise<void> {
-    if (this.threadReader && target.length > readSize)
-      return this.threadReader
-        .read(offset, target)
-        .catch((error: unknown) => Promise.reject(this.own(error)));
     const parts: Promise<Pending>[] = [];
     for (let done = 0; done < target.length; done += readSize) {
       const part = target.subarray(done, done + readSize);
@@ -156,7 +141,6 @@ export class NbdClient {
   }
 
   close(): void {
-    this.threadReader?.close();
     if (!this.ended) this.socket.end(encodeRequest(commands.disconnect, 0n, 0, 0));
     this.socket.destroySoon();
   }
@@ -166,37 +150,36 @@ export class NbdClient {
     return error;
   }
 
-  private async negotiate(name: string): Promise<void> {
-    const greeting = await this.bytes.readExactly(18, truncatedReply);
+  private *negotiate(name: string): Parser {
+    const greeting = yield* nextBytes(18);
     if (greeting.toString('latin1', 0, 16) !== magics.server + magics.option)
       throw new Error('this is no NBD server that knows options');
     const noZeroes = greeting.readUInt16BE(16) & 2;
     // Client flags: fixed newstyle negotiation, with no zero padding after the options.
     this.socket.write(encodeUint32s(1 | noZeroes));
-    this.hasStructuredReplies = await this.option(options.structuredReply, Buffer.alloc(0));
-    if (this.hasStructuredReplies) {
+    if (yield* this.option(options.structuredReply, Buffer.alloc(0))) {
       const context = encodeString(
         this.bitmap === undefined ? allocationContext : `qemu:dirty-bitmap:${this.bitmap}`,
       );
-      this.supportsBlockStatus = await this.option(
+      this.supportsBlockStatus = yield* this.option(
         options.setMetaContext,
         Buffer.concat([encodeString(name), encodeUint32s(1), context]),
       );
     }
-    if (!(await this.option(options.go, Buffer.concat([encodeString(name), Buffer.alloc(2)]))))
+    if (!(yield* this.option(options.go, Buffer.concat([encodeString(name), Buffer.alloc(2)]))))
       throw new Error(`the NBD server has no export '${name}'`);
   }
 
   /** Sends an option and returns true if the server accepted it. */
-  private async option(option: number, data: Buffer): Promise<boolean> {
+  private *option(option: number, data: Buffer): Parser<boolean> {
     this.socket.write(Buffer.concat([Buffer.from(magics.option), encodeUint32s(option, data.length), data]));
     for (let contexts = 0; ; ) {
-      const head = await this.bytes.readExactly(20, truncatedReply);
+      const head = yield* nextBytes(20);
       if (head.readBigUInt64BE(0) !== optionReply)
         throw new Error('the NBD server does not keep to the protocol');
       const [type, length] = [head.readUInt32BE(12), head.readUInt32BE(16)];
       if (length > maxMessageBytes) throw new Error('the NBD server does not keep to the protocol');
-      const payload = await this.bytes.readExactly(length, truncatedReply);
+      const payload = yield* nextBytes(length);
       if (type === optionReplies.metaContext) contexts++;
       else if (type === optionReplies.info && payload.readUInt16BE(0) === 0)
         this.size = Number(payload.readBigUInt64BE(2));
@@ -216,6 +199,7 @@ export class NbdClient {
       const cookie = ++this.lastCookie;
       const pending: Pending = {
         ...(target ? { target } : {}),
+        filled: 0,
         offset,
         extents: [],
         resolve: () => resolve(pending),
@@ -229,70 +213,73 @@ export class NbdClient {
     });
   }
 
-  /** Dispatches replies to pending requests until the connection closes. */
-  private async receive(): Promise<void> {
-    let end = new Error('the NBD server has closed the connection');
-    try {
-      for (;;) {
-        const magic = await this.bytes.read(4);
-        if (magic.length === 0) break;
-        if (magic.readUInt32BE(0) === simpleReply) await this.readSimpleReply();
-        else if (magic.readUInt32BE(0) === structuredReply) await this.readStructuredChunk();
-        else throw new Error('the NBD server does not keep to the protocol');
-      }
-    } catch (error) {
-      end = new Error(`the connection to the NBD server broke: ${messageOf(error)}`, { cause: error });
+  /** Negotiates the export, and then dispatches the replies to the pending requests. */
+  private *receive(name: string, onReady: () => void): Parser<never> {
+    yield* this.negotiate(name);
+    onReady();
+    const head = Buffer.alloc(20);
+    const [common, rest] = [head.subarray(0, 16), head.subarray(16)];
+    for (;;) {
+      yield common;
+      const [magic, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(8)];
+      if (magic === simpleReply) yield* this.readSimpleReply(cookie, head.readUInt32BE(4));
+      else if (magic === structuredReply) {
+        yield rest;
+        yield* this.readChunk(this.pendingRequest(cookie), head.readUInt16BE(6), head.readUInt32BE(16));
+        if (head.readUInt16BE(4) & lastChunk) this.settle(cookie);
+      } else throw new Error('the NBD server does not keep to the protocol');
     }
-    this.ended = this.own(end);
+  }
+
+  private failPending(cause: Error | undefined): void {
+    this.ended ??= this.own(
+      cause
+        ? new Error(`the connection to the NBD server broke: ${cause.message}`, { cause })
+        : closedError(),
+    );
     this.socket.destroy();
-    for (const pending of this.pending.values()) pending.reject(end);
+    for (const pending of this.pending.values()) pending.reject(this.ended);
     this.pending.clear();
   }
 
-  private async readSimpleReply(): Promise<void> {
-    const head = await this.bytes.readExactly(12, truncatedReply);
-    const [error, cookie] = [head.readUInt32BE(0), head.readBigUInt64BE(4)];
+  private *readSimpleReply(cookie: bigint, error: number): Parser {
     const pending = this.pendingRequest(cookie);
     if (error !== 0) pending.problem = new NbdRequestError(error);
-    else if (pending.target) await this.bytes.fillExactly(pending.target, truncatedReply);
+    else if (pending.target) yield this.claimPart(pending, 0, pending.target.length);
     this.settle(cookie);
   }
 
-  private async readStructuredChunk(): Promise<void> {
-    const head = await this.bytes.readExactly(16, truncatedReply);
-    const [flags, type, cookie] = [head.readUInt16BE(0), head.readUInt16BE(2), head.readBigUInt64BE(4)];
-    const length = head.readUInt32BE(12);
-    const pending = this.pendingRequest(cookie);
+  private *readChunk(pending: Pending, type: number, length: number): Parser {
     if (type === chunkTypes.data) {
-      const begin =
-        Number((await this.bytes.readExactly(8, truncatedReply)).readBigUInt64BE(0)) - pending.offset;
-      await this.bytes.fillExactly(this.partOf(pending, begin, length - 8), truncatedReply);
-    } else {
-      if (length > maxMessageBytes) throw new Error('an answer is too long');
-      const data = await this.bytes.readExactly(length, truncatedReply);
-      if (type === chunkTypes.hole) {
-        const begin = Number(data.readBigUInt64BE(0)) - pending.offset;
-        this.partOf(pending, begin, data.readUInt32BE(8)).fill(0);
-      } else if (type === chunkTypes.blockStatus) {
-        for (let place = 4; place + 8 <= length; place += 8)
-          pending.extents.push({
-            length: data.readUInt32BE(place),
-            zero: this.isUnset(data.readUInt32BE(place + 4)),
-          });
-      } else if (type >= chunkTypes.error) {
-        pending.problem = errorInChunk(data);
-      }
+      const begin = Number((yield* nextBytes(8)).readBigUInt64BE(0)) - pending.offset;
+      return yield this.claimPart(pending, begin, length - 8);
     }
-    if (flags & lastChunk) this.settle(cookie);
+    if (length > maxMessageBytes) throw new Error('an answer is too long');
+    const data = yield* nextBytes(length);
+    if (type === chunkTypes.hole) {
+      const begin = Number(data.readBigUInt64BE(0)) - pending.offset;
+      this.claimPart(pending, begin, data.readUInt32BE(8)).fill(0);
+    } else if (type === chunkTypes.blockStatus) {
+      for (let place = 4; place + 8 <= length; place += 8)
+        pending.extents.push({
+          length: data.readUInt32BE(place),
+          zero: this.isUnset(data.readUInt32BE(place + 4)),
+        });
+    } else if (type >= chunkTypes.error) {
+      pending.problem = errorInChunk(data);
+    }
   }
 
   private isUnset(flags: number): boolean {
     return this.bitmap === undefined ? (flags & isZero) !== 0 : (flags & isDirty) === 0;
   }
 
-  private partOf({ target }: Pending, begin: number, length: number): Buffer {
+  /** Returns the part of a read that a reply fills. The server runs a guest and is untrusted. */
+  private claimPart(pending: Pending, begin: number, length: number): Buffer {
+    const { target } = pending;
     if (!target || begin < 0 || length < 0 || begin + length > target.length)
       throw new Error('an answer does not fit its question');
+    pending.filled += length;
     return target.subarray(begin, begin + length);
   }
 
@@ -304,13 +291,16 @@ export class NbdClient {
 
   private settle(cookie: bigint): void {
     const pending = this.pendingRequest(cookie);
+    // A range without a reply would keep the previous contents of the buffer.
+    if (!pending.problem && pending.filled !== (pending.target?.length ?? 0))
+      throw new Error('an answer does not fit its question');
     this.pending.delete(cookie);
     if (pending.problem === undefined) pending.resolve();
     else pending.reject(this.own(pending.problem));
   }
 }
 
-const truncatedReply = () => new Error('it ended in the middle of an answer');
+const closedError = () => new Error('the NBD server has closed the connection');
 
 function encodeRequest(command: number, cookie: bigint, offset: number, length: number): Buffer {
   const head = Buffer.alloc(28);

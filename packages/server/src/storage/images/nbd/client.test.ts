@@ -1,12 +1,12 @@
-/** Tests reads on the thread pool, from qemu-nbd and from a server that breaks the protocol. */
+/** Tests reads from qemu-nbd and from a server that breaks the protocol. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, open, rm } from 'node:fs/promises';
-import { connect, createServer } from 'node:net';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { withImage } from '../image-server.ts';
-import { ThreadReader } from './thread-reader.ts';
+import { NbdClient } from './client.ts';
 
 const mib = 1024 ** 2;
 
@@ -43,7 +43,7 @@ test('reads data and holes concurrently into buffers that held other data', asyn
 });
 
 function chunk(type: number, ...payload: Buffer[]) {
-  const head = Buffer.from('668e33ef0001'.padEnd(40, '0'), 'hex');
+  const head = Buffer.from('668e33ef00010000000000000000000100000000', 'hex');
   head.writeUInt16BE(type, 6);
   head.writeUInt32BE(Buffer.concat(payload).length, 16);
   return Buffer.concat([head, ...payload]);
@@ -51,37 +51,47 @@ function chunk(type: number, ...payload: Buffer[]) {
 const hex = (text: string) => Buffer.from(text, 'hex');
 const at = (offset: number) => hex(offset.toString(16).padStart(16, '0'));
 
-/** Returns a reader whose server sends `reply` to the first request. */
-async function readerOf(reply: Buffer | undefined, onRequest = () => {}) {
+const optionAck = hex('0003e889045565a9000000000000000100000000');
+
+/** Returns a client whose server accepts its three options, and then sends `reply` to the first request. */
+async function clientOf(reply: Buffer | undefined, onRequest = () => {}) {
   const path = join(await newFolder(), 'socket');
   const server = createServer((socket) => {
     socket.on('error', () => {});
-    socket.once('data', () => (reply ? socket.end(reply) : onRequest()));
+    socket.write(
+      Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), hex('0003'), optionAck, optionAck, optionAck]),
+    );
+    socket.on('data', (data) => {
+      if (!data.includes(hex('2560951300000000'))) return;
+      if (reply) socket.end(reply);
+      else onRequest();
+    });
   }).listen(path);
   onTestFinished(() => void server.close());
   await once(server, 'listening');
-  return new ThreadReader(async () => {
-    const socket = connect(path).pause();
-    await once(socket, 'connect');
-    return socket;
-  });
+  return NbdClient.connect(path);
 }
 
 test.each([
-  ['data before the range', chunk(1, at(999), Buffer.alloc(8)), /protocol/],
-  ['data beyond the range', chunk(1, at(1004), Buffer.alloc(8)), /protocol/],
-  ['a hole beyond the range', chunk(2, at(1000), hex('ffffffff')), /protocol/],
-  ['too little data', chunk(1, at(1000), Buffer.alloc(7)), /protocol/],
+  ['data before the range', chunk(1, at(999), Buffer.alloc(8)), /does not fit/],
+  ['data beyond the range', chunk(1, at(1004), Buffer.alloc(8)), /does not fit/],
+  ['a hole beyond the range', chunk(2, at(1000), hex('ffffffff')), /does not fit/],
+  ['too little data', chunk(1, at(1000), Buffer.alloc(7)), /does not fit/],
+  ['an unknown reply', Buffer.alloc(20), /protocol/],
   ['a truncated reply', chunk(1, at(1000), Buffer.alloc(8)).subarray(0, -1), /closed the connection/],
   ['an error number', chunk(0x8001, hex('000000010000')), /^Operation not permitted$/],
   ['an error message', chunk(0x8001, hex('000000050003'), Buffer.from('bad')), /^bad$/],
 ])('fails on %s without writing outside of the target', async (_name, reply, message) => {
   const memory = Buffer.alloc(24, 7);
-  await expect((await readerOf(reply)).read(1000, memory.subarray(8, 16))).rejects.toThrow(message);
+  await expect((await clientOf(reply)).read(1000, memory.subarray(8, 16))).rejects.toThrow(message);
   expect([...memory.subarray(0, 8), ...memory.subarray(16)]).toEqual(Array(16).fill(7));
 });
 
 test('ends a read from a hung server when it is closed', async () => {
-  const reader: ThreadReader = await readerOf(undefined, () => reader.close());
-  await expect(reader.read(0, Buffer.alloc(8))).rejects.toThrow('closed the connection');
+  const client: NbdClient = await clientOf(undefined, () => client.close());
+  await expect(client.read(0, Buffer.alloc(8))).rejects.toThrow('closed the connection');
+});
+
+test('rejects a connection to a missing socket', async () => {
+  await expect(NbdClient.connect(join(await newFolder(), 'none'))).rejects.toMatchObject({ code: 'ENOENT' });
 });
