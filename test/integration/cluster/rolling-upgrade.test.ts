@@ -160,6 +160,15 @@ describe.skipIf(missing !== undefined)(`rolling upgrade${missing ? ` (${missing}
       expect(await checksum(firstImage(to, movingVm))).toBe(replicatedDisk.expectedChecksum);
     });
 
+    test('migrates a stopped VM with the migration type insecure', async () => {
+      const vmid = from === first ? 150 : 151;
+      await from.cli('qm', 'create', `${vmid}`, '--memory', '32', '--scsi0', newDisk);
+      const disk = new Disk(vmid, 'scsi0');
+      await run('qemu-io', ['-c', disk.nextWrite(), firstImage(from, vmid)]);
+      await from.cli('qm', 'migrate', `${vmid}`, to.name, '--migration_type', 'insecure');
+      expect(await checksum(firstImage(to, vmid))).toBe(disk.expectedChecksum);
+    });
+
     test('live-migrates a linked clone with its snapshot and a disk that is not replicated', async () => {
       for (const disk of [replicatedDisk, mirroredDisk]) await disk.write(from);
       const live = ['--online', '1', '--with-local-disks', '1'];

@@ -214,6 +214,12 @@ describe('VMA archives', () => {
     ]);
   });
 
+  it('pads a short last block with zeros, although its buffer held other data', async () => {
+    await archive([Buffer.alloc(clusterSize, 0xee)]);
+    const lastBlock = (await archive([Buffer.alloc(513, 1)])).subarray(-4096);
+    expect(lastBlock.equals(Buffer.alloc(4096).fill(1, 0, 513))).toBe(true);
+  });
+
   it('does not store all-zero clusters', async () => {
     expect((await archive([Buffer.alloc(100 * clusterSize)])).length).toBeLessThan(20_000);
   });
