@@ -15,10 +15,13 @@ import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readCommand } from '../../../packages/server/src/guests/lxc/copy/rsync.ts';
-import { TreeReceiver } from '../../../packages/server/src/guests/lxc/copy/tree-receiver.ts';
-import { type TreeBaseline, TreeSender } from '../../../packages/server/src/guests/lxc/copy/tree-sender.ts';
 import { MountNamespace } from '../../../packages/server/src/guests/lxc/volumes/mount-namespace.ts';
+import { TreeReceiver } from '../../../packages/server/src/storage/copy/files/nodes/tree-receiver.ts';
+import {
+  type TreeBaseline,
+  TreeSender,
+} from '../../../packages/server/src/storage/copy/files/nodes/tree-sender.ts';
+import { readCommand } from '../../../packages/server/src/storage/copy/files/transports.ts';
 
 describe('updating a tree in a small volume', () => {
   const { signal } = new AbortController();

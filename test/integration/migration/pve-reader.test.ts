@@ -10,7 +10,7 @@ import {
   type FileStamps,
   stampEqualFiles,
 } from '../../../packages/server/src/import/assistant/copy/file-stamps.ts';
-import { syncFiles } from '../../../packages/server/src/import/assistant/copy/file-sync.ts';
+import { updateFiles } from '../../../packages/server/src/import/assistant/copy/update-files.ts';
 import type { DiskReader, FileReader } from '../../../packages/server/src/import/assistant/source.ts';
 import { ClusterReader } from '../../../packages/server/src/import/pve/reader.ts';
 import { SshClient, type SshLogin, scanHostKey } from '../../../packages/server/src/import/pve/ssh.ts';
@@ -308,7 +308,7 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
     const transfers = async (mode: 'update' | 'compare') => {
       let count = 0;
       const options = { key: 'mp0', mode, signal, mustWait: async () => false, onProgress() {} };
-      await syncFiles({ root, ids }, source, { ...options, onTransfer: () => void count++ });
+      await updateFiles({ root, ids }, source, { ...options, onTransfer: () => void count++ });
       return count;
     };
 
@@ -335,7 +335,7 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
       const source = partial<FileReader>({
         rsync: (options, input) => reader.readFiles(volume(name), [], { options, input }),
       });
-      await syncFiles({ root, ids: [] }, source, {
+      await updateFiles({ root, ids: [] }, source, {
         ...{ key: 'mp0', mode: 'update', isChanging, signal, mustWait: async () => false },
         onProgress() {},
         onTransfer() {},
@@ -370,7 +370,7 @@ describe('reading from Proxmox VE over SSH', { timeout: 120_000 }, () => {
     const compare = async (equal: FileStamps) => {
       await writeFile(list, changedFiles(source, equal));
       const transferred: string[] = [];
-      await syncFiles({ root, ids: [] }, source, {
+      await updateFiles({ root, ids: [] }, source, {
         ...{ key: 'rootfs', mode: 'compare', list, signal, mustWait: async () => false },
         onProgress() {},
         onTransfer() {},

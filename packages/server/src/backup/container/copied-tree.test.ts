@@ -7,9 +7,9 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, stat, utimes, writeFile 
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import { run } from '../../host/process/exec.ts';
 import type { IdRange } from '../../host/process/user-namespace.ts';
+import { runInRoot } from '../../storage/copy/files/root-sandbox.ts';
 import { copyChanges, directoryIds } from './copied-tree.ts';
 import { surveyTree } from './suspend/survey-tree.ts';
 

@@ -7,12 +7,15 @@ import { chown, lstat, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import { flushVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { ExecError, type RunOptions, run } from '../../host/process/exec.ts';
 import { rootOwner } from '../../host/process/user-namespace.ts';
-import { rsyncAttributeOptions } from '../../host/tar-attributes.ts';
+import { CopyError } from '../../storage/copy/files/copy-error.ts';
+import { runInRoot } from '../../storage/copy/files/root-sandbox.ts';
+import type { SyncPass } from '../../storage/copy/files/rsync-options.ts';
+import { type SyncOptions, syncTree } from '../../storage/copy/files/sync-tree.ts';
+import { fromFolder } from '../../storage/copy/files/transports.ts';
 import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
@@ -60,28 +63,17 @@ export async function withCopiedTree(
     const { uid, gid } = rootOwner(ids) ?? { uid: 0, gid: 0 };
     await chown(path, uid, gid);
     task.log(msg`[backup.copiesFiles] copying the files of the running container to '${place}'`);
-    const limit = rate === undefined ? [] : [`--bwlimit=${Math.max(1, Math.round(rate / 1024))}`];
     const trees = { from: root, to: path, ids, filter, signal: task.signal };
     // Subtract a second, because file timestamps come from a coarser clock.
     const since = Math.floor(Date.now() / 1000) - 1;
     const directories = await directoryIds(trees);
-    await synchronize(trees, limit, [0, ...partialTransferCodes]);
+    await synchronize(trees, {}, { rateLimit: rate, skipsFiles: 'any' });
     await suspended(() => copyChanges(trees, { since, directories }));
     await work({ path, size });
   } finally {
     await run('rm', ['--recursive', '--force', folder]);
   }
 }
-
-const options = [
-  ...['--archive', '--hard-links', '--sparse', '--numeric-ids', '--delete'],
-  ...rsyncAttributeOptions,
-  // Compare timestamps with nanosecond precision, because a file can change twice within a second.
-  '--modify-window=-1',
-];
-
-/** rsync exit codes for unreadable (23) and vanished (24) files. The second pass handles those files. */
-const partialTransferCodes = [23, 24];
 
 interface Trees {
   readonly from: string;
@@ -114,16 +106,15 @@ export async function copyChanges(trees: Trees, baseline: Baseline): Promise<voi
       inputFrom: nameList(stale.map((path) => `/rootfs/${path}`)),
     });
   if (doubtful.length > 0) {
-    const args = ['--recursive', '--checksum', '--existing', '--from0', '--files-from=-'];
-    await synchronize(trees, args, [0], { inputFrom: nameList(doubtful.map((path) => `./${path}`)) });
+    const paths = nameList(doubtful.map((path) => `./${path}`));
+    await synchronize(trees, { paths, isRecursive: true, isExistingOnly: true, comparesContent: true });
   }
   if (devices.length > 0) {
     // Root of a user namespace can create whiteouts, but only the host can create other device nodes.
-    const args = ['--archive', '--numeric-ids', '--from0', '--files-from=-', '/source/', '/rootfs/'];
-    const inputFrom = nameList(devices.map((path) => `./${path}`));
-    await runOnTrees({ ...trees, ids: [] }, '/usr/bin/rsync', args, { inputFrom });
+    const paths = nameList(devices.map((path) => `./${path}`));
+    await synchronize({ ...trees, ids: [] }, { paths, deletion: 'never', skipsAttributes: true });
   }
-  await synchronize(trees, [], [0]);
+  await synchronize(trees, {});
 }
 
 /**
@@ -194,19 +185,17 @@ async function* nameList(paths: readonly string[]): AsyncGenerator<Buffer> {
 }
 
 async function synchronize(
-  trees: Trees,
-  args: readonly string[],
-  okCodes: readonly number[],
-  input: Pick<RunOptions, 'inputFrom'> = {},
+  { from, to, ids, filter, signal }: Trees,
+  pass: SyncPass,
+  options: Pick<SyncOptions, 'rateLimit' | 'skipsFiles'> = {},
 ): Promise<void> {
-  const excluded = (await lostAndFoundPatterns(trees.from)).map((pattern) => `--exclude=${pattern}`);
-  excluded.push(...(trees.filter?.rsyncOptions ?? []));
+  const filters = (await lostAndFoundPatterns(from)).map((pattern) => `--exclude=${pattern}`);
+  filters.push(...(filter?.rsyncOptions ?? []));
   // Flush first, so that the timestamps reflect changes that programs made in memory.
-  await flushVolumes(trees.from);
-  await runOnTrees(trees, '/usr/bin/rsync', [...options, ...excluded, ...args, '/source/', '/rootfs/'], {
-    ...input,
-    okCodes,
-  });
+  await flushVolumes(from);
+  await syncTree({ root: to, ids }, fromFolder(from), { ...pass, filters }, { ...options, signal }).catch(
+    explainFailure,
+  );
 }
 
 /** Runs a program in a sandbox with the original files at `/source` and the copy at `/rootfs`. */
@@ -218,12 +207,16 @@ async function runOnTrees(
 ): Promise<void> {
   const sandbox = { root: to, ids, folder: '/', read: { '/source': from }, allAttributes: true };
   await runInRoot(sandbox, program, args, { ...streams, signal }).catch((error: unknown) => {
-    if (!(error instanceof ExecError) || signal.aborted) throw error;
-    const reason = error.stderr.split('\n').find(Boolean) ?? error.message;
-    throw new RyokanError(
-      'failed',
-      msg`[backup.filesNotCopied] the files could not be copied for the backup: ${reason.slice(0, 300)}`,
-      { cause: error },
-    );
+    signal.throwIfAborted();
+    explainFailure(error instanceof ExecError ? CopyError.from(error) : error);
   });
+}
+
+function explainFailure(cause: unknown): never {
+  if (!(cause instanceof CopyError)) throw cause;
+  throw new RyokanError(
+    'failed',
+    msg`[backup.filesNotCopied] the files could not be copied for the backup: ${cause.message}`,
+    { cause },
+  );
 }

@@ -9,7 +9,7 @@ import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { allAttributeOptions } from '../../host/tar-attributes.ts';
+import { allAttributeOptions } from '../../storage/copy/files/tar/options.ts';
 import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { sevenZip } from '../../storage/sources/uploads/seven-zip.ts';

@@ -4,8 +4,8 @@
  */
 
 import { crc32 } from 'node:zlib';
-import { type RootSandbox, runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import { isAllZeros } from '../../storage/copy/blocks/compare.ts';
+import { type RootSandbox, runInRoot } from '../../storage/copy/files/root-sandbox.ts';
 import { readTar, type TarMember } from '../../util/tar-stream/tar-reader.ts';
 import { TarPipe } from './tar-pipe.ts';
 

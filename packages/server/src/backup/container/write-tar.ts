@@ -3,10 +3,10 @@
 import { rm, statfs } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { runInRoot } from '../../guests/lxc/template/root-sandbox.ts';
 import type { VolumeOwner } from '../../guests/lxc/volumes/volumes.ts';
 import { ExecError } from '../../host/process/exec.ts';
-import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
+import { runInRoot } from '../../storage/copy/files/root-sandbox.ts';
+import { createOptions, isUnreadAttribute } from '../../storage/copy/files/tar/options.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ArchiveContainerOptions, ArchiveOutput, ReadableTree } from './archive-options.ts';
 import { configFolder, writeConfig } from './archived-config.ts';
@@ -95,8 +95,8 @@ export async function memberOptions(
  * backup would otherwise store a file again after it had merely been read.
  */
 export const tarOptions = [
-  ...['--create', '--file=-', '--format=posix', '--sparse', '--numeric-owner', '--sort=name'],
-  ...allAttributeOptions,
+  ...createOptions,
+  '--sort=name',
   '--pax-option=delete=atime,delete=ctime',
-  ...['--warning=no-file-ignored', '--warning=no-xattr-write'],
+  '--warning=no-xattr-write',
 ];

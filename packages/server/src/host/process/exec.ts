@@ -3,7 +3,7 @@
  * line by line.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
-import type { Readable, Writable } from 'node:stream';
+import type { Duplex, Readable, Writable } from 'node:stream';
 import type { Deadline } from '../../util/deadline.ts';
 import { setExtendableTimeout } from '../../util/timeout.ts';
 import { readTextIfPresent } from '../files.ts';
@@ -24,7 +24,9 @@ export interface RunOptions {
   readonly stdout?: number;
   /** Receives stdout in chunks instead of collecting it. The returned promise applies backpressure. */
   readonly onData?: (bytes: Buffer) => Promise<void>;
-  /** Extra file descriptors to pass to the program, starting at fd 3. */
+  /** Gives the program a socket as fd 3, and receives the other end. The callback must read it to its end. */
+  readonly onChannel?: (channel: Duplex) => void;
+  /** Extra file descriptors to pass to the program, starting at fd 3, or at fd 4 with `onChannel`. */
   readonly files?: readonly number[];
   readonly env?: NodeJS.ProcessEnv;
   readonly cwd?: string;
@@ -113,6 +115,7 @@ export function run(program: string, args: readonly string[], options: RunOption
         options.stdin ?? (options.input === undefined && !options.inputFrom ? 'ignore' : 'pipe'),
         options.stdout ?? 'pipe',
         'pipe',
+        ...(options.onChannel ? ['pipe' as const] : []),
         ...(options.files ?? []),
       ],
       cwd: options.cwd,
@@ -126,6 +129,8 @@ export function run(program: string, args: readonly string[], options: RunOption
     child = withUmask(options.umask, () => spawn(program, args, spawnOptions));
     if (options.mustWait) pauseProcessWhile(child, options.mustWait);
     options.terminate?.addEventListener('abort', () => child?.kill('SIGTERM'), { once: true });
+    const channel = options.onChannel && (child.stdio?.[3] as Duplex | undefined)?.on('error', () => {});
+    if (channel) options.onChannel?.(channel);
     const output = { stdout: '', stderr: '' };
     // If a caller's callback throws, kill the program and reject with that error.
     const onCallbackError = (error: unknown) => {
@@ -162,6 +167,8 @@ export function run(program: string, args: readonly string[], options: RunOption
     child.on('error', (cause) => {
       cancelTimeout?.();
       clearTimeout(stuckTimer);
+      // After an abort, unread data must not delay `close`.
+      channel?.destroy();
       failure = new ExecError(program, -1, output.stderr, `could not run (${cause.message})`);
       if (!options.waitForExitOnAbort || child?.pid === undefined) reject(failure);
     });

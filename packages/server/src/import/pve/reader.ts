@@ -4,7 +4,7 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { type Static, Type } from '@ryokan/api/schema/types.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type IdKind, type IdRange, rangesOf } from '../../host/process/user-namespace.ts';
-import { allAttributeOptions, isUnreadAttribute } from '../../host/tar-attributes.ts';
+import { createOptions, isUnreadAttribute } from '../../storage/copy/files/tar/options.ts';
 import type { DiskReader, SourceGuest } from '../assistant/source.ts';
 import { printable } from '../assistant/translate.ts';
 import { parseResponse, unreachableError } from './api.ts';
@@ -30,10 +30,7 @@ export type FileRequest =
   | { readonly options: readonly string[]; readonly input: AsyncIterable<Buffer> };
 
 const perl = ['perl', '-'];
-const tarOptions = [
-  ...['--create', '--file=-', '--format=posix', '--blocking-factor=128', '--sparse', '--numeric-owner'],
-  ...['--warning=no-file-ignored', ...allAttributeOptions, '--anchored'],
-];
+const tarOptions = [...createOptions, '--blocking-factor=128', '--anchored'];
 
 const changingTarOptions = ['--ignore-failed-read', '--warning=no-file-changed', '--warning=no-file-removed'];
 

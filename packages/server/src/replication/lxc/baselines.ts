@@ -3,7 +3,7 @@
  * change times reveal such changes only in a state that descends from the one on the target.
  */
 
-import type { TreeBaseline } from '../../guests/lxc/copy/tree-sender.ts';
+import type { TreeBaseline } from '../../storage/copy/files/nodes/tree-sender.ts';
 import type { ReplicaSnapshot } from '../../transfer/increment/format.ts';
 import type { ReplicationState } from '../jobs.ts';
 

@@ -33,7 +33,7 @@ export class FileTree {
     return (await readdir(this.locate(folder), { encoding: 'buffer' })).map(decodeName);
   }
 
-  /** Returns the attributes that a backup of this container would include, and the ACLs. See host/tar-attributes.ts. */
+  /** Returns the attributes that a backup of this container would include, and the ACLs. See storage/copy/files/tar/options.ts. */
   async attributes(path: string): Promise<string[] | undefined> {
     const included =
       this.ids.length === 0

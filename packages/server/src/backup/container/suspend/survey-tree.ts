@@ -1,7 +1,7 @@
 /** Determines which files of a running container its temporary copy needs, and how much space they take. */
 import { posix } from 'node:path';
-import { runInRoot } from '../../../guests/lxc/template/root-sandbox.ts';
 import type { IdRange } from '../../../host/process/user-namespace.ts';
+import { runInRoot } from '../../../storage/copy/files/root-sandbox.ts';
 import { encodeName } from '../../../util/file-name.ts';
 import type { ArchiveContainerOptions } from '../archive-options.ts';
 import { excludeFileName, readExcludeFile } from '../changes/pxar-exclude.ts';

@@ -7,6 +7,8 @@ import { stat } from 'node:fs/promises';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { openForSync } from '../../../host/files.ts';
 import { run } from '../../../host/process/exec.ts';
+import { copyTree } from '../../../storage/copy/files/tar/copy-tree.ts';
+import { flushTree } from '../../../storage/copy/files/tree-place.ts';
 import type { CopyPlan, FillOptions, NewVolume } from '../../core/copy/copy-plan.ts';
 import { fillImageVolume } from '../../core/copy/volume-copy.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
@@ -18,8 +20,6 @@ import {
   setProtectionOfCopy,
 } from '../volumes/mount-protection.ts';
 import { initEmptyVolume } from '../volumes/volumes.ts';
-import { copyTree } from './copy-tree.ts';
-import { flushTree } from './rsync.ts';
 
 /** Copies an idle container volume, or one of its snapshots, into a new volume. */
 export async function fillVolume(

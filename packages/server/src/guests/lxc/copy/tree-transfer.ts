@@ -3,13 +3,18 @@
  * a private namespace that only rsync uses.
  */
 import type { Server } from 'node:tls';
+import { TreeReceiver } from '../../../storage/copy/files/nodes/tree-receiver.ts';
+import {
+  type SendOptions,
+  type SentTree,
+  type TreeBaseline,
+  TreeSender,
+} from '../../../storage/copy/files/nodes/tree-sender.ts';
+import { flushTree, type TreePlace } from '../../../storage/copy/files/tree-place.ts';
 import { openStream, type StreamAddress } from '../../../storage/copy/streams/node-stream.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { MountNamespace } from '../volumes/mount-namespace.ts';
 import { mountOf } from './fill-volume.ts';
-import { flushTree, type SentTree, type SyncOptions, type TreePlace } from './rsync.ts';
-import { TreeReceiver } from './tree-receiver.ts';
-import { type TreeBaseline, TreeSender } from './tree-sender.ts';
 
 export interface TreeVolume {
   /** Config key that identifies the tree on both nodes. */
@@ -23,7 +28,7 @@ export function updateMountedTree(
   address: StreamAddress,
   tree: SentTree,
   since: TreeBaseline,
-  options: SyncOptions,
+  options: SendOptions,
 ): Promise<void> {
   return new TreeSender((signal) => openStream(address, signal), tree, options).update(since);
 }

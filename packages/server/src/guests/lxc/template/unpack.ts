@@ -15,15 +15,15 @@ import { withLinePipe } from '../../../host/process/line-pipe.ts';
 import type { MustWait } from '../../../host/process/pause-when-full.ts';
 import { withStreamPipe } from '../../../host/process/stream-pipe.ts';
 import { type IdRange, rootOwner } from '../../../host/process/user-namespace.ts';
-import { allAttributeOptions } from '../../../host/tar-attributes.ts';
+import { runInRoot } from '../../../storage/copy/files/root-sandbox.ts';
+import { LostAttributes } from '../../../storage/copy/files/tar/lost-attributes.ts';
+import { allAttributeOptions, extractOptions } from '../../../storage/copy/files/tar/options.ts';
 import type { SpaceReservations } from '../../../storage/core/space-reservations.ts';
 import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/sources/oci/image.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { readableSize } from '../../../util/readable-size.ts';
-import { LostAttributes } from './attributes.ts';
 import { type DeferredFile, fillDeferredFiles } from './deferred-files.ts';
 import { type ContainerProgram, containerProgram } from './oci-program.ts';
-import { runInRoot } from './root-sandbox.ts';
 import {
   backupTooLarge,
   damagedBackup,
@@ -97,15 +97,8 @@ const countIntervalMs = 20;
 const markerLine = /^block \d+: \*\* (Block of NULs|End of File) \*\*$/;
 
 const tarOptions = [
-  ...[
-    '--extract',
-    '--file=-',
-    '--preserve-permissions',
-    '--numeric-owner',
-    '--verbose',
-    `--record-size=${recordSize}`,
-    '--quoting-style=escape',
-  ],
+  ...extractOptions,
+  ...['--verbose', `--record-size=${recordSize}`, '--quoting-style=escape'],
   '--anchored',
   ...['--acls', '--xattrs', '--xattrs-include=user.*', '--xattrs-include=security.capability'],
   ...['--warning=no-unknown-keyword', '--warning=no-timestamp', '--warning=no-xattr-write'],

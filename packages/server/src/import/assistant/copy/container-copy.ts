@@ -2,7 +2,7 @@
  * Copies the volumes of a container. A new volume is filled by tar, which is fastest. An existing one is updated
  * by rsync, which needs no record of how far the copy got, or of what a rehearsal or a power failure has changed.
  */
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -20,8 +20,8 @@ import { discardDisks, requireClaim, writeClaim } from '../claim.ts';
 import type { FileReader, SourceView, SourceVolume } from '../source.ts';
 import type { MappedVolume } from '../translate.ts';
 import { changedFiles, type FileListener, type FileStamps, stampEqualFiles } from './file-stamps.ts';
-import { filesTooLarge, filesUnusable, type SyncOptions, syncFiles } from './file-sync.ts';
 import { type Pass, rejectCopy } from './resumable-copy.ts';
+import { filesTooLarge, filesUnusable, type UpdateOptions, updateFiles } from './update-files.ts';
 import type { Destination } from './volumes.ts';
 
 /** A new volume, with its config value. */
@@ -143,7 +143,6 @@ async function verifyFiles(pass: Pass, copy: Copy): Promise<void> {
   try {
     const list = join(folder, 'changed');
     await writeFile(list, changedFiles(filesOf(view, copy), equal));
-    await chmod(list, 0o644);
     await compare(list);
   } finally {
     await rm(folder, { recursive: true });
@@ -178,11 +177,11 @@ async function findCopy({ job, destination }: Pass, volume: MappedVolume): Promi
 async function sync(
   { job, destination, view }: Pass,
   copy: Copy,
-  options: Pick<SyncOptions, 'mode' | 'list' | 'onFile'>,
+  options: Pick<UpdateOptions, 'mode' | 'list' | 'onFile'>,
 ): Promise<boolean> {
   let hasTransferred = false;
   await mounted(destination, copy, async (root) => {
-    await syncFiles({ root, ids: ownerOf(destination).ids }, filesOf(view, copy), {
+    await updateFiles({ root, ids: ownerOf(destination).ids }, filesOf(view, copy), {
       key: copy.key,
       ...options,
       isChanging: view.isChanging === true,

@@ -25,6 +25,7 @@ import { readsAsZeros } from '../../images/new-image.ts';
 import { imageDetails, imageSnapshot } from '../../images/qemu-img.ts';
 import { stagingPath } from '../../sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../sources/uploads/undos.ts';
+import { archiveTree, extractTree } from '../files/tar/tree-stream.ts';
 import {
   type ByteSink,
   readSizeHeader,
@@ -34,7 +35,6 @@ import {
   streamTruncatedError,
 } from './format.ts';
 import { receiveDisk, sendDisk } from './image-stream.ts';
-import { archiveTree, extractTree } from './tree-stream.ts';
 
 export interface StreamServices {
   readonly storage: StorageManager;

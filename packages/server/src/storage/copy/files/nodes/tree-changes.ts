@@ -1,5 +1,5 @@
 /** Finds everything that differs from the copy of a tree on another node, with one walk on each node. */
-import type { TreePlace } from './rsync.ts';
+import type { TreePlace } from '../tree-place.ts';
 import type { LargeFile } from './tree-files.ts';
 import { type TreeEntry, walkTree } from './tree-walk.ts';
 

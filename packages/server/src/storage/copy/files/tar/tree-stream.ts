@@ -1,9 +1,8 @@
 /** Sends and receives the files of a subvolume as a tar stream. */
-import { type RunOptions, run } from '../../../host/process/exec.ts';
-import { allAttributeOptions } from '../../../host/tar-attributes.ts';
-import { type ByteSink, streamTruncatedError } from './format.ts';
+import { type RunOptions, run } from '../../../../host/process/exec.ts';
+import { type ByteSink, streamTruncatedError } from '../../streams/format.ts';
+import { allAttributeOptions, createOptions, extractOptions } from './options.ts';
 
-const treeOptions = ['--numeric-owner', ...allAttributeOptions];
 /** The end-of-archive marker of two blocks, and the padding to a full record of 20. */
 const maxTrailerBytes = 22 * 512;
 
@@ -18,7 +17,7 @@ export async function archiveTree(folder: string, sink: ByteSink, signal: AbortS
     held = bytes.subarray(-maxTrailerBytes);
     if (bytes.length > held.length) await sink(bytes.subarray(0, -held.length));
   };
-  await run('tar', ['--create', ...treeOptions, '--sparse', `--directory=${folder}`, '.'], {
+  await run('tar', [...createOptions, `--directory=${folder}`, '.'], {
     onData,
     signal,
   });
@@ -38,7 +37,7 @@ export async function extractTree(
   const onLine: RunOptions['onLine'] = (line, stream) => {
     if (stream === 'stdout' && line !== '') lastLine = line;
   };
-  const args = ['--extract', ...treeOptions, ...listing, '--preserve-permissions', `--directory=${folder}`];
+  const args = [...extractOptions, ...allAttributeOptions, ...listing, `--directory=${folder}`];
   const env = { ...process.env, LC_ALL: 'C', LANGUAGE: 'C' };
   await run('tar', args, { ...options, inputFrom: input, onLine, env });
   if (!/^block \d+: \*\* Block of NULs \*\*$/.test(lastLine)) throw streamTruncatedError();

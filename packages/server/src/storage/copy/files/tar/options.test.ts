@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { isUnreadAttribute } from './tar-attributes.ts';
+import { isUnreadAttribute } from './options.ts';
 
 test.each([
   ['tar: ./a: Warning: Cannot lgetxattrat: Input/output error', true],

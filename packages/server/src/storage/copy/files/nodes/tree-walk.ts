@@ -2,9 +2,8 @@
  * Walks a container's tree, and reduces each entry and each directory's list of names to a 53-bit fingerprint. Two nodes
  * compare their trees with these, at 8 bytes per file. The fields and the hash are part of the protocol between nodes.
  */
-import { run } from '../../../host/process/exec.ts';
-import type { TreePlace } from './rsync.ts';
-import { enterTree } from './tree-files.ts';
+import { runInRoot } from '../root-sandbox.ts';
+import { sandboxOf, type TreePlace } from '../tree-place.ts';
 
 export interface TreeEntry {
   /** Latin-1 path that starts with `./`. */
@@ -61,8 +60,8 @@ export async function walkTree(
     if (!visitor.ready || waitingBytes > maxWaitingBytes) await flush();
   };
   // A larger buffer saves most of the wakeups of this process.
-  const find = ['/usr/bin/stdbuf', '--output=64K', '/usr/bin/find', '/rootfs', ...expression(since)];
-  await run('nsenter', [...enterTree(place), ...find], { onData, signal, waitForExitOnAbort: true });
+  const find = ['--output=64K', '/usr/bin/find', '/rootfs', ...expression(since)];
+  await runInRoot(sandboxOf(place), '/usr/bin/stdbuf', find, { onData, signal });
   await flush();
   parser.closeDirectories('');
 }

@@ -8,10 +8,18 @@ export const allAttributeOptions: readonly string[] = [
   ...['user', 'trusted', 'security'].map((namespace) => `--xattrs-include=${namespace}.*`),
 ];
 
-/** The same selection for rsync. The second `--xattrs` includes `user.rsync.*`. */
-export const rsyncAttributeOptions: readonly string[] = [
-  ...['--acls', '--xattrs', '--xattrs'],
-  ...['system.*', 'btrfs.*', 'trusted.SGI_*'].map((name) => `--filter=-x ${name}`),
+/** Writes a tree to stdout, with its owners, attributes and holes. Sockets are left out silently. */
+export const createOptions: readonly string[] = [
+  ...['--create', '--file=-', '--format=posix', '--sparse', '--numeric-owner'],
+  ...[...allAttributeOptions, '--warning=no-file-ignored'],
+];
+
+/** Extracts stdin, with the modes and numeric owners of the archive. */
+export const extractOptions: readonly string[] = [
+  '--extract',
+  '--file=-',
+  '--preserve-permissions',
+  '--numeric-owner',
 ];
 
 /** Returns whether a message of tar says that it left out an attribute or ACL. tar still exits with 0 then. */

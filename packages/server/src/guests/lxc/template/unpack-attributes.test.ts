@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { run } from '../../../host/process/exec.ts';
-import { allAttributeOptions } from '../../../host/tar-attributes.ts';
+import { allAttributeOptions } from '../../../storage/copy/files/tar/options.ts';
 import { unpackTemplate } from './unpack.ts';
 
 test.each([

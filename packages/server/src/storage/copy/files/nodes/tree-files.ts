@@ -3,9 +3,8 @@
  * strings, because a file name can contain any bytes.
  */
 import { Readable } from 'node:stream';
-import { run } from '../../../host/process/exec.ts';
-import { enterRoot } from '../template/root-sandbox.ts';
-import type { TreePlace } from './rsync.ts';
+import { runInRoot } from '../root-sandbox.ts';
+import { sandboxOf, type TreePlace } from '../tree-place.ts';
 
 export interface LargeFile {
   readonly path: string;
@@ -15,11 +14,6 @@ export interface LargeFile {
 
 export const nulTerminated = (paths: readonly string[]): Buffer =>
   Buffer.from(paths.map((path) => `${path}\0`).join(''), 'latin1');
-
-export const enterTree = ({ namespace, folder }: TreePlace): string[] => [
-  ...['--target', String(namespace), '--mount', '--'],
-  ...enterRoot(folder),
-];
 
 /**
  * Returns the files above 8 MiB that have no other hard link. Omits files that vanish or cannot be read. With `among`,
@@ -34,7 +28,7 @@ export async function findLargeFiles(
   const start = among ? ['-files0-from', '-', '-maxdepth', '0'] : ['/rootfs'];
   const chunks: string[] = [];
   const expression = ['-type', 'f', '-links', '1', '-size', '+8M', '-printf', '%s %b %p\\0'];
-  await run('nsenter', [...enterTree(place), '/usr/bin/find', ...start, ...expression], {
+  await runInRoot(sandboxOf(place), '/usr/bin/find', [...start, ...expression], {
     inputFrom: Readable.from([nulTerminated(among?.map((path) => `/rootfs${path.slice(1)}`) ?? [])]),
     onData: async (bytes: Buffer) => void chunks.push(bytes.toString('latin1')),
     okCodes: [0, 1],
@@ -56,9 +50,8 @@ export async function removeFiles(
   paths: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  await run('nsenter', [...enterTree(place), '/usr/bin/xargs', '--null', 'rm', '--force', '--'], {
+  await runInRoot(sandboxOf(place), '/usr/bin/xargs', ['--null', 'rm', '--force', '--'], {
     inputFrom: Readable.from([nulTerminated(paths.map((path) => `/rootfs/${path}`))]),
-    waitForExitOnAbort: true,
     signal,
   });
 }

@@ -4,7 +4,9 @@
  */
 import type { Duplex } from 'node:stream';
 import { messageOf } from '@ryokan/api/errors.ts';
-import { flushTree, forwardErrorsOption, readCommand, receiveTree, type TreePlace } from './rsync.ts';
+import { CopyError } from '../copy-error.ts';
+import { readCommand, receiveTree } from '../transports.ts';
+import { flushTree, sandboxOf, type TreePlace } from '../tree-place.ts';
 import { summarizeTree, type TreeSummary } from './tree-changes.ts';
 import { findLargeFiles, type LargeFile, removeFiles } from './tree-files.ts';
 
@@ -16,6 +18,8 @@ export interface ReceiverResponses {
   /** The error output of the previous command. */
   'last-error': string;
 }
+
+const maxErrorLength = 64 * 1024;
 
 export class TreeReceiver {
   private queue: Promise<void> = Promise.resolve();
@@ -61,8 +65,10 @@ export class TreeReceiver {
     }
     if (command !== 'rsync' || args[0] !== '--server')
       throw new Error('unexpected command of the other node');
-    // A forwarded error can be lost when rsync exits, so errors stay here until the sender asks for them.
-    const ownArgs = args.filter((arg) => arg !== forwardErrorsOption);
-    this.lastError = await receiveTree(connection, place, ownArgs, signal);
+    this.lastError = '';
+    await receiveTree(connection, sandboxOf(place), args, signal).catch((error: unknown) => {
+      if (!(error instanceof CopyError)) throw error;
+      this.lastError = error.output.slice(0, maxErrorLength);
+    });
   }
 }

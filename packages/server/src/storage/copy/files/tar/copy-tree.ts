@@ -8,17 +8,16 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { lstat, readdir, statfs } from 'node:fs/promises';
+import { statfs } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { type Readable, Transform, type Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { RyokanError } from '@ryokan/api/errors.ts';
-import { msg } from '@ryokan/api/text.ts';
-import { errorCode } from '../../../host/files.ts';
-import { pauseProcessWhile } from '../../../host/process/pause-when-full.ts';
-import { allAttributeOptions } from '../../../host/tar-attributes.ts';
-import type { FillOptions } from '../../core/copy/copy-plan.ts';
-import { LostAttributes } from '../template/attributes.ts';
+import { pauseProcessWhile } from '../../../../host/process/pause-when-full.ts';
+import { CopyError } from '../copy-error.ts';
+import type { SyncOptions } from '../sync-tree.ts';
+import { hasRecoveredFiles } from '../tree-place.ts';
+import { LostAttributes } from './lost-attributes.ts';
+import { allAttributeOptions, createOptions, extractOptions } from './options.ts';
 
 export interface TreeCopy {
   /** PID of a process whose mount namespace contains both directories. */
@@ -30,24 +29,23 @@ export interface TreeCopy {
 }
 
 // No `--one-file-system`: nothing is mounted below the source, and it would skip the subvolumes of btrfs.
-const createArgs = [
-  ...['--create', '--file=-', '--format=posix', '--numeric-owner', '--sparse'],
-  ...[...allAttributeOptions, '--warning=no-file-ignored', '--anchored'],
-];
+const createArgs = [...createOptions, '--anchored'];
 const extractArgs = [
-  ...['--extract', '--file=-', '--preserve-permissions', '--same-owner', '--numeric-owner'],
-  ...[...allAttributeOptions, '--warning=xattr-write', '--delay-directory-restore'],
+  ...extractOptions,
+  ...['--same-owner', ...allAttributeOptions, '--warning=xattr-write', '--delay-directory-restore'],
 ];
+
+type CopyOptions = Pick<SyncOptions, 'rateLimit' | 'mustWait' | 'onProgress' | 'signal'>;
 
 /**
  * Copies the tree. Rejects with 'no-space' if the target is too small, or with the signal's reason if
  * aborted.
  */
-export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse'>): Promise<void> {
+export async function copyTree(copy: TreeCopy, options: CopyOptions): Promise<void> {
   const { namespace, source } = copy;
   options.signal.throwIfAborted();
   const { blocks, bfree, bsize } = await statfs(`/proc/${namespace}/root${source}`);
-  const skipped = (await hasRecoveredFiles(namespace, source)) ? [] : ['--exclude=./lost+found'];
+  const skipped = (await hasRecoveredFiles({ namespace, folder: source })) ? [] : ['--exclude=./lost+found'];
   const reader = tar(copy.namespace, [...createArgs, ...skipped, '--directory', source, '.']);
   const writer = tar(copy.namespace, [...extractArgs, '--directory', copy.copy], 'pipe');
   if (options.mustWait) pauseProcessWhile(writer.child, options.mustWait);
@@ -61,21 +59,11 @@ export async function copyTree(copy: TreeCopy, options: Omit<FillOptions, 'inUse
     await pipeline(reader.child.stdout as Readable, meter, writer.child.stdin as Writable).catch(() => {});
     const [read, written] = await Promise.all([reader.end, writer.end]);
     options.signal.throwIfAborted();
-    assertCopySucceeded(copy.key, [written, read]);
+    if (read.code !== 0 || written.code !== 0)
+      throw new CopyError(written.complaints + read.complaints || 'tar was killed').forVolume(copy.key);
   } finally {
     options.signal.removeEventListener('abort', kill);
     kill();
-  }
-}
-
-/** Returns true if the `lost+found` of a volume has content. An empty one belongs to the file system and is not copied. */
-export async function hasRecoveredFiles(namespace: number, folder: string): Promise<boolean> {
-  const path = `/proc/${namespace}/root${folder}/lost+found`;
-  try {
-    return !(await lstat(path)).isDirectory() || (await readdir(path)).length > 0;
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return false;
-    throw error;
   }
 }
 
@@ -110,39 +98,16 @@ function tar(
  * Returns a pass-through stream that enforces the rate limit and reports progress. `total` is the disk usage
  * of the source in bytes.
  */
-function throttledProgressStream(
-  total: number,
-  { rateLimit, onProgress }: Omit<FillOptions, 'inUse' | 'signal'>,
-): Transform {
+function throttledProgressStream(total: number, { rateLimit, onProgress }: CopyOptions): Transform {
   const begin = performance.now();
   let done = 0;
   return new Transform({
     transform(chunk: Buffer, _encoding, next) {
       done += chunk.length;
-      onProgress(total === 0 ? 1 : Math.min(1, done / total));
+      onProgress?.(total === 0 ? 1 : Math.min(1, done / total));
       const due = rateLimit === undefined ? 0 : (done / rateLimit) * 1000 - (performance.now() - begin);
       if (due > 0) setTimeout(next, due, null, chunk);
       else next(null, chunk);
     },
   });
-}
-
-export const isNoSpaceOutput = (output: string): boolean =>
-  /No space left on device|Disk quota exceeded/.test(output);
-
-/**
- * Throws if any of the programs that copied volume `key` failed. The error is derived from the failed
- * program's stderr.
- */
-export function assertCopySucceeded(key: string, ends: readonly TarExit[], program = 'tar'): void {
-  if (ends.every(({ code }) => code === 0)) return;
-  const stderrText = ends.map(({ complaints }) => complaints).join('');
-  if (isNoSpaceOutput(stderrText)) {
-    throw new RyokanError(
-      'no-space',
-      msg`[lxc.copyNoSpace] '${key}' could not be copied: the new volume or its storage is full`,
-    );
-  }
-  const first = stderrText.split('\n').find(Boolean) ?? `${program} was killed`;
-  throw new RyokanError('failed', msg`[lxc.copyFailed] '${key}' could not be copied: ${first.slice(0, 300)}`);
 }

@@ -1,5 +1,5 @@
 /**
- * Sandbox for unpacking an untrusted archive into a container's root file system. With bubblewrap, the
+ * Sandbox for programs that read or write a container's files, such as tar with an untrusted archive. With bubblewrap, the
  * program sees only that tree and a read-only /usr, with no network and no other processes.
  *
  * For an unprivileged container, the program runs as root of the container's user namespace, so files get the
@@ -20,6 +20,8 @@ export interface RootSandbox {
    * Host path of the container's root file system. In the sandbox, it is `/rootfs` and the working directory.
    */
   readonly root: string;
+  /** PID of a process in whose mount namespace the paths are resolved. Defaults to this process. */
+  readonly namespace?: number;
   /** Empty for a privileged container. */
   readonly ids: readonly IdRange[];
   /**
@@ -28,7 +30,7 @@ export interface RootSandbox {
    */
   readonly folder?: string;
   /** Additional read-only files or directories, as a map from sandbox path to host path. */
-  readonly read?: Readonly<Record<string, string>>;
+  readonly read?: Readonly<Record<string, string>> | undefined;
   /**
    * Address space limit in bytes. It caps the memory that a malicious archive header can make the program
    * allocate. Omit it for Go programs.
@@ -52,19 +54,6 @@ const bubblewrap = '/usr/bin/bwrap';
 const adminArgs = (filter: number): string[] => ['--cap-add', 'CAP_SYS_ADMIN', '--seccomp', String(filter)];
 
 /**
- * Returns the command prefix that runs a program from /usr as root in the sandbox of a privileged container. The
- * program has access to all extended attributes if the command gets `withAdminFilter` on the file descriptor `filter`.
- */
-export const enterRoot = (root: string, filter?: number): string[] => [
-  ...[bubblewrap, '--dev-bind', '/dev/null', '/dev/null'],
-  ...[
-    ...bubblewrapArgs({ root, ids: [], folder: '/' }),
-    ...(filter === undefined ? [] : adminArgs(filter)),
-    '--',
-  ],
-];
-
-/**
  * Runs `program`, which must be under /usr, in the sandbox. After an abort, rejects only once all processes
  * have exited. Rejects with ExecError, or with RyokanError if bubblewrap is missing.
  */
@@ -74,7 +63,7 @@ export async function runInRoot(
   args: readonly string[],
   options: Pick<
     RunOptions,
-    'stdin' | 'inputFrom' | 'stdout' | 'onData' | 'okCodes' | 'signal' | 'onLine' | 'mustWait'
+    'stdin' | 'inputFrom' | 'stdout' | 'onData' | 'onChannel' | 'okCodes' | 'signal' | 'onLine' | 'mustWait'
   > = {},
 ): Promise<RunResult> {
   await access(bubblewrap).catch((cause: unknown) => {
@@ -82,10 +71,23 @@ export async function runInRoot(
     throw new RyokanError('unsupported', text, { cause });
   });
   const limitArgs = ['--core=0', '--nofile=1024', ...(sandbox.memory ? [`--as=${sandbox.memory}`] : [])];
+  const { namespace } = sandbox;
+  const mounts = namespace === undefined ? [] : ['nsenter', '--target', String(namespace), '--mount', '--'];
+  const fd = options.onChannel ? 4 : 3;
   const start = (enter: readonly string[], files: readonly number[], extra: readonly string[] = []) =>
     run(
       '/usr/bin/prlimit',
-      [...limitArgs, bubblewrap, ...bubblewrapArgs(sandbox), ...extra, '--', ...enter, program, ...args],
+      [
+        ...limitArgs,
+        ...mounts,
+        bubblewrap,
+        ...bubblewrapArgs(sandbox),
+        ...extra,
+        '--',
+        ...enter,
+        program,
+        ...args,
+      ],
       {
         ...options,
         files,
@@ -96,12 +98,12 @@ export async function runInRoot(
       },
     );
   if (sandbox.ids.length === 0 && sandbox.allAttributes)
-    return withAdminFilter((filter) => start([], [filter], adminArgs(3)));
+    return withAdminFilter((filter) => start([], [filter], adminArgs(fd)));
   if (sandbox.ids.length === 0) return start([], []);
   // Enter the user namespace only after bubblewrap has set up its mounts as host root, because the
   // container's mapped users cannot access the tree's host path.
-  const enter = ['/usr/bin/nsenter', '--user=/proc/self/fd/3', '--setuid', '0', '--setgid', '0'];
-  return withUserNamespace(sandbox.ids, (namespace) => start(enter, [namespace]));
+  const enter = ['/usr/bin/nsenter', `--user=/proc/self/fd/${fd}`, '--setuid', '0', '--setgid', '0'];
+  return withUserNamespace(sandbox.ids, (file) => start(enter, [file]));
 }
 
 function bubblewrapArgs({ root, ids, folder = '/rootfs', read = {} }: RootSandbox): string[] {

@@ -3,7 +3,7 @@ import { appendFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'no
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { run } from '../../../host/process/exec.ts';
+import { run } from '../../../../host/process/exec.ts';
 import { archiveTree, extractTree } from './tree-stream.ts';
 
 let folder: string;

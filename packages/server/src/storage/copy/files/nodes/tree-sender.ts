@@ -7,9 +7,12 @@ import { addAbortSignal, type Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { withTimeLimit } from '../../../util/timeout.ts';
-import { isNoSpaceOutput } from './copy-tree.ts';
-import { type SentTree, type SyncOptions, type SyncPass, sendTree } from './rsync.ts';
+import { withTimeLimit } from '../../../../util/timeout.ts';
+import { CopyError, isNoSpaceOutput } from '../copy-error.ts';
+import type { SyncPass } from '../rsync-options.ts';
+import { type SyncOptions, syncTree } from '../sync-tree.ts';
+import { toNode } from '../transports.ts';
+import { hasRecoveredFiles, sandboxOf, type TreePlace } from '../tree-place.ts';
 import { findChanges } from './tree-changes.ts';
 import { findLargeFiles, type LargeFile, nulTerminated } from './tree-files.ts';
 import type { ReceiverResponses } from './tree-receiver.ts';
@@ -20,6 +23,20 @@ import type { ReceiverResponses } from './tree-receiver.ts';
  */
 export type TreeBaseline = number | 'unrelated';
 
+export interface SentTree extends TreePlace {
+  /** Config key that identifies the tree on both nodes. */
+  readonly key: string;
+  /**
+   * True if the container is running. Files that vanish or cannot be read are then left for the next pass.
+   */
+  readonly isInUse: boolean;
+}
+
+export interface SendOptions extends Pick<SyncOptions, 'rateLimit' | 'mustWait' | 'onProgress' | 'signal'> {
+  /** True if the transfer of the baseline ended without errors, so that rsync need not visit the unchanged entries. */
+  readonly isExactCopy?: boolean;
+}
+
 const errorRequestTimeoutMs = 30_000;
 const maxPathsPerRequest = 10_000;
 
@@ -27,7 +44,7 @@ export class TreeSender {
   constructor(
     private readonly connect: (signal: AbortSignal) => Promise<Duplex>,
     private readonly tree: SentTree,
-    private readonly options: SyncOptions,
+    private readonly options: SendOptions,
   ) {}
 
   /** Unless `since` is 0, also sends changed files with an equal size and mtime. */
@@ -64,15 +81,19 @@ export class TreeSender {
     // One pass is enough unless it would also read files that are up to date.
     const comparesContent = summary !== undefined && updated.length === 0 && directories.length === 0;
     if (files.size > 0 && !comparesContent)
-      await this.sendOrRemove({ only: nulTerminated([...files]), comparesContent: true });
+      await this.sendOrRemove({
+        paths: nulTerminated([...files]),
+        isExistingOnly: true,
+        comparesContent: true,
+      });
     const paths = [...entries, ...directories];
     if (!summary) await this.sendLast({});
-    else if (paths.length > 0) await this.sendLast({ entries: nulTerminated(paths), comparesContent });
+    else if (paths.length > 0) await this.sendLast({ paths: nulTerminated(paths), comparesContent });
   }
 
   /** The last pass restores removed files, hard links and the times of directories. */
   private async sendLast(pass: SyncPass): Promise<void> {
-    if ((await this.sendOrRemove(pass)) === 'removed') await this.send({ deletesFirst: true });
+    if ((await this.sendOrRemove(pass)) === 'removed') await this.send({ deletion: 'before' });
   }
 
   /**
@@ -91,7 +112,12 @@ export class TreeSender {
       return before !== undefined && bytes - before <= allocatedBytes ? [path] : [];
     });
     if (paths.length > 0)
-      await this.sendOrRemove({ only: nulTerminated(paths), comparesContent, isInPlace: true });
+      await this.sendOrRemove({
+        paths: nulTerminated(paths),
+        isExistingOnly: true,
+        comparesContent,
+        inPlace: 'dense',
+      });
     return paths;
   }
 
@@ -103,7 +129,9 @@ export class TreeSender {
     } catch (error) {
       if (!(error instanceof RyokanError) || error.code !== 'no-space') throw error;
       const outdated: string[] = [];
-      await this.send({ ...pass, onOutdated: (path) => outdated.push(path) });
+      await this.send({ ...pass, isDryRun: true }, ({ path, outcome, isFile, isNew }) => {
+        if (isFile && !isNew && outcome === 'transferred') outdated.push(path);
+      });
       if (!(await this.remove(outdated))) throw error;
       return 'removed';
     }
@@ -119,20 +147,34 @@ export class TreeSender {
   }
 
   /** After rsync has replaced a directory with a hard link, it fails to read that directory's default ACL. */
-  private async send(pass: SyncPass): Promise<void> {
-    await this.sendOnce(pass).catch((error: unknown) => {
+  private async send(pass: SyncPass, onEntry?: SyncOptions['onEntry']): Promise<void> {
+    await this.sendOnce(pass, onEntry).catch((error: unknown) => {
       if (!messageOf(error).includes('ACL_TYPE_DEFAULT): Permission denied')) throw error;
-      return this.sendOnce(pass);
+      return this.sendOnce(pass, onEntry);
     });
   }
 
-  private async sendOnce(pass: SyncPass): Promise<void> {
+  private async sendOnce(pass: SyncPass, onEntry: SyncOptions['onEntry']): Promise<void> {
     const { tree, options } = this;
+    const filters = pass.isExistingOnly || (await hasRecoveredFiles(tree)) ? [] : ['--exclude=/lost+found'];
+    const showsProgress = !pass.isDryRun && (!pass.isExistingOnly || pass.inPlace);
+    const syncOptions: SyncOptions = {
+      ...options,
+      skipsFiles: tree.isInUse ? 'any' : undefined,
+      onProgress: showsProgress ? options.onProgress : undefined,
+      onEntry,
+    };
     const connection = await this.connect(options.signal);
     try {
-      await sendTree(connection, tree, pass, options).finally(() => connection.destroy());
-    } catch (error) {
+      await syncTree(
+        sandboxOf(tree),
+        toNode(connection, tree.key),
+        { ...pass, filters },
+        syncOptions,
+      ).finally(() => connection.destroy());
+    } catch (cause) {
       options.signal.throwIfAborted();
+      const error = cause instanceof CopyError ? cause.forVolume(tree.key) : cause;
       // When the receiving rsync exits, the sending one reports only a closed connection.
       const signal = withTimeLimit(options.signal, errorRequestTimeoutMs);
       throw (await this.receiverError(signal, error).catch(() => undefined)) ?? error;
