@@ -3,6 +3,7 @@
  * failure nor run into the rate limits of the certificate authority.
  */
 
+import { backoffMs } from '../util/backoff.ts';
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { certificateRenew } from '@ryokan/api/methods/node/certificates.ts';
@@ -52,9 +53,9 @@ const writeState = (pki: string, state: RenewalState): Promise<void> => renewalF
 
 /** Doubles from one hour to one day, but leaves several attempts for a certificate that is about to expire. */
 export function retryDelayMs({ failures, lastAttempt }: RenewalState, { leaf }: WebCertificate): number {
-  const backoffMs = Math.min(2 ** Math.max(failures - 1, 0), 24) * hourMs;
+  const delayMs = backoffMs({ firstMs: hourMs, maxMs: 24 * hourMs }, failures - 1);
   const remainingMs = Date.parse(leaf.validTo) - lastAttempt;
-  return remainingMs > 0 ? Math.max(hourMs, Math.min(backoffMs, remainingMs / 4)) : backoffMs;
+  return remainingMs > 0 ? Math.max(hourMs, Math.min(delayMs, remainingMs / 4)) : delayMs;
 }
 
 /** Advances the renewal by one step and returns without waiting for its task. */

@@ -1,5 +1,7 @@
 /** Starts the components of a node in dependency order and stops them on shutdown. */
 
+import { watchCoordinator } from '../procedures/updates/rolling/lost-coordinator.ts';
+import { supervise } from '../tasks/resume.ts';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -42,8 +44,8 @@ import { releaseReserveIfFull } from '../host/space-reserve.ts';
 import { followHostTimeZone } from '../host/time-zone.ts';
 import { recordUnexpected } from '../host/unexpected-errors.ts';
 import { apiVersion } from '../host/version.ts';
-import { scheduleImports } from '../import/assistant/scheduler.ts';
-import { superviseImageUpdates } from '../launch/lxc/image-update/supervise.ts';
+import { queuedImports } from '../import/assistant/scheduler.ts';
+import { interruptedImageUpdates } from '../launch/lxc/image-update/supervise.ts';
 import { watchForeignFilters } from '../network/foreign-filters/watch.ts';
 import { adoptTrial, watchTrials } from '../network/host/trial/trial.ts';
 import { recordEvents } from '../node/logs/event-recorder.ts';
@@ -57,10 +59,10 @@ import { keepReplacedKeys } from '../procedures/restore/keys.ts';
 import { correctRestoredOwners } from '../procedures/restore/owners.ts';
 import { watchAddresses } from '../procedures/sdn/address-service.ts';
 import { watchSdn } from '../procedures/sdn/service.ts';
-import { superviseSelftests } from '../procedures/selftest/supervisor.ts';
-import { startTrashCleanup } from '../procedures/trash/cleanup.ts';
+import { selftestLeftovers } from '../procedures/selftest/supervisor.ts';
+import { startTrashCleanup, unfinishedTrashEntries } from '../procedures/trash/cleanup.ts';
 import { startDailyRefresh } from '../procedures/updates/refresh.ts';
-import { superviseClusterUpdate } from '../procedures/updates/rolling/supervisor.ts';
+import { interruptedClusterUpdate } from '../procedures/updates/rolling/supervisor.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { beginBootHold } from '../sites/boot-hold.ts';
 import { pauseTakenOverGuests } from '../sites/pause.ts';
@@ -242,16 +244,14 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     ),
     fromStarter('default backup job', () => watchDefaultJob(services)),
     fromStarter('snapshot expiry', () => startSnapshotExpiry(services)),
-    fromStarter('import queue', () => scheduleImports(services, () => isShuttingDown(paths))),
     fromStarter('container restarts', () => superviseRestarts(services, daemon.live.outages)),
-    fromStarter('image updates', () => superviseImageUpdates(services, () => isShuttingDown(paths))),
     fromStarter('quotas', () => superviseQuotas(services)),
     fromComponent('health', services.health),
     fromStarter('UPS', () => every('the UPS check', upsPollMs, () => services.ups.round(), { log }).stop),
     fromStarter('package lists', () => startDailyRefresh(services)),
     fromStarter('Ceph holds', () => superviseCephHolds(services)),
-    fromStarter('cluster update', () => superviseClusterUpdate(services)),
-    fromStarter('self-test cleanup', () => superviseSelftests(services)),
+    fromStarter('interrupted work', () => superviseInterruptedWork(services)),
+    fromStarter('update coordinator', () => watchCoordinator(services)),
     fromStarter('host interface', () => provideHostInterface(services)),
     // Stops early, so that the FUSE process has time to unmount before the daemon exits.
     fromStarter('config files', () =>
@@ -270,6 +270,13 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
     { name: 'guest boot', start: () => void bootGuests(daemon, () => upgrade.runDue()) },
   ];
 }
+
+const superviseInterruptedWork = (services: DaemonServices): Stop =>
+  supervise(
+    [queuedImports(services), interruptedImageUpdates(services), interruptedClusterUpdate(services), selftestLeftovers(services), unfinishedTrashEntries(services)],
+    () => isShuttingDown(services.paths),
+    services.log,
+  );
 
 const superviseCephHolds = (services: DaemonServices): Stop =>
   superviseHolds(services, {

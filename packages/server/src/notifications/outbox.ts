@@ -2,6 +2,7 @@
  * Queues and delivers notifications. Any process on the node can add one, and the daemon sends it. A temporary
  * failure is retried at growing intervals for up to two days. Every outcome goes into the history (history.ts).
  */
+import { backoffMs } from '../util/backoff.ts';
 import { randomUUID } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
@@ -249,7 +250,8 @@ export class Outbox {
       return true;
     }
     if (attempts === 1) this.log.warn(logFields, 'a notification waits for its target');
-    const delayMs = Math.min(Math.max(pollIntervalMs * 2 ** (attempts - 1), retryAfterMs), maxDelayMs);
+    const ownDelayMs = backoffMs({ firstMs: pollIntervalMs, maxMs: maxDelayMs }, attempts - 1);
+    const delayMs = Math.max(ownDelayMs, Math.min(retryAfterMs, maxDelayMs));
     await changeQueued(this.root, id, { ...failedFor(deferred), nextAttempt: now + delayMs });
     if (refused.length > 0) await this.record(randomUUID(), failedFor(refused), 'failed', now);
     // A server that defers single recipients still accepts the other messages.

@@ -1,4 +1,5 @@
 /** Polls for a condition. Time is measured with the monotonic clock, so setting the date has no effect. */
+import { backoffMs } from './backoff.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 export interface Clock {
@@ -54,7 +55,8 @@ export async function waitUntil<T>(check: Check<T>, options: WaitOptions): Promi
   const clock = options.clock ?? monotonicClock(options);
   let deadline = clock.now() + timeoutMs;
   if (options.initialDelayMs) await clock.sleep(options.initialDelayMs);
-  for (let pauseMs = intervalMs; ; pauseMs = Math.min(pauseMs * backoffFactor, maxIntervalMs)) {
+  const backoff = { firstMs: intervalMs, maxMs: Math.max(intervalMs, maxIntervalMs), factor: backoffFactor };
+  for (let pauses = 0; ; pauses++) {
     const isLast = clock.now() >= deadline;
     const result = await check();
     if (result) return result;
@@ -63,7 +65,7 @@ export async function waitUntil<T>(check: Check<T>, options: WaitOptions): Promi
     if (isLast) deadline = clock.now() + extensionMs;
     // A timer can fire up to a millisecond early, which would cost an additional check.
     const remainingMs = Math.max(0, Math.ceil(deadline - clock.now())) + 1;
-    await clock.sleep(Math.min(pauseMs, remainingMs));
+    await clock.sleep(Math.min(backoffMs(backoff, pauses), remainingMs));
   }
 }
 

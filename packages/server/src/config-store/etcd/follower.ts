@@ -4,6 +4,7 @@
  * up automatically afterward. The daemon replicates continuously. Another process replicates only if the
  * daemon is down, and only while it waits for its own commit.
  */
+import { backoffMs } from '../../util/backoff.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -37,7 +38,7 @@ const pageSize = 1000;
 const ping = { interval: 1000, timeout: deadline(3000, 'cpu') };
 
 /** Initial and maximum delay before the watch is reopened. */
-const retryDelayMs = { first: 50, most: 500 };
+const retryBackoff = { firstMs: 50, maxMs: 500 };
 /** How long a watch must be silent before `renew` may replace it. */
 const maxSilence = deadline(1000, 'cpu');
 
@@ -162,19 +163,19 @@ export class EtcdFollower {
   }
 
   async #follow(): Promise<void> {
-    let delay = retryDelayMs.first;
+    let retries = 0;
     while (!this.#end.signal.aborted) {
       try {
         await this.#watch(await this.#resume(), () => {
-          delay = retryDelayMs.first;
+          retries = 0;
         });
       } catch {
         // Retry after any error. The replica stays readable, and failing commits report the cause to their
         // callers.
         this.#client.avoidMember();
       }
-      await sleep(delay * (0.5 + Math.random()), undefined, { signal: this.#end.signal }).catch(() => {});
-      delay = Math.min(delay * 2, retryDelayMs.most);
+      const delayMs = backoffMs(retryBackoff, retries++) * (0.5 + Math.random());
+      await sleep(delayMs, undefined, { signal: this.#end.signal }).catch(() => {});
     }
   }
 

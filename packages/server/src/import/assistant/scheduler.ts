@@ -1,16 +1,14 @@
 /** Starts the tasks of the queue in the daemon, one at a time for each source, and continues interrupted ones. */
+import { type PendingWork, type Resumable, Supervisor } from '../../tasks/resume.ts';
 import { importRun } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../../backup/core/services.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
-import { every } from '../../host/every.ts';
 import { interrupted } from '../../tasks/run-task.ts';
 import type { TaskRow } from '../../tasks/tasks.ts';
 import { type Entry, isPending, listEntries, withQueueLock, writeEntry } from './queue.ts';
 import { pauseFollowers } from './run.ts';
 
-const intervalMs = 5000;
-const maxPauseSeconds = 300;
 /** With the growing pauses, this bridges an outage of about four hours. */
 export const maxAttempts = 50;
 
@@ -22,18 +20,20 @@ export function hasActiveTask(services: BackupServices, entry: Entry): boolean {
   return task !== undefined && task.endtime === undefined;
 }
 
+type PendingEntry = PendingWork & { readonly entry: Entry };
+
 /** A revert never waits for other entries. An entry that has begun goes first, because its source may be off. */
-function dueEntries(services: BackupServices): Entry[] {
+function nextEntries(services: BackupServices): PendingEntry[] {
   const entries = listEntries(services.paths);
   const active = entries.filter((entry) => hasActiveTask(services, entry));
   const waiting = entries.filter((entry) => isPending(entry) && !active.includes(entry));
   const order = [...active, ...waiting.filter(({ step }) => step !== 'check'), ...waiting];
-  return waiting.filter((entry) => {
-    if (entry.action !== 'revert' && order.find(({ source }) => source === entry.source) !== entry)
-      return false;
-    if (entry.state === 'queued' && entry.attempts === 0) return true;
-    const elapsed = Math.abs(Date.now() / 1000 - (lastTask(services, entry)?.endtime ?? 0));
-    return elapsed >= Math.min(3 * 2 ** entry.attempts, maxPauseSeconds);
+  const isNext = (entry: Entry) =>
+    entry.action === 'revert' || order.find(({ source }) => source === entry.source) === entry;
+  return waiting.filter(isNext).map((entry) => {
+    const isNew = entry.state === 'queued' && entry.attempts === 0;
+    const elapsedMs = isNew ? undefined : Math.abs(Date.now() - 1000 * (lastTask(services, entry)?.endtime ?? 0));
+    return { id: entry.id, entry, attempts: { count: entry.attempts, elapsedMs } };
   });
 }
 
@@ -41,30 +41,35 @@ function dueEntries(services: BackupServices): Entry[] {
 const wasStoppedByUser = ({ status, endtime = 0 }: TaskRow): boolean =>
   status === interrupted.text && endtime * 1000 >= performance.timeOrigin;
 
-export async function startDueImports(services: BackupServices): Promise<void> {
+export function queuedImports(services: BackupServices): Resumable<PendingEntry> {
   const { paths, tasks, settings } = services;
-  if (isInDryRun() || dueEntries(services).length === 0) return;
-  await withQueueLock(services, async () => {
-    for (const entry of dueEntries(services)) {
+  const unlessStopped =
+    (act: (entry: Entry) => Promise<void>) =>
+    ({ entry }: PendingEntry) => {
       const last = lastTask(services, entry);
-      if ((entry.state === 'running' || entry.attempts > 0) && last && wasStoppedByUser(last))
-        await writeEntry(paths, { ...entry, state: 'paused' });
-      else if (entry.attempts >= maxAttempts) {
-        await writeEntry(paths, { ...withTexts({ problem: last?.status }), ...entry, state: 'failed' });
-        await pauseFollowers(paths, entry);
-      } else {
-        const upid = await tasks.start(importRun, { node: settings.node, id: entry.id }, entry.user);
-        await writeEntry(paths, { ...entry, upid, attempts: entry.attempts + 1 });
-      }
-    }
+      const isStopped = (entry.state === 'running' || entry.attempts > 0) && last && wasStoppedByUser(last);
+      return isStopped ? writeEntry(paths, { ...entry, state: 'paused' }) : act(entry);
+    };
+  const resume = unlessStopped(async (entry) => {
+    const upid = await tasks.start(importRun, { node: settings.node, id: entry.id }, entry.user);
+    await writeEntry(paths, { ...entry, upid, attempts: entry.attempts + 1 });
   });
+  const giveUp = unlessStopped(async (entry) => {
+    const problem = lastTask(services, entry)?.status;
+    await writeEntry(paths, { ...withTexts({ problem }), ...entry, state: 'failed' });
+    await pauseFollowers(paths, entry);
+  });
+  return {
+    name: 'the import queue',
+    pending: () => nextEntries(services),
+    resume,
+    limit: { maxAttempts, giveUp },
+    backoff: { firstMs: 3000, maxMs: 300_000 },
+    withLock: (round) => withQueueLock(services, round),
+  };
 }
 
-/** Returns a function that stops the scheduler. */
-export function scheduleImports(
-  services: BackupServices,
-  isShuttingDown: () => boolean,
-): () => Promise<void> {
-  const round = () => (isShuttingDown() ? undefined : startDueImports(services));
-  return every('the import queue', intervalMs, round, { log: services.log }).stop;
+/** Runs a round now, for a request that has changed the queue. */
+export async function startDueImports(services: BackupServices): Promise<void> {
+  if (!isInDryRun()) await new Supervisor(queuedImports(services)).round();
 }

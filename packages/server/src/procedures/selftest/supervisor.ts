@@ -1,33 +1,31 @@
 /** Removes what a self-test has left behind because its task was killed, or a node or storage was unavailable. */
-import { every } from '../../host/every.ts';
+import { type Resumable, resumeIntervalMs } from '../../tasks/resume.ts';
 import type { Services } from '../../node/services.ts';
 import { SelftestClient } from './client.ts';
 import { Journal, journalFile, journalIds } from './journal.ts';
 import { isTaskActive } from './report.ts';
 
-const intervalMs = 5000;
-/** Each failed attempt can add a failed task to the list, so the pause between attempts doubles up to this limit. */
-const maxPauseMs = 3_600_000;
-
-/** Returns a function that stops the supervision. */
-export function superviseSelftests(services: Services): () => Promise<void> {
-  const { paths, log } = services;
-  const attempts = new Map<string, { readonly at: number; readonly pauseMs: number }>();
-  const cleanUp = async (id: string, signal: AbortSignal) => {
-    const record = journalFile.read({ paths, id });
-    if (!record || isTaskActive(services, record.upid)) return;
-    const last = attempts.get(id);
-    if (last && performance.now() < last.at + last.pauseMs) return;
-    const pauseMs = last ? Math.min(last.pauseMs * 2, maxPauseMs) : intervalMs / 2;
-    attempts.set(id, { at: performance.now(), pauseMs });
-    // The first round only takes note, because the last request of the task may still be on its way.
-    if (!last) return;
-    await new Journal(services, id, record.upid, record.entries).remove(new SelftestClient(services, signal));
-    attempts.delete(id);
+export function selftestLeftovers(services: Services): Resumable {
+  const { paths } = services;
+  const isBusy = (id: string) => {
+    try {
+      const record = journalFile.read({ paths, id });
+      return !record || isTaskActive(services, record.upid);
+    } catch {
+      // `resume` reports the damaged journal, which must not hold up the others.
+      return false;
+    }
   };
-  const round = async (signal: AbortSignal) => {
-    for (const result of await Promise.allSettled(journalIds(paths).map((id) => cleanUp(id, signal))))
-      if (result.status === 'rejected') throw result.reason;
+  return {
+    name: 'the cleanup after a self-test',
+    // Each failed attempt can add a failed task to the list.
+    backoff: { firstMs: resumeIntervalMs / 2, maxMs: 3_600_000 },
+    // The last request of the task may still be on its way.
+    waitsFirst: true,
+    pending: () => journalIds(paths).map((id) => ({ id, isBusy: isBusy(id) })),
+    async resume({ id }, signal) {
+      const record = journalFile.read({ paths, id });
+      if (record) await new Journal(services, id, record.upid, record.entries).remove(new SelftestClient(services, signal));
+    },
   };
-  return every('the cleanup after a self-test', intervalMs, round, { log, level: 'warn' }).stop;
 }

@@ -1,4 +1,5 @@
 /** @module-tag safety */
+import { Supervisor } from '../../tasks/resume.ts';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -8,7 +9,7 @@ import { registerGuest } from '../../guests/core/guest-store.ts';
 import { deleteAbandoned } from '../../storage/trash/abandoned.ts';
 import { entryWrite, trashEntries } from '../../storage/trash/entries.ts';
 import { isShort } from '../../storage/trash/space.ts';
-import { expireEntries } from './cleanup.ts';
+import { expireEntries, unfinishedTrashEntries } from './cleanup.ts';
 
 useTestbed();
 afterEach(() => vi.restoreAllMocks());
@@ -54,7 +55,7 @@ test('keeps an entry whose expiry a restore of the config has canceled', async (
 test('gives the volumes their names back if the task of a removal has died', async () => {
   const unfinished = { step: 'removal', node: 'pve1', upid: 'UPID:dead' } as const;
   await bed.services.store.commit([], [entryWrite({ ...(await trashDisk()), unfinished })]);
-  await cleanUpAfter(0);
+  await new Supervisor(unfinishedTrashEntries(bed.services)).round();
   expect([await files(), entries()]).toEqual([['vm-100-disk-0.raw'], []]);
 });
 

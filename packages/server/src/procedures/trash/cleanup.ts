@@ -1,4 +1,5 @@
 /** Deletes the entries of the trash that have expired, and the oldest ones while a storage is short of space. */
+import type { Resumable } from '../../tasks/resume.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { settleEntry } from '../../guests/core/trash/rename.ts';
@@ -42,16 +43,33 @@ export function startTrashCleanup(services: Services): () => Promise<void> {
   return async () => void (await Promise.all(timers.map(({ stop }) => stop())));
 }
 
-export async function expireEntries(services: Services): Promise<void> {
+/** Settles the entries whose task has ended and whose undo has failed, for example because the storage was offline. */
+export function unfinishedTrashEntries(services: Services): Resumable {
   const { store, settings, tasks } = services;
-  const entries = trashEntries(store, settings.node);
-  const isAbandoned = ({ unfinished }: TrashEntry) =>
-    unfinished?.node === settings.node &&
-    !tasks.list({ source: 'active', limit: 10_000 }).rows.some(({ upid }) => upid === unfinished.upid);
-  for (const entry of entries.filter((other) => !isDiscarded(other))) {
+  const isActive = (upid: string) =>
+    tasks.list({ source: 'active', limit: 10_000 }).rows.some((task) => task.upid === upid);
+  const pending = () =>
+    trashEntries(store, settings.node).flatMap((entry) =>
+      entry.unfinished?.node === settings.node && !isDiscarded(entry)
+        ? { id: entry.id, isBusy: isActive(entry.unfinished.upid) }
+        : [],
+    );
+  return {
+    name: 'the repair of the trash',
+    immediately: true,
+    backoff: { firstMs: 15_000, maxMs: 60_000 },
+    pending,
+    async resume({ id }) {
+      // Another task may have taken the entry while an earlier one was settled.
+      if (pending().some((entry) => entry.id === id && !entry.isBusy)) await settleEntry(services, id);
+    },
+  };
+}
+
+export async function expireEntries(services: Services): Promise<void> {
+  const { store, settings } = services;
+  for (const entry of trashEntries(store, settings.node).filter((other) => !isDiscarded(other))) {
     try {
-      // The undo of its task has failed, for example because the storage was offline.
-      if (isAbandoned(entry)) await settleEntry(services, entry.id);
       const hasExpired = entry.node === settings.node && (entry.expires ?? Infinity) * 1000 <= Date.now();
       if (hasExpired && (await deleteEntry(services, entry.id, 'trash')))
         services.clusterLog.add(

@@ -1,4 +1,5 @@
 /** Exponential backoff with jitter for requests to a remote datastore. */
+import { backoffMs } from '../../util/backoff.ts';
 import { setTimeout } from 'node:timers/promises';
 
 export interface RetryPolicy {
@@ -14,8 +15,7 @@ export const transferRetries: RetryPolicy = { budgetMs: 300_000 };
 /** For queries that a user may be waiting for. */
 export const queryRetries: RetryPolicy = { budgetMs: 15_000 };
 
-const firstDelayMs = 400;
-const maxDelayMs = 20_000;
+const ceiling = { firstMs: 400, maxMs: 20_000 };
 
 /** Tracks the retries of one request. */
 export class Backoff {
@@ -27,7 +27,7 @@ export class Backoff {
 
   /** Waits before the next attempt, for at least `minDelayMs`. Returns false if that would exceed the budget. */
   async wait(minDelayMs = 0): Promise<boolean> {
-    const ceilingMs = Math.min(maxDelayMs, firstDelayMs * 2 ** this.retries++);
+    const ceilingMs = backoffMs(ceiling, this.retries++);
     // The jitter keeps concurrent requests from all returning at the same moment.
     const delayMs = Math.max(minDelayMs, ceilingMs / 2) + (Math.random() * ceilingMs) / 2;
     this.spentMs += performance.now() - this.attemptStart + delayMs;

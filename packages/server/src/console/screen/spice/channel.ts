@@ -1,4 +1,5 @@
 /** The handshake and message framing of one SPICE connection. See spice.proto in spice-common. */
+import { backoffMs } from '../../../util/backoff.ts';
 import { constants, generateKeyPairSync, privateDecrypt, timingSafeEqual } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { ByteReader } from '../../../util/byte-reader.ts';
@@ -14,7 +15,7 @@ const keyBits = 1024;
 const linkMessageBytes = 18;
 const maxMessageBytes = 4096;
 const pingMessage = 4;
-const pingDelayMs = { first: 20, max: 5000 };
+const pingBackoff = { firstMs: 20, maxMs: 5000 };
 
 /** Encodes 32-bit little-endian numbers. */
 export function words(...values: number[]): Buffer {
@@ -75,7 +76,7 @@ export class SpiceChannel {
 
   /** Resolves once the message has been flushed, so that a slow viewer applies backpressure. */
   send(type: number, body: Buffer = Buffer.alloc(0)): Promise<void> {
-    this.#pingAfter(pingDelayMs.first);
+    this.#schedulePing(0);
     return this.#write(type, body);
   }
 
@@ -83,13 +84,13 @@ export class SpiceChannel {
    * The gateway may put several messages into one TLS record. spice-gtk 0.42 then handles only the first of
    * them until more data arrives, so pings follow the last message at growing intervals.
    */
-  #pingAfter(delayMs: number): void {
+  #schedulePing(earlierPings: number): void {
     clearTimeout(this.#pingTimer);
     this.#pingTimer = setTimeout(() => {
-      this.#pingAfter(Math.min(delayMs * 2, pingDelayMs.max));
+      this.#schedulePing(earlierPings + 1);
       // A ping has an ID and a timestamp, which the viewer only echoes.
       this.#write(pingMessage, Buffer.alloc(12)).catch(() => this.stream.destroy());
-    }, delayMs).unref();
+    }, backoffMs(pingBackoff, earlierPings)).unref();
   }
 
   #write(type: number, body: Buffer): Promise<void> {

@@ -1,7 +1,8 @@
 /** Applies the option `restart`. Outages are stored in files, so restarts continue after a restart of the daemon. */
+import { backoffMs } from '../../../util/backoff.ts';
 
 /** The delay doubles with each restart that does not last. */
-const [minDelayMs, maxDelayMs] = [1000, 300_000];
+const backoff = { firstMs: 1000, maxMs: 300_000 };
 /** A container that has run this long starts again with the shortest delay. */
 const stableMs = 60_000;
 
@@ -17,7 +18,7 @@ export interface RestartEnvironment {
 }
 
 interface Attempts {
-  delayMs: number;
+  count: number;
   endedAt: number;
   dueAt?: number | undefined;
   isStarting?: boolean;
@@ -38,10 +39,10 @@ export class Restarts {
       if (now - state.endedAt >= stableMs) this.attempts.delete(vmid);
     }
     for (const vmid of wanted) {
-      const state = this.attempts.get(vmid) ?? { delayMs: minDelayMs, endedAt: now };
+      const state = this.attempts.get(vmid) ?? { count: 0, endedAt: now };
       this.attempts.set(vmid, state);
       if (state.isStarting) continue;
-      state.dueAt ??= now + state.delayMs;
+      state.dueAt ??= now + backoffMs(backoff, state.count);
       if (now >= state.dueAt && !this.env.isBusy(vmid)) void this.restart(vmid, state);
     }
   }
@@ -49,6 +50,6 @@ export class Restarts {
   private async restart(vmid: number, state: Attempts): Promise<void> {
     state.isStarting = true;
     await this.env.start(vmid);
-    this.attempts.set(vmid, { delayMs: Math.min(2 * state.delayMs, maxDelayMs), endedAt: this.env.now() });
+    this.attempts.set(vmid, { count: state.count + 1, endedAt: this.env.now() });
   }
 }

@@ -1,12 +1,15 @@
 /** Ends a cluster update whose coordinator stays offline, because no task is left that could report the failure. */
+import type { Logger } from '../../../host/log.ts';
+import { every } from '../../../host/every.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { changeRun, readRun, requireUnfinished, type UpdateRun } from './record.ts';
 import { announceEnd, type RunServices } from './run.ts';
 import { rebootTimeoutSeconds } from './steps.ts';
 
-export type WatchServices = RunServices & { readonly peers: { isOnline(node: string): boolean } };
+type WatchServices = RunServices & { readonly peers: { isOnline(node: string): boolean } };
 
+const checkIntervalMs = 5000;
 const timeoutMinutes = rebootTimeoutSeconds / 60;
 
 export class CoordinatorWatch {
@@ -40,4 +43,11 @@ export class CoordinatorWatch {
     });
     if (failed) await announceEnd(this.services, failed);
   }
+}
+
+/** Returns a function that stops the timer. */
+export function watchCoordinator(services: WatchServices & { readonly log: Logger }): () => Promise<void> {
+  const watch = new CoordinatorWatch(services);
+  const options = { log: services.log, level: 'warn' } as const;
+  return every('the check of the coordinator of a cluster update', checkIntervalMs, () => watch.check(), options).stop;
 }

@@ -1,20 +1,17 @@
 /** Continues a cluster update whose task is gone, because the coordinator has rebooted or the worker has died. */
+import type { PendingWork, Resumable } from '../../../tasks/resume.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { clusterUpdateResume } from '@ryokan/api/methods/cluster/cluster-update.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
 import { wasRestoredAfter } from '../../../config-store/documents/restore-time.ts';
-import { isShuttingDown } from '../../../ha/kept-running.ts';
-import { every } from '../../../host/every.ts';
 import { bootId } from '../../../network/host/trial/state.ts';
 import type { Services } from '../../../node/services.ts';
 import { storeLocalEnd } from './local-end.ts';
-import { CoordinatorWatch, type WatchServices } from './lost-coordinator.ts';
 import { changeRun, currentNode, nowSeconds, readRun, requireUnfinished, type UpdateRun } from './record.ts';
 import { announceEnd } from './run.ts';
 import { rebootTimeoutSeconds } from './steps.ts';
 
-const checkIntervalMs = 5000;
 const maxTakeovers = 3;
 
 const hasActiveTask = ({ tasks }: Pick<Services, 'tasks'>): boolean =>
@@ -46,43 +43,32 @@ export async function assertResumable(
     );
 }
 
-export async function superviseOnce(services: Services): Promise<void> {
+export function interruptedClusterUpdate(services: Services): Resumable<PendingWork & { readonly run: UpdateRun }> {
   const { store, settings, paths, tasks, membership } = services;
   const orphanedRun = () => {
     const run = readRun(store);
     const isMine = run?.state === 'running' && run.coordinator === settings.node;
-    return isMine && !hasActiveTask(services) && !awaitsOwnReboot(run) && !isShuttingDown(paths)
-      ? run
-      : undefined;
+    return isMine && !hasActiveTask(services) && !awaitsOwnReboot(run) ? run : undefined;
   };
-  if (!orphanedRun() || quorumLoss(paths)) return;
-  // Another node may have taken over while this one was down.
-  await membership.catchUp();
-  await storeLocalEnd(store, paths, settings.node);
-  const run = orphanedRun();
-  if (!run) return;
-  const refusal = resumeRefusal(services, run);
-  if (refusal === undefined) return void (await tasks.start(clusterUpdateResume, {}, run.user));
-  const failed: UpdateRun = { ...run, state: 'failed', failure: withTexts({ error: refusal }) };
-  await changeRun(store, settings.node, (stored) => (stored && stored.upid !== run.upid ? stored : failed));
-  await announceEnd(services, failed);
-}
-
-function resumeRefusal({ store, membership }: Services, run: UpdateRun): AnyText | undefined {
-  if (!membership.members || wasRestoredAfter(store, run.updated))
-    return msg`[updates.recordOutdated] the configuration was restored, or the node left the cluster, during the update`;
-  if (run.takeovers >= maxTakeovers)
-    return msg`[updates.diesRepeatedly] the task of the update was interrupted repeatedly`;
-  return undefined;
-}
-
-/** Returns a function that stops the supervision. */
-export function superviseClusterUpdate(services: Services & WatchServices): () => Promise<void> {
-  const coordinatorWatch = new CoordinatorWatch(services);
-  const check = async () => {
-    await superviseOnce(services);
-    await coordinatorWatch.check();
+  const fail = async (run: UpdateRun, error: AnyText) => {
+    const failed: UpdateRun = { ...run, state: 'failed', failure: withTexts({ error }) };
+    await changeRun(store, settings.node, (stored) => (stored && stored.upid !== run.upid ? stored : failed));
+    await announceEnd(services, failed);
   };
-  const options = { log: services.log, level: 'warn' } as const;
-  return every('the attempt to continue a cluster update', checkIntervalMs, check, options).stop;
+  const outdated = msg`[updates.recordOutdated] the configuration was restored, or the node left the cluster, during the update`;
+  const repeated = msg`[updates.diesRepeatedly] the task of the update was interrupted repeatedly`;
+  const isOutdated = (run: UpdateRun) => !membership.members || wasRestoredAfter(store, run.updated);
+  return {
+    name: 'the attempt to continue a cluster update',
+    async pending() {
+      if (!orphanedRun() || quorumLoss(paths)) return [];
+      // Another node may have taken over while this one was down.
+      await membership.catchUp();
+      await storeLocalEnd(store, paths, settings.node);
+      const run = orphanedRun();
+      return run ? [{ id: run.upid, run, attempts: { count: run.takeovers } }] : [];
+    },
+    resume: ({ run }) => (isOutdated(run) ? fail(run, outdated) : tasks.start(clusterUpdateResume, {}, run.user)),
+    limit: { maxAttempts: maxTakeovers, giveUp: ({ run }) => fail(run, isOutdated(run) ? outdated : repeated) },
+  };
 }
