@@ -3,7 +3,6 @@
  * failure nor run into the rate limits of the certificate authority.
  */
 
-import { backoffMs } from '../util/backoff.ts';
 import { join } from 'node:path';
 import { textOf } from '@ryokan/api/errors.ts';
 import { certificateRenew } from '@ryokan/api/methods/node/certificates.ts';
@@ -15,6 +14,7 @@ import { defineStateFile } from '../host/records/state-file.ts';
 import type { NotificationEvent } from '../notifications/match.ts';
 import { wording } from '../notifications/templates/wording.ts';
 import type { Tasks } from '../tasks/tasks.ts';
+import { backoffMs } from '../util/backoff.ts';
 import { isRateLimited, plannedRenewal, refreshRenewalInfo } from './acme/renewal-info.ts';
 import { readWebCertificate, type WebCertificate } from './web-certificate.ts';
 

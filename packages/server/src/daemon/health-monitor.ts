@@ -7,7 +7,6 @@ import { bootTestsCheck } from '../backup/check/health/boot-tests.ts';
 import { BackupInventory } from '../backup/keep/backup-inventory.ts';
 import { defaultJobRemedy } from '../backup/take/default-job-storage.ts';
 import { encryptionCheck } from '../backup/take/job-runs/encryption.ts';
-import { jobsCheck } from '../backup/take/job-runs/health.ts';
 import { cephHealthCheck, cephVersionCheck } from '../ceph/status/health.ts';
 import { isVoting, quorumCheck, votesCheck } from '../cluster/health.ts';
 import { type Members, votersOf } from '../cluster/members-document.ts';
@@ -47,6 +46,7 @@ import { smartCheck } from '../storage/hardware/disks/smart-health.ts';
 import { readClusterStatus } from '../storage/hardware/san/cluster-status.ts';
 import { sanInitiatorsCheck, sanPathsCheck } from '../storage/hardware/san/health.ts';
 import { storageAvailabilityCheck } from '../storage/health.ts';
+import { jobsCheck } from '../tasks/jobs/health.ts';
 
 /** `daemon` is a function, because the daemon's services include the monitor. */
 export function createHealthMonitor(services: Services, daemon: () => DaemonServices): HealthMonitor {

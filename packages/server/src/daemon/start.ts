@@ -1,7 +1,5 @@
 /** Starts the components of a node in dependency order and stops them on shutdown. */
 
-import { watchCoordinator } from '../procedures/updates/rolling/lost-coordinator.ts';
-import { supervise } from '../tasks/resume.ts';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -12,7 +10,6 @@ import type { DaemonServices } from '../api/daemon-services.ts';
 import { replicationParts } from '../api/handlers/migration/replication.ts';
 import { startLiveRestoreCleanup } from '../backup/restore/replaced-guest.ts';
 import { watchDefaultJob } from '../backup/take/default-job-storage.ts';
-import { withRunRecords } from '../backup/take/job-runs/records.ts';
 import { backupJobType } from '../backup/take/jobs.ts';
 import { startUnpackedDiskCleanup } from '../backup/vm/unpacked-disk.ts';
 import { followCephConfig } from '../ceph/background.ts';
@@ -62,6 +59,7 @@ import { watchSdn } from '../procedures/sdn/service.ts';
 import { selftestLeftovers } from '../procedures/selftest/supervisor.ts';
 import { startTrashCleanup, unfinishedTrashEntries } from '../procedures/trash/cleanup.ts';
 import { startDailyRefresh } from '../procedures/updates/refresh.ts';
+import { watchCoordinator } from '../procedures/updates/rolling/lost-coordinator.ts';
 import { interruptedClusterUpdate } from '../procedures/updates/rolling/supervisor.ts';
 import { ReplicationScheduler } from '../replication/scheduler.ts';
 import { beginBootHold } from '../sites/boot-hold.ts';
@@ -74,7 +72,9 @@ import { unmountUnusedCephFs } from '../storage/core/activation/unused-mounts.ts
 import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cleanup.ts';
 import { watchMultipath } from '../storage/hardware/san/apply.ts';
 import { watchAutoActivation } from '../storage/hardware/san/auto-activation.ts';
+import { withRunRecords } from '../tasks/jobs/history.ts';
 import { JobScheduler } from '../tasks/jobs/job-scheduler.ts';
+import { supervise } from '../tasks/resume.ts';
 import { openRecord } from '../upgrade/record.ts';
 import { UpgradeRunner } from '../upgrade/runner.ts';
 import { upgradeSteps } from '../upgrade/steps.ts';
@@ -273,7 +273,13 @@ function backgroundServices(daemon: Daemon, upgrade: UpgradeRunner, pidFile: str
 
 const superviseInterruptedWork = (services: DaemonServices): Stop =>
   supervise(
-    [queuedImports(services), interruptedImageUpdates(services), interruptedClusterUpdate(services), selftestLeftovers(services), unfinishedTrashEntries(services)],
+    [
+      queuedImports(services),
+      interruptedImageUpdates(services),
+      interruptedClusterUpdate(services),
+      selftestLeftovers(services),
+      unfinishedTrashEntries(services),
+    ],
     () => isShuttingDown(services.paths),
     services.log,
   );

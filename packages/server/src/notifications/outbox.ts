@@ -2,7 +2,7 @@
  * Queues and delivers notifications. Any process on the node can add one, and the daemon sends it. A temporary
  * failure is retried at growing intervals for up to two days. Every outcome goes into the history (history.ts).
  */
-import { backoffMs } from '../util/backoff.ts';
+
 import { randomUUID } from 'node:crypto';
 import { messageOf, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
@@ -14,6 +14,7 @@ import type { ConfigStore } from '../config-store/store.ts';
 import { every } from '../host/every.ts';
 import type { Logger } from '../host/log.ts';
 import { trustedAuthorities } from '../host/net/trusted-authorities.ts';
+import { backoffMs } from '../util/backoff.ts';
 import {
   isEnabled,
   notificationSecrets,

@@ -3,65 +3,64 @@ import { textOf } from '@ryokan/api/errors.ts';
 import { nodeSnapshotJobRun } from '@ryokan/api/methods/guests/snapshot-jobs.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../backup/core/services.ts';
+import { startOnNodes } from '../backup/take/job-runs/run-now.ts';
+import { clusterClient } from '../cluster/rpc/cluster-client.ts';
+import type { Section } from '../config-store/documents/section-document.ts';
 import {
   completeRecords,
+  countByNode,
   missedRunTime,
   type NodeRecord,
   recordRun,
   resultOfTask,
-} from '../backup/take/job-runs/records.ts';
-import { startOnNodes } from '../backup/take/job-runs/run-now.ts';
-import { clusterClient } from '../cluster/rpc/cluster-client.ts';
-import type { Section } from '../config-store/documents/section-document.ts';
+} from '../tasks/jobs/history.ts';
 import type { JobType } from '../tasks/jobs/job-scheduler.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
 import { guestsOfJob, snapshotJobSection } from './jobs.ts';
 
-function guestsByNode({ store }: BackupServices, job: Section): Record<string, number> {
-  const counts = new Map<string, number>();
-  for (const { node } of guestsOfJob(store, job)) counts.set(node, (counts.get(node) ?? 0) + 1);
-  return Object.fromEntries(counts);
-}
+/** One run, with the guests that the job selected at its start. */
+type Run = Pick<NodeRecord, 'time' | 'guests'>;
 
-async function record(
-  services: BackupServices,
-  job: Section,
-  result: Omit<NodeRecord, 'guests'>,
-): Promise<void> {
+export const runAt = ({ store }: BackupServices, job: Section, time: number): Run => ({
+  time,
+  guests: countByNode(guestsOfJob(store, job)),
+});
+
+async function record(services: BackupServices, job: Section, result: NodeRecord): Promise<void> {
   if (jobs(services.store, snapshotJobSection).some(({ id }) => id === job.id))
-    await recordRun(services, job, { ...result, guests: guestsByNode(services, job) });
+    await recordRun(services, job, result);
 }
 
-/** Records the start of this node's task, and its result in the background. `time` identifies the run. */
+/** Records the start of this node's task, and its result in the background. */
 export async function trackRun(
   services: BackupServices,
   job: Section,
-  time: number,
+  run: Run,
   upid: string,
 ): Promise<void> {
-  await record(services, job, { time, upid, status: 'running' });
+  await record(services, job, { ...run, upid, status: 'running' });
   services.tasks
     .wait(upid)
-    .then((task) => record(services, job, { time, upid, ...resultOfTask(task) }))
+    .then((task) => record(services, job, { ...run, upid, ...resultOfTask(task) }))
     .catch((err: unknown) =>
       services.log.warn({ err, job: job.id }, 'the result of a snapshot job is unknown'),
     );
 }
 
 /** Returns the UPID, or null if only other nodes have work. A job without any guest runs, and ends with a warning. */
-async function startHere(services: BackupServices, job: Section, time: number): Promise<string | null> {
+async function startHere(services: BackupServices, job: Section, run: Run): Promise<string | null> {
   const { node } = services.settings;
-  const nodes = Object.keys(guestsByNode(services, job));
+  const nodes = Object.keys(run.guests);
   if (nodes.length > 0 && !nodes.includes(node)) {
-    await record(services, job, { time, status: 'skipped' });
+    await record(services, job, { ...run, status: 'skipped' });
     return null;
   }
   try {
     const upid = await services.tasks.start(nodeSnapshotJobRun, { node, id: job.id }, 'root@pam');
-    await trackRun(services, job, time, upid);
+    await trackRun(services, job, run, upid);
     return upid;
   } catch (error) {
-    await record(services, job, { time, status: 'failed', ...withTexts({ problem: textOf(error) }) });
+    await record(services, job, { ...run, status: 'failed', ...withTexts({ problem: textOf(error) }) });
     throw error;
   }
 }
@@ -69,9 +68,10 @@ async function startHere(services: BackupServices, job: Section, time: number): 
 export function startSnapshotJob(services: BackupServices, job: Section): Promise<string[]> {
   const here = services.settings.node;
   const time = Math.floor(Date.now() / 1000);
-  return startOnNodes(new Set([here, ...Object.keys(guestsByNode(services, job))]), (node) =>
+  const run = runAt(services, job, time);
+  return startOnNodes(new Set([here, ...Object.keys(run.guests)]), (node) =>
     node === here
-      ? startHere(services, job, time)
+      ? startHere(services, job, run)
       : clusterClient(services).send(node, nodeSnapshotJobRun, { node, id: job.id, time }),
   );
 }
@@ -89,12 +89,12 @@ export function snapshotJobType(services: BackupServices): JobType {
       startHere(
         services,
         job,
-        missedAt === undefined ? Math.floor(timeMs / 1000) : missedTime(job, missedAt),
+        runAt(services, job, missedAt === undefined ? Math.floor(timeMs / 1000) : missedTime(job, missedAt)),
       ),
     recover: () => completeRecords(services, jobs(store, snapshotJobSection)),
     async missed(job, dueMs) {
-      if (guestsByNode(services, job)[node])
-        await record(services, job, { time: missedTime(job, dueMs), status: 'missed' });
+      const run = runAt(services, job, missedTime(job, dueMs));
+      if (run.guests[node]) await record(services, job, { ...run, status: 'missed' });
     },
   };
 }

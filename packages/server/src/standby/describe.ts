@@ -1,4 +1,5 @@
 /** Describes standby jobs for the API. Reads only the config store, so it works while the source is gone. */
+
 import type { RecoveryPoint, StandbyGuest, StandbyJob } from '@ryokan/api/methods/backup/standby.ts';
 import { standbyDefaults } from '@ryokan/api/methods/backup/standby.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
@@ -6,7 +7,8 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { isEnabled, nextRun } from '../tasks/jobs/jobs.ts';
 import { type StandbyJobConfig, siteOfJob } from './job.ts';
 import { digestOfJob } from './job-changes.ts';
-import { type FollowedGuest, guestsOfJob, runRecords, type StoredPoint } from './records.ts';
+import { type FollowedGuest, guestsOfJob, type StoredPoint } from './records.ts';
+import { lastUpdate, type UpdateRecord } from './runs.ts';
 
 const textOptions = [
   'vmid',
@@ -54,7 +56,7 @@ export function describeJob(
   job: StandbyJobConfig,
 ): StandbyJob {
   const { id, node, source, points, section } = job;
-  const run = runRecords.read(services.store, id) ?? {};
+  const run: Partial<UpdateRecord> = lastUpdate(services.store, job) ?? {};
   const next = isEnabled(section) ? nextRun(section, Date.now()) : undefined;
   return {
     ...Object.fromEntries(section.lines.filter(([key]) => textOptions.includes(key))),

@@ -1,4 +1,5 @@
 /** Reports standbys that are not ready, old recovery points, silent sources and points in which most data has changed. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, textIn } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -6,8 +7,9 @@ import { type Finding, finding, type HealthCheck } from '../host/health-check.ts
 import { snapshotTime } from '../storage/datastore/snapshots.ts';
 import { isEnabled } from '../tasks/jobs/jobs.ts';
 import { type StandbyJobConfig, standbyJobsOf } from './job.ts';
-import { type FollowedGuest, guestsOfJob, nowSeconds, runRecords, suspicionSeconds } from './records.ts';
+import { type FollowedGuest, guestsOfJob, nowSeconds, suspicionSeconds } from './records.ts';
 import { rehearsalFindings, rehearsalsOf } from './rehearsal-reports.ts';
+import { lastUpdate } from './runs.ts';
 
 export const standbyCheck = (store: ConfigStore, now = nowSeconds): HealthCheck => ({
   id: 'standby',
@@ -27,7 +29,7 @@ function jobFindings(store: ConfigStore, job: StandbyJobConfig, now: number): Fi
   const guests = guestsOfJob(store, job, onDamage).filter(
     ({ state, sourceVmid }) => state !== 'active' && job.selects(sourceVmid),
   );
-  const run = runRecords.read(store, job.id);
+  const run = lastUpdate(store, job);
   const hasFailedOver = guests.length === 0 && guestsOfJob(store, job, () => {}).length > 0;
   const isUnexplained = run?.status === 'failed' && guests.every(({ problem }) => problem === undefined);
   if (run && (run.isSilent || isUnexplained) && !hasFailedOver) {

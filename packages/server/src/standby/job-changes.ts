@@ -17,7 +17,7 @@ import { configDigest } from '../config-store/digest.ts';
 import { type Section, withValues } from '../config-store/documents/section-document.ts';
 import { skipInDryRun } from '../config-store/dry-run.ts';
 import { listOf } from '../host/health-check.ts';
-import { changeJob, createJob, removeJob } from '../tasks/jobs/jobs.ts';
+import { changeJob, createJob, lastRunsFolder, removeJob, runsFolder } from '../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import {
   jobFromSection,
@@ -29,7 +29,7 @@ import {
 } from './job.ts';
 import { notDeduplicating, removePoint } from './points.ts';
 import { guestRecords, guestsOfJob, updateRecord } from './records.ts';
-import { scheduleStateFolder } from './rehearsal-reports.ts';
+import { rehearsalJob } from './rehearsal-reports.ts';
 import { selectGuests } from './selection.ts';
 
 type Author = Pick<Caller, 'user' | 'isRoot'>;
@@ -183,7 +183,8 @@ export async function removeStandbyJob(
     }));
   const keptPaths = kept.map((key) => guestRecords.path(id, key));
   await removeJob(store, standbySection, id, author);
-  for (const { path } of [`standby/${id}/`, scheduleStateFolder(id)].flatMap((folder) => store.list(folder)))
+  const folders = [`standby/${id}/`, lastRunsFolder(rehearsalJob(id)), runsFolder(rehearsalJob(id))];
+  for (const { path } of folders.flatMap((folder) => store.list(folder)))
     if (!keptPaths.includes(path)) await store.commit([], [{ path, text: null }], { author });
 }
 

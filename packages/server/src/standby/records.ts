@@ -78,18 +78,7 @@ export interface GuestRecord extends Problem {
   readonly localUid?: string | undefined;
 }
 
-export interface RunRecord extends Problem {
-  readonly time?: number;
-  readonly upid?: string;
-  readonly status?: 'ok' | 'failed';
-  /** When the source could last be listed. */
-  readonly contact?: number | undefined;
-  /** The source could not be listed, or lacks the backups of the selected guests. */
-  readonly isSilent?: boolean;
-}
-
 export const guestRecords = catalog.standbyGuest.as<GuestRecord>();
-export const runRecords = catalog.standbyRun.as<RunRecord>();
 
 /** How long the last point before a suspicious one is kept, whatever the retention says. */
 export const suspicionSeconds = 14 * 86_400;

@@ -12,7 +12,7 @@ import { type Section, sectionValue } from '../config-store/documents/section-do
 import type { ConfigStore } from '../config-store/store.ts';
 import { type Finding, finding } from '../host/health-check.ts';
 import type { JobType } from '../tasks/jobs/job-scheduler.ts';
-import { lastRunsFolder, nextRun } from '../tasks/jobs/jobs.ts';
+import { nextRun } from '../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { requireStandbyJob, type StandbyJobConfig, standbySection } from './job.ts';
 import { type FollowedGuest, guestsOfJob } from './records.ts';
@@ -57,9 +57,8 @@ function scheduleOf(job: Section): Section | undefined {
   return { type: scheduleType, id: job.id, lines: Object.entries({ schedule, node }) };
 }
 
-/** Returns the folder in which the scheduler records the last rehearsal of a job. */
-export const scheduleStateFolder = (id: string): string =>
-  lastRunsFolder({ type: scheduleType, id, lines: [] });
+/** Identifies the rehearsals of a job in the scheduler's state and in the job history. */
+export const rehearsalJob = (id: string): Section => ({ type: scheduleType, id, lines: [] });
 
 /** The copies of a rehearsal may hold the memory that a failover needs. Does not wait for their removal. */
 export async function stopRehearsal(services: BackupServices, id: string, task: TaskContext): Promise<void> {

@@ -17,12 +17,13 @@ import { backupStrategies } from '../backup/strategies.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import { listOf } from '../host/health-check.ts';
 import type { DataPaths } from '../host/paths.ts';
+import { type NodeRecord, recordRun } from '../tasks/jobs/history.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { requireFollowed } from './apply.ts';
 import { assertHasPoint, pointsUntil } from './failover.ts';
-import { requireStandbyJob, type StandbyJobConfig } from './job.ts';
+import { requireStandbyJob, type StandbyJobConfig, standbyJobsOf } from './job.ts';
 import { type FollowedGuest, guestsOfJob, nowSeconds } from './records.ts';
-import { rehearsalLockName, storeReport } from './rehearsal-reports.ts';
+import { rehearsalJob, rehearsalLockName, storeReport } from './rehearsal-reports.ts';
 import { selectGuests } from './selection.ts';
 import { configTextIn, withTrustedView } from './trusted-view.ts';
 import { assertBridgesExist } from './update.ts';
@@ -60,13 +61,21 @@ export function rehearse(
   request: Request,
   task: TaskContext,
 ): Promise<void> {
-  return services.locks.with(
-    rehearsalLockName(job.id),
-    () => rehearseWithLock(services, job, request, task),
-    {
-      signal: task.signal,
-    },
-  );
+  const recorded = async () => {
+    const run = { time: nowSeconds(), upid: task.upid, guests: {} };
+    const record = async (result: Pick<NodeRecord, 'status' | 'problem' | 'texts'>) => {
+      if (standbyJobsOf(services.store).some(({ id }) => id === job.id))
+        await recordRun(services, rehearsalJob(job.id), { ...run, ...result });
+    };
+    try {
+      await rehearseWithLock(services, job, request, task);
+    } catch (error) {
+      await record({ status: 'failed', ...problemFields(textOf(error)) });
+      throw error;
+    }
+    await record({ status: 'ok' });
+  };
+  return services.locks.with(rehearsalLockName(job.id), recorded, { signal: task.signal });
 }
 
 async function rehearseWithLock(

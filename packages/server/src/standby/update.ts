@@ -1,4 +1,5 @@
 /** The update of a standby job: receives the newest backup of each guest, applies it and prunes the recovery points. */
+
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
@@ -25,12 +26,11 @@ import {
   guestsOfJob,
   keysOfJob,
   nowSeconds,
-  type RunRecord,
   readFollowed,
-  runRecords,
   type StoredPoint,
   updateRecord,
 } from './records.ts';
+import { recordUpdate, type UpdateRecord } from './runs.ts';
 import {
   chooseVmid,
   guestIn,
@@ -131,7 +131,16 @@ export class Update {
     const [first] = this.problems.values();
     const problem = listing.problem ?? first;
     const { contact, isSilent } = listing;
-    await this.recordRun({ contact, isSilent, ...problemFields(problem) });
+    const status = problem === undefined ? 'ok' : 'failed';
+    requireStandbyJob(services.store, job.id);
+    await recordUpdate(services, job, {
+      time: nowSeconds(),
+      upid: task.upid,
+      status,
+      contact,
+      isSilent,
+      ...problemFields(problem),
+    });
     const guests = this.guests();
     const hasFailedOver = guests.length > 0 && guests.every(({ state }) => state === 'active');
     // A source that merely lacks backups is a warning, and so is one that is gone after all guests have left it.
@@ -337,28 +346,10 @@ export class Update {
   private recordProblem(key: string): Promise<void> {
     return updateRecord(this.services.store, this.job, key, problemFields(this.problems.get(key)));
   }
-
-  private async recordRun({ contact, ...result }: RunRecord): Promise<void> {
-    const { services, job, task } = this;
-    requireStandbyJob(services.store, job.id);
-    const status = result.problem === undefined ? 'ok' : 'failed';
-    await runRecords.update(
-      services.store,
-      [job.id],
-      (last) => ({
-        ...result,
-        status,
-        time: nowSeconds(),
-        upid: task.upid,
-        contact: contact ?? last?.contact,
-      }),
-      { author: 'standby' },
-    );
-  }
 }
 
 /** A message may quote the source, which could make it arbitrarily long. */
-function problemFields(problem: AnyText | undefined): Pick<RunRecord, 'problem' | 'texts'> {
+function problemFields(problem: AnyText | undefined): Pick<UpdateRecord, 'problem' | 'texts'> {
   const isLong = String(problem).length > maxProblemLength;
   const text = isLong ? String(problem).slice(0, maxProblemLength) : problem;
   return { problem: undefined, texts: undefined, ...withTexts({ problem: text }) };

@@ -73,7 +73,8 @@ test('starts nothing once a shutdown has begun, even within a round', async () =
 
 test('continues after work that fails or hangs, and logs the failure', async () => {
   pending = [{ id: 'a' }, { id: 'b' }];
-  const resume = async ({ id }: PendingWork) => (id === 'a' ? Promise.reject(new Error('offline')) : actions.push(id));
+  const resume = async ({ id }: PendingWork) =>
+    id === 'a' ? Promise.reject(new Error('offline')) : actions.push(id);
   let release = () => {};
   const hang = new Promise<void>((resolve) => {
     release = resolve;

@@ -81,7 +81,9 @@ export class Supervisor<Work extends PendingWork> {
       const { count } = this.attemptsOf(work);
       this.count(work, count + 1);
       try {
-        await (kind.limit && count >= kind.limit.maxAttempts ? kind.limit.giveUp(work) : kind.resume(work, signal));
+        await (kind.limit && count >= kind.limit.maxAttempts
+          ? kind.limit.giveUp(work)
+          : kind.resume(work, signal));
       } catch (cause) {
         errors.push(new Error(`${work.id}: ${messageOf(cause)}`, { cause }));
       }

@@ -10,6 +10,7 @@ import { guestUids } from './steps/guest-uids.ts';
 import { mountParentMode } from './steps/mount-parent.ts';
 import { backupRunRecords, clusterUpdateRecord, joinTokenRecords } from './steps/records.ts';
 import { firstRecoveryKey } from './steps/recovery-key.ts';
+import { standbyRuns } from './steps/standby-runs.ts';
 import { relativeStoragePaths } from './steps/storage-paths.ts';
 import { outputInTasks } from './steps/task-output.ts';
 import { vmLogOwner } from './steps/vm-logs.ts';
@@ -32,4 +33,5 @@ export const upgradeSteps: readonly UpgradeStep[] = [
   digestKey,
   outputInTasks,
   firstRecoveryKey,
+  standbyRuns,
 ];

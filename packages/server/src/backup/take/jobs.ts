@@ -14,20 +14,21 @@ import { readMembers } from '../../cluster/members-document.ts';
 import { type Section, sectionValue, sectionValues } from '../../config-store/documents/section-document.ts';
 import { guestNodeAt, guestOwner } from '../../guests/core/guest-store.ts';
 import { isOn } from '../../storage/core/config/storage-config.ts';
-import type { JobType } from '../../tasks/jobs/job-scheduler.ts';
-import { jobs } from '../../tasks/jobs/jobs.ts';
-import { workerEnded } from '../../tasks/run-task.ts';
-import { hasSelection, jobSectionType, selectionIn } from '../core/job-selection.ts';
-import { planRun } from '../core/run-plan.ts';
-import type { BackupServices } from '../core/services.ts';
-import { guestsByNode } from './job-runs/participants.ts';
 import {
   completeRecords,
+  countByNode,
   missedRunTime,
   type NodeRecord,
   recordRun,
   resultOfTask,
-} from './job-runs/records.ts';
+} from '../../tasks/jobs/history.ts';
+import type { JobType } from '../../tasks/jobs/job-scheduler.ts';
+import { jobs } from '../../tasks/jobs/jobs.ts';
+import { workerEnded } from '../../tasks/run-task.ts';
+import { jobSectionType } from '../core/job-selection.ts';
+import { planRun } from '../core/run-plan.ts';
+import type { BackupServices } from '../core/services.ts';
+import { guestsOfJob } from './job-runs/participants.ts';
 import {
   type DueBackups,
   dueBackups,
@@ -36,7 +37,13 @@ import {
   waitForRun,
 } from './job-runs/unfinished-runs.ts';
 import { recipientsOf, reportMissed, reportRun } from './report.ts';
-import { guestsToBackUp, selectedGuests, selectsNoGuest } from './selection.ts';
+import {
+  assertHasSelection,
+  guestsToBackUp,
+  type SelectedGuest,
+  selectedGuests,
+  selectsNoGuest,
+} from './selection.ts';
 
 const nodeOf = ({ settings }: BackupServices, job: Section): string =>
   sectionValue(job, 'node') ?? settings.node;
@@ -67,7 +74,7 @@ export function backupJobType(services: BackupServices): JobType {
       if (isForOtherNode(services, job)) return;
       // No other node runs a job that is restricted to this one, wherever its guests are now.
       if (sectionValue(job, 'node') !== settings.node && !(await hadGuestsAt(services, job, due))) return;
-      const guests = guestsByNode(services, job);
+      const guests = countByNode(guestsOfJob(services, job));
       await recordRun(services, job, { time: missedTime(job, due), guests, status: 'missed' });
       await reportMissed(services, job, due);
     },
@@ -91,13 +98,21 @@ export async function reportJobFailure(
 
 type RecordResult = (result: Omit<NodeRecord, 'time' | 'guests'>) => Promise<void>;
 
-/** Performs and records this node's part of the run with the given `time`, in seconds since the epoch. */
+interface JobRun {
+  /** Identifies the run, in seconds since the epoch. */
+  readonly time: number;
+  /** The job's guests on all nodes. */
+  readonly selected?: readonly SelectedGuest[];
+  readonly onStart?: (upid: string) => void;
+}
+
+/** Performs and records this node's part of a run. */
 export async function performJob(
   services: BackupServices,
   job: Section,
-  { time, onStart }: { readonly time: number; readonly onStart?: (upid: string) => void },
+  { time, selected = guestsOfJob(services, job), onStart }: JobRun,
 ): Promise<void> {
-  const guests = guestsByNode(services, job);
+  const guests = countByNode(selected);
   let task: { readonly upid?: string } = {};
   const record: RecordResult = async (result) => {
     await recordRun(services, job, { time, guests, ...task, ...result });
@@ -111,8 +126,11 @@ export async function performJob(
     const node = nodeOf(services, job);
     if (!isKnownNode(services, node))
       throw new Error(`the job is restricted to node '${node}', which does not exist`);
-    due = dueBackupsOf(services, job);
-    await runJob(services, job, due, record);
+    due = dueBackupsOf(
+      job,
+      selected.filter((guest) => guest.node === node),
+    );
+    await runJob(services, job, { selected, due }, record);
   } catch (error) {
     if (due) await recordFailedRun(services, due, textOf(error));
     await record({ status: 'failed', ...withTexts({ problem: textOf(error) }) });
@@ -138,9 +156,8 @@ async function guestsMovedSince(services: BackupServices, job: Section, timeMs: 
 }
 
 /** Reads the job without validating it, because an invalid option may be why the run fails. */
-function dueBackupsOf(services: BackupServices, job: Section): DueBackups {
+function dueBackupsOf(job: Section, guests: readonly SelectedGuest[]): DueBackups {
   const destination = destinationIn(job);
-  const guests = hasSelection(job) ? guestsToBackUp(services, selectionIn(job) as BackupOptions) : [];
   return dueBackups({ ...destination, 'test-only': isOn(sectionValue(job, 'test-only')) }, guests);
 }
 
@@ -153,13 +170,14 @@ function destinationIn(job: Section): Pick<BackupOptions, 'storage' | 'dumpdir'>
 async function runJob(
   services: BackupServices,
   job: Section,
-  due: DueBackups,
+  { selected, due }: { readonly selected: readonly SelectedGuest[]; readonly due: DueBackups },
   record: RecordResult,
 ): Promise<void> {
   const { settings, tasks } = services;
   const params = { ...optionsOf(job), node: settings.node, 'job-id': job.id };
+  assertHasSelection(params);
   // A job that selects no guest on any node still runs, so that it ends with a warning.
-  if (guestsToBackUp(services, params).length === 0 && !selectsNoGuest(services, params))
+  if (!selected.some(({ node }) => node === settings.node) && !selectsNoGuest(services, params, selected))
     return record({ status: 'skipped' });
   const upid = await tasks.start(backupRun, params, 'root@pam');
   const [task] = await Promise.all([

@@ -13,7 +13,7 @@ import type { BackupServices } from '../core/services.ts';
 import { backupJobType } from './jobs.ts';
 import { reportMissed, reportRun } from './report.ts';
 import { runBackup } from './run.ts';
-import { reportSelection } from './selection.ts';
+import { reportSelection, selectedGuests } from './selection.ts';
 
 let root: string;
 let services: BackupServices;
@@ -194,6 +194,7 @@ test.each([
     reportSelection(
       services,
       { all: true, ...options },
+      selectedGuests(services, { all: true, ...options }),
       testTask({ user, log: (line) => lines.push(String(line)) }),
     );
     expect(lines).toEqual(isLogged ? [expect.stringContaining('other nodes (1 on pve2)')] : []);

@@ -24,7 +24,14 @@ import { withNodeBackupLock } from './node-lock.ts';
 import { dequeueGuests, isMigratedOrMigrating, trackGuests } from './queue.ts';
 import { recordCopy } from './records.ts';
 import { type RunOutcome, reportRun } from './report.ts';
-import { type BackupRunRequest, missingGuests, permittedGuests, reportSelection } from './selection.ts';
+import {
+  type BackupRunRequest,
+  missingGuests,
+  permittedGuests,
+  reportSelection,
+  type SelectedGuest,
+  selectedGuests,
+} from './selection.ts';
 
 /** Performs a run and sends one notification about it, however it ends. */
 export async function runBackup(
@@ -39,9 +46,11 @@ export async function runBackup(
   };
   let due: DueBackups | undefined;
   try {
+    // Neither the node's defaults nor the options of a guest's job can change the selection.
+    const selected = selectedGuests(services, options);
     if (options['job-id'] !== undefined)
-      due = dueBackups(options, permittedGuests(services, options, task.user));
-    await performRun(services, options, outcome, { ...task, warn });
+      due = dueBackups(options, permittedGuests(services, selected, task.user));
+    await performRun(services, options, selected, outcome, { ...task, warn });
   } catch (error) {
     outcome.problem = textOf(error);
     // The backup of a guest that was handed to another node is recorded there.
@@ -59,6 +68,7 @@ export async function runBackup(
 async function performRun(
   services: BackupServices,
   request: BackupRunRequest,
+  selected: readonly SelectedGuest[],
   outcome: RunOutcome,
   task: TaskContext,
 ): Promise<void> {
@@ -66,8 +76,8 @@ async function performRun(
   for (const problem of defaults.problems) task.warn(problem);
   const plan = planRun(withGuestJob(services, request, task.user), defaults.options);
   const { options } = plan;
-  const guests = permittedGuests(services, options, task.user);
-  reportSelection(services, options, task);
+  const guests = permittedGuests(services, selected, task.user);
+  reportSelection(services, options, selected, task);
   if (options['test-only']) return performTests(services, plan, guests, outcome, task);
   const findGuest = trackGuests(services, guests);
   let failures: readonly GuestFailure[] = [];

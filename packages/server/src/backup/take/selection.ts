@@ -24,9 +24,21 @@ import type { BackupServices } from '../core/services.ts';
 
 export type BackupRunRequest = Omit<RunOptions, 'fallbackRetention'>;
 
+export interface SelectedGuest extends BackupGuest {
+  readonly node: string;
+}
+
 /** Returns the selected guests on this node. Throws if the request has no selection at all. */
-export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): BackupGuest[] {
+export function guestsToBackUp(services: BackupServices, options: BackupRunRequest): SelectedGuest[] {
   return selectedGuests(services, options, services.settings.node);
+}
+
+export function assertHasSelection(options: BackupRunRequest): void {
+  if (!isEmptySelection(options)) return;
+  throw new RyokanError(
+    'parameter',
+    msg`[backup.noGuests] no guests are selected. Specify their IDs, a pool, tags, or all`,
+  );
 }
 
 /** Returns the selected guests on `node`, or in the whole cluster if it is undefined. */
@@ -34,17 +46,12 @@ export function selectedGuests(
   { store }: BackupServices,
   options: BackupRunRequest,
   node?: string,
-): BackupGuest[] {
+): SelectedGuest[] {
   const { vmid, pool, tags, all, exclude } = options;
-  if (isEmptySelection(options)) {
-    throw new RyokanError(
-      'parameter',
-      msg`[backup.noGuests] no guests are selected. Specify their IDs, a pool, tags, or all`,
-    );
-  }
+  assertHasSelection(options);
   const isSelected = selectionOf({ vmid, pool, tags, all, exclude });
   const config = readUserConfig(store);
-  const guests: BackupGuest[] = [];
+  const guests: SelectedGuest[] = [];
   for (const id of [...usedVmids(store)].sort((a, b) => a - b)) {
     const owner = guestOwner(store, id);
     if (!owner || (node !== undefined && owner.node !== node)) continue;
@@ -58,7 +65,7 @@ export function selectedGuests(
     const guestTags = tags || id >= firstSelftestVmid ? properties().tags : undefined;
     if (!isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags })) continue;
     // The first copy of an import stays locked for days, and would fail every run until the cutover.
-    if (vmid || !isImportClaim(properties())) guests.push({ type: owner.type, vmid: id });
+    if (vmid || !isImportClaim(properties())) guests.push({ type: owner.type, vmid: id, node: owner.node });
   }
   return guests;
 }
@@ -78,12 +85,13 @@ export function missingGuests({ store }: BackupServices, { vmid, pool }: BackupR
 export function selectsNoGuest(
   services: BackupServices,
   options: BackupRunRequest,
+  selected: readonly SelectedGuest[],
   user = 'root@pam',
 ): boolean {
   // The default job exists before the first guest.
   if (options.all && isDefaultJob(options['job-id'])) return false;
-  const selected = selectedGuests(services, options, nodeOfJob(services, options));
-  return !selected.some((guest) => mayBackUp(services, user, guest));
+  const node = nodeOfJob(services, options);
+  return !selected.some((guest) => (node ?? guest.node) === guest.node && mayBackUp(services, user, guest));
 }
 
 /** Returns the node that the request's job is restricted to, if any. */
@@ -95,19 +103,27 @@ function nodeOfJob({ store }: BackupServices, options: BackupRunRequest): string
 const mayBackUp = ({ access }: BackupServices, user: string, { vmid }: BackupGuest): boolean =>
   user === 'root@pam' || access.privileges(user, `/vms/${vmid}`).has('VM.Backup');
 
+/** Returns those of `selected` that are on this node and that `user` may back up. */
 export const permittedGuests = (
   services: BackupServices,
-  options: BackupRunRequest,
+  selected: readonly SelectedGuest[],
   user: string,
-): BackupGuest[] => guestsToBackUp(services, options).filter((guest) => mayBackUp(services, user, guest));
+): BackupGuest[] =>
+  selected
+    .filter((guest) => guest.node === services.settings.node && mayBackUp(services, user, guest))
+    .map(({ type, vmid }) => ({ type, vmid }));
 
 /** Reports the guests that are selected by ID but are on other nodes. No node runs a restricted job for them. */
-function reportGuestsElsewhere(services: BackupServices, options: BackupRunRequest, task: TaskContext): void {
+function reportGuestsElsewhere(
+  services: BackupServices,
+  options: BackupRunRequest,
+  selected: readonly SelectedGuest[],
+  task: TaskContext,
+): void {
   if (!options.vmid || options.pool !== undefined) return;
   const isRestricted = nodeOfJob(services, options) === services.settings.node;
-  for (const { vmid } of selectedGuests(services, options)) {
-    const node = guestOwner(services.store, vmid)?.node;
-    if (node === undefined || node === services.settings.node) continue;
+  for (const { vmid, node } of selected) {
+    if (node === services.settings.node) continue;
     if (isRestricted)
       task.warn(
         msg`[backup.guestOutsideJob] guest ${vmid} is skipped, because it is on node '${node}' and the job is restricted to this node. Remove the restriction`,
@@ -117,12 +133,17 @@ function reportGuestsElsewhere(services: BackupServices, options: BackupRunReque
 }
 
 /** Names the other nodes whose guests match `all`, a pool or tags, unless the same job also runs on those nodes. */
-function reportNodesOmitted(services: BackupServices, options: BackupRunRequest, task: TaskContext): void {
+function reportNodesOmitted(
+  services: BackupServices,
+  options: BackupRunRequest,
+  selected: readonly SelectedGuest[],
+  task: TaskContext,
+): void {
   if (options.vmid && options.pool === undefined) return;
   if (options['job-id'] !== undefined && nodeOfJob(services, options) === undefined) return;
-  const owners = selectedGuests(services, options)
+  const owners = selected
     .filter((guest) => mayBackUp(services, task.user, guest))
-    .flatMap(({ vmid }) => guestOwner(services.store, vmid)?.node ?? [])
+    .map(({ node }) => node)
     .filter((node) => node !== services.settings.node);
   if (owners.length === 0) return;
   const nodes = [...new Set(owners)].sort().join(', ');
@@ -136,10 +157,11 @@ function reportNodesOmitted(services: BackupServices, options: BackupRunRequest,
 export function reportSelection(
   services: BackupServices,
   options: BackupRunRequest,
+  selected: readonly SelectedGuest[],
   task: TaskContext,
 ): void {
-  reportGuestsElsewhere(services, options, task);
-  reportNodesOmitted(services, options, task);
+  reportGuestsElsewhere(services, options, selected, task);
+  reportNodesOmitted(services, options, selected, task);
   const conflict = conflictIn(options);
   if (conflict)
     task.warn(
@@ -147,8 +169,8 @@ export function reportSelection(
     );
   // A guest that was migrated while queued is backed up here, even if the job is restricted to another node.
   if (
-    permittedGuests(services, options, task.user).length === 0 &&
-    selectsNoGuest(services, options, task.user)
+    permittedGuests(services, selected, task.user).length === 0 &&
+    selectsNoGuest(services, options, selected, task.user)
   )
     task.warn(
       msg`[backup.emptySelection] the selection matches no guest. Check the IDs, pool, tags and node`,

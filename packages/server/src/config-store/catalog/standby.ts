@@ -48,6 +48,7 @@ export const standbyDocuments = {
     ),
     onDamage: 'reset',
   }),
+  /** Read only by the data upgrade, which moves it into the job history. */
   standbyRun: defineDocument({
     path: 'standby/{job}/last-run.json',
     ...workingState,

@@ -4,11 +4,12 @@
  * up automatically afterward. The daemon replicates continuously. Another process replicates only if the
  * daemon is down, and only while it waits for its own commit.
  */
-import { backoffMs } from '../../util/backoff.ts';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../host/every.ts';
+import { backoffMs } from '../../util/backoff.ts';
 import { deadline } from '../../util/deadline.ts';
 import { generationKey, raiseRevisions } from '../generation.ts';
 import { baseOf, idOf, type RemoteTransaction } from '../sqlite/replica.ts';

@@ -163,7 +163,7 @@ describe('a first copy', () => {
     await precopy();
     expect(selectedGuests(world.services, { all: true })).toEqual([]);
     await cutOver();
-    expect(selectedGuests(world.services, { all: true })).toEqual([{ type: 'qemu', vmid: 120 }]);
+    expect(selectedGuests(world.services, { all: true })).toMatchObject([{ type: 'qemu', vmid: 120 }]);
   });
 
   test('is skipped without a warning by startall and rescan, unless the user names it', async () => {

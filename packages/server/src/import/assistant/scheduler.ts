@@ -1,9 +1,10 @@
 /** Starts the tasks of the queue in the daemon, one at a time for each source, and continues interrupted ones. */
-import { type PendingWork, type Resumable, Supervisor } from '../../tasks/resume.ts';
+
 import { importRun } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import type { BackupServices } from '../../backup/core/services.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
+import { type PendingWork, type Resumable, Supervisor } from '../../tasks/resume.ts';
 import { interrupted } from '../../tasks/run-task.ts';
 import type { TaskRow } from '../../tasks/tasks.ts';
 import { type Entry, isPending, listEntries, withQueueLock, writeEntry } from './queue.ts';
@@ -32,7 +33,9 @@ function nextEntries(services: BackupServices): PendingEntry[] {
     entry.action === 'revert' || order.find(({ source }) => source === entry.source) === entry;
   return waiting.filter(isNext).map((entry) => {
     const isNew = entry.state === 'queued' && entry.attempts === 0;
-    const elapsedMs = isNew ? undefined : Math.abs(Date.now() - 1000 * (lastTask(services, entry)?.endtime ?? 0));
+    const elapsedMs = isNew
+      ? undefined
+      : Math.abs(Date.now() - 1000 * (lastTask(services, entry)?.endtime ?? 0));
     return { id: entry.id, entry, attempts: { count: entry.attempts, elapsedMs } };
   });
 }

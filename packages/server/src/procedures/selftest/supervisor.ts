@@ -1,6 +1,7 @@
 /** Removes what a self-test has left behind because its task was killed, or a node or storage was unavailable. */
-import { type Resumable, resumeIntervalMs } from '../../tasks/resume.ts';
+
 import type { Services } from '../../node/services.ts';
+import { type Resumable, resumeIntervalMs } from '../../tasks/resume.ts';
 import { SelftestClient } from './client.ts';
 import { Journal, journalFile, journalIds } from './journal.ts';
 import { isTaskActive } from './report.ts';
@@ -25,7 +26,10 @@ export function selftestLeftovers(services: Services): Resumable {
     pending: () => journalIds(paths).map((id) => ({ id, isBusy: isBusy(id) })),
     async resume({ id }, signal) {
       const record = journalFile.read({ paths, id });
-      if (record) await new Journal(services, id, record.upid, record.entries).remove(new SelftestClient(services, signal));
+      if (record)
+        await new Journal(services, id, record.upid, record.entries).remove(
+          new SelftestClient(services, signal),
+        );
     },
   };
 }

@@ -1,5 +1,5 @@
 /** @module-tag safety */
-import { Supervisor } from '../../tasks/resume.ts';
+
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
@@ -9,6 +9,7 @@ import { registerGuest } from '../../guests/core/guest-store.ts';
 import { deleteAbandoned } from '../../storage/trash/abandoned.ts';
 import { entryWrite, trashEntries } from '../../storage/trash/entries.ts';
 import { isShort } from '../../storage/trash/space.ts';
+import { Supervisor } from '../../tasks/resume.ts';
 import { expireEntries, unfinishedTrashEntries } from './cleanup.ts';
 
 useTestbed();

@@ -1,5 +1,5 @@
 /** Deletes the entries of the trash that have expired, and the oldest ones while a storage is short of space. */
-import type { Resumable } from '../../tasks/resume.ts';
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { settleEntry } from '../../guests/core/trash/rename.ts';
@@ -9,6 +9,7 @@ import { ownerOf } from '../../storage/images/volume-ids.ts';
 import { describeEntry, disksOf, type TrashEntry, trashEntries } from '../../storage/trash/entries.ts';
 import { isDiscarded } from '../../storage/trash/held.ts';
 import { deleteEntry, isHeldHere, storageOf } from '../../storage/trash/trash.ts';
+import type { Resumable } from '../../tasks/resume.ts';
 
 const expiryIntervalMs = 60_000;
 const spaceIntervalMs = 1000;

@@ -45,7 +45,6 @@ import { claimedKey, claimRecoveryKey } from '../../../backup/keep/node-config/r
 import { approveBackupScript } from '../../../backup/take/hook-script.ts';
 import { createGuestJob, type JobSettings, updateGuestJob } from '../../../backup/take/job-changes.ts';
 import { assertJobCanEncrypt } from '../../../backup/take/job-runs/encryption.ts';
-import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { startJobEverywhere, startJobHere } from '../../../backup/take/job-runs/run-now.ts';
 import { screenshotPath } from '../../../backup/vm/boot-tester.ts';
 import {
@@ -56,6 +55,7 @@ import {
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestName } from '../../../guests/guest-name.ts';
 import type { Services } from '../../../node/services.ts';
+import { jobRuns } from '../../../tasks/jobs/history.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';

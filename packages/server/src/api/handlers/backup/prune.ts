@@ -151,7 +151,9 @@ export async function reportRunPrune(services: Services, params: ParamsOf<typeof
   if (plan.storage === undefined || plan.options.script !== undefined || params['test-only']) return;
   const { remove, retention, origin } = plan.settings(services.storage);
   const { filter } = planPrune(services, { storage: plan.storage, job: origin.job, 'after-backup': true });
-  const vmids = new Set(permittedGuests(services, params, call.user).map(({ vmid }) => vmid));
+  const vmids = new Set(
+    permittedGuests(services, selectedGuests(services, params), call.user).map(({ vmid }) => vmid),
+  );
   const marked = remove
     ? await markedBackups(services.storage, plan.storage, retention, filter, call.signal)
     : [];

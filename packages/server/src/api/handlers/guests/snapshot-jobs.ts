@@ -18,7 +18,6 @@ import { splitList } from '@ryokan/api/schema/formats.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { isEmptySelection, selectionIn, selectionOf, vmidsIn } from '../../../backup/core/job-selection.ts';
 import { createGuestJob, updateGuestJob } from '../../../backup/take/job-changes.ts';
-import { jobRuns } from '../../../backup/take/job-runs/records.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { configDigest } from '../../../config-store/digest.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
@@ -36,7 +35,8 @@ import {
 } from '../../../snapshot-jobs/jobs.ts';
 import { snapshotLimitsOf } from '../../../snapshot-jobs/limits.ts';
 import { runSnapshotJob } from '../../../snapshot-jobs/run.ts';
-import { startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
+import { runAt, startSnapshotJob, trackRun } from '../../../snapshot-jobs/schedule.ts';
+import { jobRuns } from '../../../tasks/jobs/history.ts';
 import { isEnabled, jobs, nextRun, removeJob, requireJob } from '../../../tasks/jobs/jobs.ts';
 import { randomId } from '../../../util/random-id.ts';
 import { deletedSnapshot } from '../../consequences/snapshots.ts';
@@ -54,7 +54,9 @@ export function snapshotJobTaskHandlers(table: HandlerTable, services: Services)
       return runSnapshotJob(services, { id, vmid, follow }, task);
     },
     async buildResponse(upid, { id, time }) {
-      if (time !== undefined) await trackRun(services, requireJob(store, type, id), time, upid);
+      if (time === undefined) return upid;
+      const job = requireJob(store, type, id);
+      await trackRun(services, job, runAt(services, job, time), upid);
       return upid;
     },
   });

@@ -7,12 +7,17 @@ import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { performJob, reportJobFailure } from '../jobs.ts';
-import { guestsByNode } from './participants.ts';
+import { guestsOfJob } from './participants.ts';
 
 /** Resolves with the UPID as soon as the task has started, or with null if this node has nothing to do. */
-export function startJobHere(services: BackupServices, job: Section, time: number): Promise<string | null> {
+export function startJobHere(
+  services: BackupServices,
+  job: Section,
+  time: number,
+  selected = guestsOfJob(services, job),
+): Promise<string | null> {
   return new Promise((resolve, reject) => {
-    performJob(services, job, { time, onStart: resolve })
+    performJob(services, job, { time, selected, onStart: resolve })
       .then(
         () => resolve(null),
         (error: unknown) => {
@@ -29,15 +34,12 @@ export function startJobHere(services: BackupServices, job: Section, time: numbe
 export async function startJobEverywhere(services: BackupServices, job: Section): Promise<string[]> {
   const here = services.settings.node;
   const time = Math.floor(Date.now() / 1000);
+  const selected = guestsOfJob(services, job);
   // This node always records the run, so that the run is listed even if no other node responds.
-  const nodes = new Set([
-    here,
-    sectionValue(job, 'node') ?? here,
-    ...Object.keys(guestsByNode(services, job)),
-  ]);
+  const nodes = new Set([here, sectionValue(job, 'node') ?? here, ...selected.map(({ node }) => node)]);
   return startOnNodes(nodes, (node) =>
     node === here
-      ? startJobHere(services, job, time)
+      ? startJobHere(services, job, time, selected)
       : clusterClient(services).send(node, backupJobJoinRun, { node, id: job.id, time }),
   );
 }

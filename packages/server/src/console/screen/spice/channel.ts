@@ -1,7 +1,8 @@
 /** The handshake and message framing of one SPICE connection. See spice.proto in spice-common. */
-import { backoffMs } from '../../../util/backoff.ts';
+
 import { constants, generateKeyPairSync, privateDecrypt, timingSafeEqual } from 'node:crypto';
 import type { Duplex } from 'node:stream';
+import { backoffMs } from '../../../util/backoff.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 
 /** The viewer violated the protocol or sent a wrong password. */
@@ -86,11 +87,14 @@ export class SpiceChannel {
    */
   #schedulePing(earlierPings: number): void {
     clearTimeout(this.#pingTimer);
-    this.#pingTimer = setTimeout(() => {
-      this.#schedulePing(earlierPings + 1);
-      // A ping has an ID and a timestamp, which the viewer only echoes.
-      this.#write(pingMessage, Buffer.alloc(12)).catch(() => this.stream.destroy());
-    }, backoffMs(pingBackoff, earlierPings)).unref();
+    this.#pingTimer = setTimeout(
+      () => {
+        this.#schedulePing(earlierPings + 1);
+        // A ping has an ID and a timestamp, which the viewer only echoes.
+        this.#write(pingMessage, Buffer.alloc(12)).catch(() => this.stream.destroy());
+      },
+      backoffMs(pingBackoff, earlierPings),
+    ).unref();
   }
 
   #write(type: number, body: Buffer): Promise<void> {

@@ -1,9 +1,10 @@
 /** Resumes the image updates whose task has died, also after a power failure. */
-import type { PendingWork, Resumable } from '../../../tasks/resume.ts';
+
 import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { readRecord, removeRecord, vmidsWithRecord } from '../../../guests/image-update-record.ts';
 import { guestLockName } from '../../../tasks/locks.ts';
+import type { PendingWork, Resumable } from '../../../tasks/resume.ts';
 import type { TaskManager } from '../../../tasks/task-manager.ts';
 import { isRecordCurrent } from './update.ts';
 
@@ -18,7 +19,11 @@ export function interruptedImageUpdates(
     pending: () =>
       vmidsWithRecord(paths).map((vmid) => {
         const lock = guestLockName('lxc', vmid);
-        return { id: `CT ${vmid}`, vmid, isBusy: locks.isReserved?.(lock) || locks.holder(lock) !== undefined };
+        return {
+          id: `CT ${vmid}`,
+          vmid,
+          isBusy: locks.isReserved?.(lock) || locks.holder(lock) !== undefined,
+        };
       }),
     async resume({ vmid }) {
       const record = readRecord(paths, vmid);

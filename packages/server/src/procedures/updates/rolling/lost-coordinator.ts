@@ -1,8 +1,9 @@
 /** Ends a cluster update whose coordinator stays offline, because no task is left that could report the failure. */
-import type { Logger } from '../../../host/log.ts';
-import { every } from '../../../host/every.ts';
+
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { quorumLoss } from '../../../cluster/quorum.ts';
+import { every } from '../../../host/every.ts';
+import type { Logger } from '../../../host/log.ts';
 import { changeRun, readRun, requireUnfinished, type UpdateRun } from './record.ts';
 import { announceEnd, type RunServices } from './run.ts';
 import { rebootTimeoutSeconds } from './steps.ts';
@@ -49,5 +50,10 @@ export class CoordinatorWatch {
 export function watchCoordinator(services: WatchServices & { readonly log: Logger }): () => Promise<void> {
   const watch = new CoordinatorWatch(services);
   const options = { log: services.log, level: 'warn' } as const;
-  return every('the check of the coordinator of a cluster update', checkIntervalMs, () => watch.check(), options).stop;
+  return every(
+    'the check of the coordinator of a cluster update',
+    checkIntervalMs,
+    () => watch.check(),
+    options,
+  ).stop;
 }

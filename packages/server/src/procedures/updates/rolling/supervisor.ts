@@ -1,5 +1,5 @@
 /** Continues a cluster update whose task is gone, because the coordinator has rebooted or the worker has died. */
-import type { PendingWork, Resumable } from '../../../tasks/resume.ts';
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { clusterUpdateResume } from '@ryokan/api/methods/cluster/cluster-update.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
@@ -7,6 +7,7 @@ import { quorumLoss } from '../../../cluster/quorum.ts';
 import { wasRestoredAfter } from '../../../config-store/documents/restore-time.ts';
 import { bootId } from '../../../network/host/trial/state.ts';
 import type { Services } from '../../../node/services.ts';
+import type { PendingWork, Resumable } from '../../../tasks/resume.ts';
 import { storeLocalEnd } from './local-end.ts';
 import { changeRun, currentNode, nowSeconds, readRun, requireUnfinished, type UpdateRun } from './record.ts';
 import { announceEnd } from './run.ts';
@@ -43,7 +44,9 @@ export async function assertResumable(
     );
 }
 
-export function interruptedClusterUpdate(services: Services): Resumable<PendingWork & { readonly run: UpdateRun }> {
+export function interruptedClusterUpdate(
+  services: Services,
+): Resumable<PendingWork & { readonly run: UpdateRun }> {
   const { store, settings, paths, tasks, membership } = services;
   const orphanedRun = () => {
     const run = readRun(store);
@@ -68,7 +71,11 @@ export function interruptedClusterUpdate(services: Services): Resumable<PendingW
       const run = orphanedRun();
       return run ? [{ id: run.upid, run, attempts: { count: run.takeovers } }] : [];
     },
-    resume: ({ run }) => (isOutdated(run) ? fail(run, outdated) : tasks.start(clusterUpdateResume, {}, run.user)),
-    limit: { maxAttempts: maxTakeovers, giveUp: ({ run }) => fail(run, isOutdated(run) ? outdated : repeated) },
+    resume: ({ run }) =>
+      isOutdated(run) ? fail(run, outdated) : tasks.start(clusterUpdateResume, {}, run.user),
+    limit: {
+      maxAttempts: maxTakeovers,
+      giveUp: ({ run }) => fail(run, isOutdated(run) ? outdated : repeated),
+    },
   };
 }

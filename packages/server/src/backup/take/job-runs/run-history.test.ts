@@ -4,10 +4,10 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
 import { createLogger } from '../../../host/log.ts';
 import { testServices } from '../../../node/testing/services.ts';
+import { completeRecords, jobRuns, recordRun } from '../../../tasks/jobs/history.ts';
 import { removeJob, runsFolder } from '../../../tasks/jobs/jobs.ts';
 import type { BackupServices } from '../../core/services.ts';
 import { backupJobType } from '../jobs.ts';
-import { completeRecords, jobRuns, recordRun } from './records.ts';
 import { startJobEverywhere } from './run-now.ts';
 
 const job = { type: 'vzdump', id: 'nightly', lines: [['all', '1']] as const };

@@ -1,5 +1,5 @@
 /**
- * Records what each node did in the recent runs of a backup job, and merges the records into one result per run.
+ * Records what each node did in the recent runs of a job of any type, and merges the records into one result per run.
  * Each node writes only its own document. A run is identified by the time at which it was due or requested.
  */
 
@@ -8,15 +8,16 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import type { backupJobRuns } from '@ryokan/api/methods/backup/backup-jobs.ts';
 import { taskOutcome } from '@ryokan/api/schema/upid.ts';
 import { msg, type TextsByProperty, textIn, withTexts } from '@ryokan/api/text.ts';
-import { catalog } from '../../../config-store/catalog/catalog.ts';
-import type { Section } from '../../../config-store/documents/section-document.ts';
-import { type ConfigStore, update } from '../../../config-store/store.ts';
-import { hostTimeZone } from '../../../host/time-zone.ts';
-import type { JobType } from '../../../tasks/jobs/job-scheduler.ts';
-import { jobs as jobsOfType, runsFolder } from '../../../tasks/jobs/jobs.ts';
-import type { TaskRow } from '../../../tasks/tasks.ts';
-import { isInFuture } from '../../../util/future-time.ts';
-import type { BackupServices } from '../../core/services.ts';
+import { catalog } from '../../config-store/catalog/catalog.ts';
+import type { Section } from '../../config-store/documents/section-document.ts';
+import { type ConfigStore, update } from '../../config-store/store.ts';
+import type { Logger } from '../../host/log.ts';
+import { hostTimeZone } from '../../host/time-zone.ts';
+import { isInFuture } from '../../util/future-time.ts';
+import type { TaskManager } from '../task-manager.ts';
+import type { TaskRow } from '../tasks.ts';
+import type { JobType } from './job-scheduler.ts';
+import { jobs as jobsOfType, runsFolder } from './jobs.ts';
 
 type JobRun = ResultOf<typeof backupJobRuns>[number];
 type NodeResult = JobRun['nodes'][number];
@@ -29,18 +30,26 @@ export interface NodeRecord {
   /** `skipped`: the node had nothing to do. Its record still shows which nodes have not reported. */
   readonly status: 'skipped' | 'running' | 'ok' | 'warning' | 'failed' | 'missed';
   readonly upid?: string;
-  readonly problem?: string;
-  readonly texts?: TextsByProperty;
+  readonly problem?: string | undefined;
+  readonly texts?: TextsByProperty | undefined;
   readonly zone?: string;
 }
+
+export interface HistoryServices {
+  readonly store: ConfigStore;
+  readonly settings: { readonly node: string };
+  readonly log: Pick<Logger, 'warn'>;
+}
+
+type TaskServices = HistoryServices & { readonly tasks: Pick<TaskManager, 'get' | 'wait'> };
 
 const keptRuns = 10;
 /** Time that a node has to record the start of its part. */
 const startGraceSeconds = 60;
 
 /** Returns undefined if the document is damaged. */
-function parseRecords(text = '[]'): NodeRecord[] | undefined {
-  return catalog.jobRuns.as<NodeRecord[]>().inspect(text).value;
+function parseRecords<Run extends NodeRecord>(text = '[]'): Run[] | undefined {
+  return catalog.jobRuns.as<Run[]>().inspect(text).value;
 }
 
 /** Returns an unknown result for each node whose document is damaged. */
@@ -54,25 +63,25 @@ function unreadableResults(store: ConfigStore, job: Section): NodeResult[] {
   });
 }
 
-/** A node whose document is damaged has no records here. `jobRuns` reports it. */
-export function recordsByNode(store: ConfigStore, job: Section): Map<string, NodeRecord[]> {
+/** A node whose document is damaged has no records here. `jobRuns` reports it. A job type may extend the records. */
+export function recordsByNode<Run extends NodeRecord>(store: ConfigStore, job: Section): Map<string, Run[]> {
   const folder = runsFolder(job);
   return new Map(
     store
       .list(folder)
-      .map(({ path }) => [path.slice(folder.length), parseRecords(store.get(path)?.text) ?? []]),
+      .map(({ path }) => [path.slice(folder.length), parseRecords<Run>(store.get(path)?.text) ?? []]),
   );
 }
 
-/** Never rejects, because a backup is valid even if its result cannot be stored. */
+/** Never rejects, because the work of a run is valid even if its result cannot be stored. */
 export async function recordRun(
-  { store, settings, log }: BackupServices,
+  { store, settings, log }: HistoryServices,
   job: Section,
   record: NodeRecord,
 ): Promise<void> {
   const edit = (text: string | undefined) => {
     const earlier = parseRecords(text);
-    if (!earlier) log.warn({ job: job.id }, 'the damaged results of a backup job are replaced');
+    if (!earlier) log.warn({ job: job.id }, 'the damaged results of a job are replaced');
     // Runs from a clock that was ahead would hide all later results.
     const others = (earlier ?? []).filter(
       ({ time }) => time !== record.time && !isInFuture(time * 1000, Date.now()),
@@ -83,8 +92,15 @@ export async function recordRun(
   try {
     await update(store, `${runsFolder(job)}${settings.node}`, edit, { author: 'backup' });
   } catch (error) {
-    log.warn({ err: error, job: job.id }, 'the result of a backup job could not be recorded');
+    log.warn({ err: error, job: job.id }, 'the result of a job could not be recorded');
   }
+}
+
+/** Returns the value of `guests` for a record. */
+export function countByNode(guests: readonly { readonly node: string }[]): Record<string, number> {
+  const counts = new Map<string, number>();
+  for (const { node } of guests) counts.set(node, (counts.get(node) ?? 0) + 1);
+  return Object.fromEntries(counts);
 }
 
 export function resultOfTask(task: TaskRow): Pick<NodeRecord, 'status' | 'problem' | 'texts'> {
@@ -173,7 +189,7 @@ function nodeResults(
 }
 
 /** Completes the records of the runs that an earlier daemon of this node started. */
-export async function completeRecords(services: BackupServices, jobs: readonly Section[]): Promise<void> {
+export async function completeRecords(services: TaskServices, jobs: readonly Section[]): Promise<void> {
   const { store, settings, tasks } = services;
   const complete = async (job: Section, record: NodeRecord) => {
     const { status, upid = '' } = record;
@@ -189,7 +205,7 @@ export async function completeRecords(services: BackupServices, jobs: readonly S
 }
 
 /** Adds run records to a job type whose `start` resolves to the UPID of its only task. */
-export const withRunRecords = (services: BackupServices, type: JobType): JobType => ({
+export const withRunRecords = (services: TaskServices, type: JobType): JobType => ({
   ...type,
   recover: () => completeRecords(services, jobsOfType(services.store, type.type)),
   async start(job, timeMs = Date.now()) {

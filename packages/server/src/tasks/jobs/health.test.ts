@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { MemoryStore } from '../../config-store/memory-store.ts';
 import { jobsCheck } from './health.ts';
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'], now: new Date(2027, 0, 1, 12) }));

@@ -1,15 +1,11 @@
 /** Compares each enabled job in jobs.cfg, of any type, with the results that its schedule should have produced. */
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import {
-  parseSections,
-  type Section,
-  sectionValue,
-} from '../../../config-store/documents/section-document.ts';
-import type { ConfigStore } from '../../../config-store/store.ts';
-import { type Finding, finding, type HealthCheck, listOf } from '../../../host/health-check.ts';
-import { isEnabled, jobs, jobsCfg, lastRun, nextRun, nodesWithLastRun } from '../../../tasks/jobs/jobs.ts';
-import { readableTime } from '../../../util/readable-time.ts';
-import { jobRuns } from './records.ts';
+import { parseSections, type Section, sectionValue } from '../../config-store/documents/section-document.ts';
+import type { ConfigStore } from '../../config-store/store.ts';
+import { type Finding, finding, type HealthCheck, listOf } from '../../host/health-check.ts';
+import { readableTime } from '../../util/readable-time.ts';
+import { jobRuns } from './history.ts';
+import { isEnabled, jobs, jobsCfg, lastRun, nextRun, nodesWithLastRun } from './jobs.ts';
 
 type Runs = ReturnType<typeof jobRuns>;
 
@@ -44,6 +40,8 @@ const jobFinding = ({ type, id }: Section, text: AnyText, remedy: AnyText): Find
 
 function failedRun(job: Section, runs: Runs): Finding | undefined {
   const { type = '', id } = job;
+  // The check `standby` reports its failures, with the guest or the source that has caused them.
+  if (type === 'standby') return undefined;
   const last = runs.find(({ status }) => status !== 'running');
   const failed = last?.nodes.filter(({ status }) => status !== 'ok' && status !== 'running') ?? [];
   if (!last || failed.length === 0) return undefined;
