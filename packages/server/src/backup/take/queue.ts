@@ -4,7 +4,7 @@
  */
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { claimPath, guestOwner, lockOf } from '../../guests/core/guest-store.ts';
+import { claimPath, guestOwner, guestPath, lockOf } from '../../guests/core/guest-store.ts';
 import { currentIdentity, isSameGuest, vmidWithUid } from '../../guests/core/identity.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { waitUntil } from '../../util/wait-until.ts';
@@ -43,14 +43,19 @@ export function trackGuests(
   guests: readonly BackupGuest[],
 ): (guest: BackupGuest) => BackupGuest | undefined {
   const claimOf = (vmid: number) => store.get(claimPath(vmid))?.revision;
+  // A VMID can be claimed before its config exists, which must fail only the backup of that guest.
+  const identityAt = (vmid: number) => {
+    const owner = guestOwner(store, vmid);
+    return owner && store.get(guestPath(owner.type, owner.node, vmid)) && currentIdentity(store, vmid);
+  };
   const selected = new Map(
-    guests.map(({ vmid }) => [vmid, { claim: claimOf(vmid), identity: currentIdentity(store, vmid) }]),
+    guests.map(({ vmid }) => [vmid, { claim: claimOf(vmid), identity: identityAt(vmid) }]),
   );
   return (guest) => {
     const { claim, identity } = selected.get(guest.vmid) ?? {};
     // A restore over the guest can change its identity, but keeps the claim. A migration does the opposite.
     if (claimOf(guest.vmid) === claim) return guest;
-    const present = currentIdentity(store, guest.vmid);
+    const present = identityAt(guest.vmid);
     if (present && (!identity || isSameGuest(identity, present))) return guest;
     const vmid = identity?.uid === undefined ? undefined : vmidWithUid(store, identity.uid);
     return vmid === undefined ? undefined : { ...guest, vmid };
