@@ -5,6 +5,7 @@
  * a proxy on this node would share one limit.
  */
 import { formatRange, isLoopback, networkOf, parsePeerIp, withoutZone } from '@ryokan/api/ip-address.ts';
+import { boundedCache } from '../util/bounded-cache.ts';
 
 /** Token bucket size and refill rate, in requests. */
 const burst = 300;
@@ -19,7 +20,7 @@ interface Bucket {
 }
 
 export class AnonymousRateLimiter {
-  private readonly buckets = new Map<string, Bucket>();
+  private readonly buckets = boundedCache<string, Bucket>(maxAddresses);
 
   constructor(private readonly clock: () => number = Date.now) {}
 
@@ -33,16 +34,9 @@ export class AnonymousRateLimiter {
     const now = this.clock();
     const known = this.buckets.get(name);
     const left = known ? Math.min(burst, known.left + ((now - known.time) / 1000) * perSecond) : burst;
-    this.buckets.delete(name);
-    if (this.buckets.size >= maxAddresses) this.forgetOldest();
     const isAllowed = left >= 1;
     this.buckets.set(name, { left: isAllowed ? left - 1 : left, time: now });
     return isAllowed ? 0 : Math.ceil((1 - left) / perSecond);
-  }
-
-  private forgetOldest(): void {
-    const oldest = this.buckets.keys().next();
-    if (!oldest.done) this.buckets.delete(oldest.value);
   }
 }
 

@@ -9,6 +9,7 @@ import type { Method } from '@ryokan/api/method.ts';
 import { hasPrivateKey } from '@ryokan/api/schema/ssh-keys.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import type { AuditEvent, AuditResult } from '../access/audit/audit-record.ts';
+import { boundedCache } from '../util/bounded-cache.ts';
 import { hideCredentials } from '../util/url-credentials.ts';
 import type { RequestHead } from './request.ts';
 
@@ -36,7 +37,9 @@ const maxValueLength = 200;
 const maxReasonLength = 500;
 
 export class AuditTrail {
-  private readonly refusals = new Map<string, { since: number; count: number; skipped: number }>();
+  private readonly refusals = boundedCache<string, { since: number; count: number; skipped: number }>(
+    maxAddresses,
+  );
 
   /**
    * `key` is the HMAC key for digests of confidential values. It prevents short values from being recovered
@@ -85,8 +88,6 @@ export class AuditTrail {
       known.skipped++;
       return undefined;
     }
-    this.refusals.delete(remote);
-    if (this.refusals.size >= maxAddresses) this.refusals.delete(this.refusals.keys().next().value ?? '');
     this.refusals.set(remote, { since: now, count: 1, skipped: 0 });
     return known?.skipped ?? 0;
   }

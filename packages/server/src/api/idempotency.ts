@@ -8,6 +8,7 @@ import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { IdempotencyStore } from '../tasks/idempotency-store.ts';
+import { boundedCache } from '../util/bounded-cache.ts';
 import { type HttpReply, jsonType } from './reply.ts';
 
 const keyTtlSeconds = 24 * 3600;
@@ -41,7 +42,7 @@ export interface KeyedCall {
 }
 
 export class IdempotentCalls {
-  readonly #remembered = new Map<string, CachedResponse>();
+  readonly #remembered = boundedCache<string, CachedResponse>(maxCachedResponses);
 
   constructor(
     private readonly kept: IdempotencyStore,
@@ -70,7 +71,7 @@ export class IdempotentCalls {
     }
     this.kept.begin(call.user, key, fingerprint, this.now(), oldest);
     const reply = this.#first(call.user, key, act);
-    this.#remember(id, { fingerprint, until: this.now() + keyTtlSeconds, reply });
+    this.#remembered.set(id, { fingerprint, until: this.now() + keyTtlSeconds, reply });
     try {
       const { body } = await reply;
       if (body.length > maxResponseBytes) this.#remembered.delete(id);
@@ -92,12 +93,6 @@ export class IdempotentCalls {
     const text = reply.body.length > 500 ? '' : reply.body.toString('utf8');
     this.kept.complete(user, key, persistableResponse.test(text) ? text : undefined);
     return reply;
-  }
-
-  #remember(id: string, entry: CachedResponse): void {
-    this.#remembered.set(id, entry);
-    const oldest = this.#remembered.keys().next().value;
-    if (this.#remembered.size > maxCachedResponses && oldest !== undefined) this.#remembered.delete(oldest);
   }
 }
 

@@ -6,6 +6,7 @@
 import { closeSync, createReadStream, fstatSync, openSync, readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { StringDecoder } from 'node:string_decoder';
+import { boundedCache } from '../util/bounded-cache.ts';
 import { errorCode } from './files.ts';
 
 export interface LinePage {
@@ -35,7 +36,7 @@ interface LineIndex {
   counted: number;
 }
 
-const indexes = new Map<string, LineIndex>();
+const indexes = boundedCache<string, LineIndex>(maxCachedIndexes);
 
 /**
  * Returns up to `limit` lines from the zero-based line `start`. A `limit` of 0 means no limit. A page is cut
@@ -92,10 +93,7 @@ async function indexOf(path: string, file: FileHandle, size: number, inode: numb
     }
     at += bytesRead;
   }
-  indexes.delete(path);
   indexes.set(path, index);
-  const [oldest] = indexes.keys();
-  if (indexes.size > maxCachedIndexes && oldest !== undefined) indexes.delete(oldest);
   return index;
 }
 

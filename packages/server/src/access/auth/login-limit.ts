@@ -3,16 +3,17 @@
  * wait. Other pairs are unaffected, so an attacker cannot lock a user out. The API kernel also delays the
  * response to every failed login.
  */
+import { boundedCache } from '../../util/bounded-cache.ts';
 
 /** Number of failures allowed per window before the pair is blocked. */
 const maxFailures = 10;
 const windowMs = 5 * 60_000;
-/** Maximum number of user/address pairs to track. The oldest pair is evicted first. */
+/** Maximum number of user/address pairs to track. The least recently seen pair is evicted first. */
 const maxPairs = 10_000;
 
 export class LoginLimit {
   private readonly clock: () => number;
-  private readonly failures = new Map<string, { count: number; since: number }>();
+  private readonly failures = boundedCache<string, { count: number; since: number }>(maxPairs);
 
   constructor(clock: () => number) {
     this.clock = clock;
@@ -32,12 +33,6 @@ export class LoginLimit {
     if (entry && now - entry.since < windowMs) {
       entry.count++;
       return;
-    }
-    // Delete and reinsert the entry so that the map stays ordered from oldest to newest window.
-    this.failures.delete(name);
-    if (this.failures.size >= maxPairs) {
-      const oldest = this.failures.keys().next();
-      if (!oldest.done) this.failures.delete(oldest.value);
     }
     this.failures.set(name, { count: 1, since: now });
   }

@@ -18,6 +18,7 @@ import {
   timingSafeEqual,
   verify,
 } from 'node:crypto';
+import { boundedCache } from '../../util/bounded-cache.ts';
 import type { TicketKeys } from './keys.ts';
 
 export const ticketLifetimeSeconds = 2 * 3600;
@@ -57,7 +58,7 @@ export class Tickets {
   private readonly verifying: KeyObject;
   private readonly secret: Buffer;
   private readonly clock: Clock;
-  private readonly checked = new Map<string, CheckedTicket>();
+  private readonly checked = boundedCache<string, CheckedTicket>(maxCachedTickets);
   /** Nonces of used console tickets, mapped to their expiry time in seconds. */
   private readonly used = new Map<string, number>();
 
@@ -87,7 +88,6 @@ export class Tickets {
     }
     const read = this.verifyLogin(ticket);
     if (!read || !this.isFresh(read.time, ticketLifetimeSeconds)) return undefined;
-    if (this.checked.size >= maxCachedTickets) this.forgetOldest();
     this.checked.set(ticket, read);
     return read;
   }
@@ -173,14 +173,6 @@ export class Tickets {
   private isFresh(time: number, lifetimeSeconds: number): boolean {
     const age = this.now() - time;
     return age >= -maxClockSkewSeconds && age < lifetimeSeconds;
-  }
-
-  private forgetOldest(): void {
-    // Maps preserve insertion order, so the first key is the oldest.
-    for (const oldest of this.checked.keys()) {
-      this.checked.delete(oldest);
-      return;
-    }
   }
 
   private markUsed(nonce: string, end: number): void {

@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { boundedCache } from '../../util/bounded-cache.ts';
 import { editAccess, readTfaConfig } from '../access-documents.ts';
 import type { Clock } from '../auth/ticket.ts';
 import { remainingKeys, useRecoveryKey } from './recovery.ts';
@@ -46,7 +47,7 @@ interface Failures {
 }
 
 export class SecondFactors {
-  private readonly failures = new Map<string, Failures>();
+  private readonly failures = boundedCache<string, Failures>(maxTrackedUsers);
   /**
    * IDs of successfully answered challenges, mapped to the time (in seconds) after which they can be
    * forgotten.
@@ -152,7 +153,6 @@ export class SecondFactors {
     const count = this.failures.get(user) ?? { totp: 0, any: 0 };
     count.any++;
     if (kind === 'totp') count.totp++;
-    if (this.failures.size >= maxTrackedUsers && !this.failures.has(user)) this.failures.clear();
     this.failures.set(user, count);
     const [lockTotp, lockAll] = [count.totp >= totpLimit, count.any >= maxTotalFailures];
     if (!lockTotp && !lockAll) return;

@@ -7,13 +7,13 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import pLimit, { type LimitFunction } from 'p-limit';
 import { isNoSpace } from '../../host/files.ts';
 import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { maxComputeThreads } from '../../host/native/compute.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { compressFrame } from '../../host/native/zstd.ts';
 import { ioniceCommand } from '../../host/process/ionice.ts';
-import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import { storageFull, type TargetSpace } from './space/target-space.ts';
 
 export type Compression = 'zstd' | 'gzip' | 'lzo' | 'none';
@@ -69,8 +69,8 @@ export class CompressedFile {
   /** The bytes that `finish` sends. Only set for an uncompressed stream to a FIFO. */
   private withheld: Buffer | undefined;
   private readonly ended: Promise<unknown> | undefined;
-  private readonly compressors: ConcurrencyLimit;
-  private readonly writes = new ConcurrencyLimit(1, Number.POSITIVE_INFINITY);
+  private readonly compressors: LimitFunction;
+  private readonly writes = pLimit(1);
 
   private constructor(
     private readonly file: FileHandle,
@@ -78,7 +78,7 @@ export class CompressedFile {
     /** Number of parts that are compressed in-process at a time. 0 if none are. */
     readonly threads = 0,
   ) {
-    this.compressors = new ConcurrencyLimit(threads, Number.POSITIVE_INFINITY);
+    this.compressors = pLimit(threads);
     program?.stderr?.on('data', (data) => {
       if (this.stderr.length < 4000) this.stderr += String(data);
     });
@@ -130,10 +130,10 @@ export class CompressedFile {
    * storage is full. Concurrent calls need `hasIndependentParts`.
    */
   write(bytes: Buffer): Promise<void> {
-    const append = (encoded: Buffer) => this.writes.run(() => this.append(encoded, bytes.length));
+    const append = (encoded: Buffer) => this.writes(() => this.append(encoded, bytes.length));
     if (this.threads === 0) return append(bytes);
     return withPooledBuffer(async (memory) =>
-      append(await this.compressors.run(() => compressFrame(bytes, memory))),
+      append(await this.compressors(() => compressFrame(bytes, memory))),
     );
   }
 

@@ -4,6 +4,7 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { claimedSince, guestOwner } from '../../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/core/manager.ts';
+import { boundedCache } from '../../util/bounded-cache.ts';
 import { readBackupIdentity } from './backup-identity.ts';
 
 export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime'> {
@@ -17,7 +18,9 @@ const timeMarginMs = 60_000;
 const maxCachedIdentities = 5000;
 
 /** Identities that have been read, because reading one from an archive starts a program. */
-const identities = new Map<string, GuestIdentity | undefined>();
+const identities = boundedCache<string, { readonly identity: GuestIdentity | undefined }>(
+  maxCachedIdentities,
+);
 
 /** Answers for the backups of one request. It remembers since when each guest has had its VMID. */
 export class BackupOwners {
@@ -64,11 +67,10 @@ export class BackupOwners {
   /** Like `readBackupIdentity`, but cached. */
   async identityOf({ volid, ctime, size, remote }: OwnedBackup): Promise<GuestIdentity | undefined> {
     const key = JSON.stringify([volid, ctime, size, remote?.node]);
-    if (size !== undefined && identities.has(key)) return identities.get(key);
+    if (size !== undefined && identities.has(key)) return identities.get(key)?.identity;
     const identity = await (remote?.readIdentity() ??
       readBackupIdentity(this.services.storage, volid, this.signal));
-    if (identities.size >= maxCachedIdentities) identities.clear();
-    identities.set(key, identity);
+    identities.set(key, { identity });
     return identity;
   }
 

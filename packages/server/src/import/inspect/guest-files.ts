@@ -3,11 +3,12 @@
  * that a path needs, and they assemble LVM and software RAID from several disks.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import pLimit from 'p-limit';
 import { withServedFile } from '../../backup/core/files/served-file.ts';
 import { type RunOptions, run } from '../../host/process/exec.ts';
 import { sandboxed } from '../../host/process/sandbox.ts';
 import type { ServedDisk } from '../../storage/images/nbd/server.ts';
-import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
+import { boundedCache } from '../../util/bounded-cache.ts';
 
 export interface GuestDisk extends Pick<ServedDisk, 'size' | 'read'> {
   /** Config key. */
@@ -122,18 +123,16 @@ async function findFileSystems(grub: Grub, disks: readonly GuestDisk[]): Promise
 
 /** Every run of GRUB reads the same metadata again, and a source may limit its concurrent requests. */
 function cached(disk: GuestDisk, failures: unknown[]): ServedDisk {
-  const blocks = new Map<number, Promise<Buffer>>();
-  const queue = new ConcurrencyLimit(1, Infinity);
+  const blocks = boundedCache<number, Promise<Buffer>>(maxCachedBlocks);
+  const queue = pLimit(1);
   const readBlock = (start: number) =>
     disk.read(start, Math.min(blockBytes, disk.size - start)).catch((error: unknown) => {
       failures.push(error);
       throw error;
     });
   const blockAt = (start: number) => {
-    const block = blocks.get(start) ?? queue.run(() => readBlock(start));
-    blocks.delete(start);
+    const block = blocks.get(start) ?? queue(() => readBlock(start));
     blocks.set(start, block);
-    for (const oldest of blocks.keys()) if (blocks.size > maxCachedBlocks) blocks.delete(oldest);
     return block;
   };
   return {

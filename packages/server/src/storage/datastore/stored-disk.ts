@@ -1,4 +1,6 @@
 /** Provides random read access to a disk in a datastore. */
+
+import { boundedCache } from '../../util/bounded-cache.ts';
 import type { Extent } from '../images/nbd/client.ts';
 import type { ServedDisk } from '../images/nbd/server.ts';
 import type { StoredBackup } from './datastore.ts';
@@ -10,8 +12,7 @@ const maxCachedChunks = 24;
 export class StoredDisk implements ServedDisk {
   readonly size: number;
   private readonly zeros: ReadonlySet<string>;
-  /** Chunk cache, ordered from least to most recently used. */
-  private readonly recent = new Map<string, Promise<Buffer>>();
+  private readonly recent = boundedCache<string, Promise<Buffer>>(maxCachedChunks);
 
   constructor(
     private readonly backup: Pick<StoredBackup, 'chunk' | 'zeros'>,
@@ -53,12 +54,9 @@ export class StoredDisk implements ServedDisk {
 
   private chunk(digest: string): Promise<Buffer> {
     const cached = this.recent.get(digest) ?? this.backup.chunk(digest);
-    this.recent.delete(digest);
     this.recent.set(digest, cached);
     // Do not cache failures, because a later read may succeed.
     cached.catch(() => this.recent.delete(digest));
-    const [oldest] = this.recent.keys();
-    if (this.recent.size > maxCachedChunks && oldest !== undefined) this.recent.delete(oldest);
     return cached;
   }
 }

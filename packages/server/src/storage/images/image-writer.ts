@@ -4,9 +4,9 @@
  */
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import pLimit from 'p-limit';
 import { withWriteBack } from '../../host/native/write-back.ts';
 import { spaceWaiter } from '../../host/process/pause-when-full.ts';
-import { ConcurrencyLimit } from '../../util/concurrency-limit.ts';
 import type { ImageSource } from '../core/driver.ts';
 import { imageFailure, type ServeOptions, withImage } from './image-server.ts';
 import type { NbdClient } from './nbd/client.ts';
@@ -57,7 +57,7 @@ export async function withNewImage<T>(
         }),
       );
     const waitForSpace = image.mustWait && spaceWaiter(image.mustWait, options.signal);
-    const zeroing = new ConcurrencyLimit(maxZeroingSteps, Number.POSITIVE_INFINITY);
+    const zeroing = pLimit(maxZeroingSteps);
     const result = await fill({
       async write(offset, data) {
         await waitForSpace?.();
@@ -65,7 +65,7 @@ export async function withNewImage<T>(
       },
       async writeZeroes(offset, length) {
         for (let done = 0; !isZeroed && done < length; done += zeroingStepBytes)
-          await zeroing.run(async () => {
+          await zeroing(async () => {
             options.signal.throwIfAborted();
             await waitForSpace?.();
             await file?.writeZeroes(offset + done, Math.min(zeroingStepBytes, length - done)).catch(fail);

@@ -8,13 +8,13 @@ import {
   nodeSyslog,
 } from '@ryokan/api/methods/node/logs.ts';
 import { clusterTimeline, nodeTimeline } from '@ryokan/api/methods/node/timeline.ts';
+import pLimit from 'p-limit';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { apiVersion } from '../../../host/version.ts';
 import type { ReportItem } from '../../../node/logs/report.ts';
 import type { TimelineQuery } from '../../../node/logs/timeline-query.ts';
 import { rowVisibleTo } from '../../../status/resources.ts';
 import { withUndoIds } from '../../../undo/timeline.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { withTimeLimit } from '../../../util/timeout.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { type Call, type HandlerTable, Reply } from '../../handler-table.ts';
@@ -24,35 +24,33 @@ const peerTimeoutMs = 5000;
 export function logHandlers(table: HandlerTable, services: DaemonServices): void {
   const { paths, settings, store, accessLog } = services;
   // A search can keep a core busy for seconds, which the guests need more.
-  const readers = new ConcurrencyLimit(4, Infinity);
+  const readers = pLimit(4);
   table.on(nodeJournal, async (params, { signal }) => {
     const { journalPage, systemLog } = await import('../../../node/logs/system-log.ts');
-    return readers.run(() => journalPage(systemLog(paths, settings.node), params, signal));
+    return readers(() => journalPage(systemLog(paths, settings.node), params, signal));
   });
   table.on(nodeSyslog, async (params, { signal }) => {
     const { syslogPage, systemLog } = await import('../../../node/logs/system-log.ts');
-    const { rows, total } = await readers.run(() =>
-      syslogPage(systemLog(paths, settings.node), params, signal),
-    );
+    const { rows, total } = await readers(() => syslogPage(systemLog(paths, settings.node), params, signal));
     return new Reply(rows, { total });
   });
   table.on(nodeAccessLog, async (params, call) => {
     const { accessLogPage } = await import('../../../node/logs/access-query.ts');
     await accessLog.flush();
-    return readers.run(() => accessLogPage(accessLog.folder, params, call));
+    return readers(() => accessLogPage(accessLog.folder, params, call));
   });
   table.on(nodeAccessLogStats, async (params, { signal }) => {
     const { accessLogStats } = await import('../../../node/logs/access-query.ts');
     await accessLog.flush();
-    return readers.run(() => accessLogStats(accessLog.folder, params, signal));
+    return readers(() => accessLogStats(accessLog.folder, params, signal));
   });
-  const reports = new ConcurrencyLimit(1, Infinity);
+  const reports = pLimit(1);
   table.on(nodeReport, async (_params, call) => {
     const { systemReport } = await import('../../../node/logs/report.ts');
     const { cephReportItems } = await import('../../../ceph/status/report.ts');
     const ceph = call.can('/', ['Sys.Audit']) ? cephReportItems(services, call.signal) : [];
     const sources = { store, node: settings.node, reader: call, ceph, signal: call.signal };
-    return reports.run(() => systemReport({ ...sources, ...daemonItems(services, call) }));
+    return reports(() => systemReport({ ...sources, ...daemonItems(services, call) }));
   });
   table.on(nodeTimeline, async ({ node: _node, limit = 100, ...filter }, call) => {
     const { nodeEntries } = await import('../../../node/logs/timeline.ts');

@@ -5,6 +5,7 @@ import { catalog } from '../../../config-store/catalog/catalog.ts';
 import { parseSections, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { StoreView } from '../../../config-store/hooks/transaction-hooks.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
+import { boundedCache } from '../../../util/bounded-cache.ts';
 import { type GuestConfigFile, salvageConfigFile } from '../config/config-file.ts';
 import { type GuestType, guestOwner, guestPath } from '../guest-store.ts';
 import { chargedVolumes, chargeGib } from './charged-volumes.ts';
@@ -38,10 +39,12 @@ const nothing = (): Amounts => ({
   'running-memory': 0,
 });
 
-/** Each check of a parent pool adds up all its guests, of which only one has changed. */
-const parsedGuests = new Map<number, { readonly source: string; readonly guest: ChargedGuest }>();
-const footprints = new WeakMap<ChargedGuest, Footprint>();
 const maxParsedGuests = 10_000;
+/** Each check of a parent pool adds up all its guests, of which only one has changed. */
+const parsedGuests = boundedCache<number, { readonly source: string; readonly guest: ChargedGuest }>(
+  maxParsedGuests,
+);
+const footprints = new WeakMap<ChargedGuest, Footprint>();
 
 export function chargedGuest(store: StoreView, vmid: number): ChargedGuest | undefined {
   const owner = guestOwner(store, vmid);
@@ -55,7 +58,6 @@ export function chargedGuest(store: StoreView, vmid: number): ChargedGuest | und
   if (known?.source === source) return known.guest;
   const record = catalog.guestUsage.parse(recordDoc?.text, vmid) ?? {};
   const guest = { ...owner, file: salvageConfigFile(doc.text).file, record };
-  if (parsedGuests.size >= maxParsedGuests) parsedGuests.clear();
   parsedGuests.set(vmid, { source, guest });
   return guest;
 }

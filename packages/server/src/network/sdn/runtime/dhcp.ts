@@ -1,7 +1,8 @@
 /** Runs one dnsmasq for the NAT bridge and for each zone with DHCP, and restarts it only when its configuration changes. */
+
+import pLimit from 'p-limit';
 import { readDirOrEmpty } from '../../../host/files.ts';
 import { listedNameService } from '../../../host/net/resolv-conf.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { deviceAttribute } from '../../bridge.ts';
 import {
   type DhcpPaths,
@@ -72,13 +73,11 @@ export async function syncDhcpServers(
     .filter((zone) => !ids.has(zone));
   await Promise.all(obsolete.map((zone) => removeDhcp(zoneServer(paths, zone))));
   const resolver = await checkedResolver(paths, zones, reservations, isDelegated);
-  const limit = new ConcurrencyLimit(maxConcurrentStarts, zones.length);
+  const limit = pLimit(maxConcurrentStarts);
   const results = await Promise.allSettled(
     zones.map(({ id, vnets }) => {
       const server = zoneServer(paths, id);
-      return limit.run(() =>
-        runDhcp(server, dhcpConfig(server, vnets, reservations.get(id) ?? [], resolver)),
-      );
+      return limit(() => runDhcp(server, dhcpConfig(server, vnets, reservations.get(id) ?? [], resolver)));
     }),
   );
   for (const result of results) if (result.status === 'rejected') throw result.reason;

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { Type } from '@ryokan/api/schema/types.ts';
+import pLimit from 'p-limit';
 import { defineStateFile } from '../../../host/records/state-file.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 
 /** The addresses by name, from the last response. They outlast a restart during an outage of the servers. */
 const answersFile = defineStateFile<Record<string, string[]>, string>({
@@ -53,7 +53,7 @@ export class UpstreamNames {
   /** The end of each name's last lookup, or infinity while one is running. */
   readonly #checkedAt = new Map<string, number>();
   readonly #unanswered = new Set<string>();
-  readonly #limit = new ConcurrencyLimit(maxConcurrentLookups, Number.POSITIVE_INFINITY);
+  readonly #limit = pLimit(maxConcurrentLookups);
 
   constructor(private readonly folder: string) {
     this.#answers = new Map(Object.entries(answersFile.read(folder) ?? {}));
@@ -94,7 +94,7 @@ export class UpstreamNames {
 
   async #lookUp(name: string, servers: readonly string[]): Promise<void> {
     this.#checkedAt.set(name, Number.POSITIVE_INFINITY);
-    const results = await this.#limit.run(() => Promise.all(servers.map((server) => query(server, name))));
+    const results = await this.#limit(() => Promise.all(servers.map((server) => query(server, name))));
     this.#checkedAt.set(name, performance.now());
     const addresses = [...new Set(results.flatMap((result) => result ?? []))].sort();
     if (results.every((result) => result === undefined)) this.#unanswered.add(name);

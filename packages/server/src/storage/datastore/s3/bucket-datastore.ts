@@ -8,8 +8,8 @@
 import { randomUUID } from 'node:crypto';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import pLimit from 'p-limit';
 import { Coalescer } from '../../../util/coalesce.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { cachedInOperation } from '../../../util/operation-cache.ts';
 import { encodeBlob } from '../blob.ts';
@@ -72,7 +72,7 @@ export class BucketDatastore implements Datastore {
   /** Some services throttle writes to one key, so concurrent removals share the write of the marker. */
   private readonly markerWrites = new Coalescer<void>();
   /** Each check can hold all indexes of a backup in memory. */
-  private readonly lostChunkChecks = new ConcurrencyLimit(16, Number.POSITIVE_INFINITY);
+  private readonly lostChunkChecks = pLimit(16);
   private readonly lock: BucketLock;
   private readonly listedInfos = new ListedInfos();
   /** Replaces the marker while a full bucket refuses it. */
@@ -200,7 +200,7 @@ export class BucketDatastore implements Datastore {
           await this.put(copy, blob ?? Buffer.alloc(0));
         if (blob) await this.client.remove(this.options.prefix + chunkKey(digest));
       },
-      hasLostChunk: () => this.lostChunkChecks.run(() => hasLostChunk(this, { files, index })),
+      hasLostChunk: () => this.lostChunkChecks(() => hasLostChunk(this, { files, index })),
       noteVerification: (state, upid) => this.updateManifest(name, verificationRecord(state, upid)),
       close: () => {},
     };

@@ -2,7 +2,7 @@
  * Finds out which of many chunks a bucket has, for one backup. It asks for each chunk or lists all chunks of the
  * bucket, whichever costs less. An archived chunk counts as missing, because a restore could not read it.
  */
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
+import pLimit from 'p-limit';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import { minBlobBytes } from '../blob.ts';
 import { DigestSet } from '../digest-set.ts';
@@ -20,7 +20,7 @@ export class ChunkLookup {
   private listing: { readonly chunks: DigestSet; readonly endMs: number } | undefined;
   private listingPages: number | undefined;
   /** Lets concurrent lookups share a listing. */
-  private readonly queue = new ConcurrencyLimit(1, Number.POSITIVE_INFINITY);
+  private readonly queue = pLimit(1);
 
   constructor(
     private readonly place: BucketPlace,
@@ -34,7 +34,7 @@ export class ChunkLookup {
 
   /** The result can include chunks that are only missing from a listing. `has` has the last word. */
   findMissing(digests: readonly string[]): Promise<string[]> {
-    return this.queue.run(async () => {
+    return this.queue(async () => {
       const unlisted = this.notListed(digests);
       if (await this.isListingCheaper(unlisted.length)) {
         await this.list();

@@ -3,8 +3,9 @@
  * that refer to them are written later, in an order that leaves a valid image after a crash at any point. The format is
  * defined in docs/interop/qcow2.rst of QEMU.
  */
+
+import pLimit from 'p-limit';
 import { withPooledBuffer } from '../../../host/native/buffer-pool.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import type { VolumeFile } from './volume-file.ts';
 
 const clusterBytes = 64 * 1024;
@@ -28,7 +29,7 @@ interface Table {
 
 export class Qcow2Writer {
   /** Serializes access to the tables. Data is written outside of it. */
-  private readonly lock = new ConcurrencyLimit(1, Number.POSITIVE_INFINITY);
+  private readonly lock = pLimit(1);
   /** L2 tables by their index in the L1 table. */
   private readonly l2Tables = new Map<number, Table>();
   /** The clusters from this offset to `end` are allocated, but have no refcount yet. */
@@ -66,7 +67,7 @@ export class Qcow2Writer {
   async write(offset: number, data: Buffer): Promise<void> {
     if (offset + data.length > this.size) throw new Error('the data does not fit into the image');
     let done = 0;
-    for (const { position, length } of await this.lock.run(() => this.map(offset, data.length))) {
+    for (const { position, length } of await this.lock(() => this.map(offset, data.length))) {
       await this.file.write(position, data.subarray(done, done + length));
       done += length;
     }
@@ -74,7 +75,7 @@ export class Qcow2Writer {
 
   /** Makes the completed writes durable. */
   flush(): Promise<void> {
-    return this.lock.run(() => this.commit());
+    return this.lock(() => this.commit());
   }
 
   /** Returns the ranges of the file that hold a range of the disk, and allocates the missing clusters. */

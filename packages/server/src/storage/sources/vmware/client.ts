@@ -4,9 +4,9 @@ import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import pLimit from 'p-limit';
 import { readTextIfPresent, writeFileAtomic } from '../../../host/files.ts';
 import type { Target } from '../../../host/net/connector.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
 import { waitUntil } from '../../../util/wait-until.ts';
 import { child, children, childText, type XmlElement } from '../import/xml.ts';
 import {
@@ -57,7 +57,7 @@ const maxPages = 500;
 
 export class VsphereClient {
   readonly transport: Transport;
-  private readonly logins = new ConcurrencyLimit(1, Infinity);
+  private readonly logins = pLimit(1);
   private content: XmlElement | undefined;
   private cookie: string | undefined;
 
@@ -157,7 +157,7 @@ export class VsphereClient {
 
   /** Returns the cookie of a session other than `expired`, and logs in if there is none. */
   session(expired?: string): Promise<string> {
-    return this.logins.run(async () => {
+    return this.logins(async () => {
       if (this.cookie !== undefined && this.cookie !== expired) return this.cookie;
       const { server, port, username } = this.login;
       const { folder, revision } = this.store;

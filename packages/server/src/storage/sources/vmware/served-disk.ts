@@ -3,7 +3,8 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
+import pLimit from 'p-limit';
+import { boundedCache } from '../../../util/bounded-cache.ts';
 import { retryWhile } from '../../../util/wait-until.ts';
 import type { ImageSource } from '../../core/driver.ts';
 import { NbdServer, type ServedDisk } from '../../images/nbd/server.ts';
@@ -112,12 +113,11 @@ async function topLayerOf(files: VmFiles, vmxPath: string, layer: string): Promi
 
 /** Turns the many small reads of qemu-img into few large requests, one at a time. */
 function inWindows(size: number, read: ServedDisk['read']): ServedDisk {
-  const windows = new Map<number, Promise<Buffer>>();
-  const queue = new ConcurrencyLimit(1, Infinity);
+  const windows = boundedCache<number, Promise<Buffer>>(cachedWindows);
+  const queue = pLimit(1);
   const windowAt = (start: number) => {
-    const window = windows.get(start) ?? queue.run(() => read(start, Math.min(windowBytes, size - start)));
+    const window = windows.get(start) ?? queue(() => read(start, Math.min(windowBytes, size - start)));
     windows.set(start, window);
-    for (const oldest of windows.keys()) if (windows.size > cachedWindows) windows.delete(oldest);
     return window;
   };
   return {
