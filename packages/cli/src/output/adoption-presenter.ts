@@ -1,7 +1,9 @@
 /** Text output of `ryokan import adopt-plan`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { AdoptionNote, GuestAdoptionPlan } from '@ryokan/api/methods/migration/adoption.ts';
 import type { Presenter } from './presenter.ts';
-import { bytes, isRecord } from './render.ts';
+import { isRecord } from './render.ts';
 import { printable } from './width.ts';
 
 const noteLine = ({ level, key, message }: AdoptionNote): string =>
@@ -21,7 +23,7 @@ export const adoptionPlanText: Presenter = (data) => {
     ...guests.flatMap(({ type, from, vmid, name, host, state, ...guest }) => [
       '',
       `${type === 'qemu' ? 'VM' : 'CT'} ${from}${name && ` (${name})`} of ${host}: ${state}${vmid === from ? '' : ` as ${vmid}`}`,
-      ...guest.volumes.map(({ key, volid, size }) => `  ${key}: ${volid}, ${bytes(size)}`),
+      ...guest.volumes.map(({ key, volid, size }) => `  ${key}: ${volid}, ${readableSize(size)}`),
       ...guest.notes.map(noteLine),
     ]),
     '',

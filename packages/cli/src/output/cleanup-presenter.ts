@@ -1,6 +1,8 @@
 /** Text output of `pvenode updates cleanable`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { Presenter } from './presenter.ts';
-import { bytes, isRecord, tableStyle } from './render.ts';
+import { isRecord, tableStyle } from './render.ts';
 import { table } from './table.ts';
 import { printable } from './width.ts';
 
@@ -11,12 +13,12 @@ export const cleanableList: Presenter = (data, { session }) => {
   const kernels = data.kernels
     .filter(isRecord)
     .map(({ release, size, keep }) =>
-      [`kernel ${release}`, bytes(Number(size)), keep ? `keep (${keep})` : 'remove'].map((text) =>
+      [`kernel ${release}`, readableSize(Number(size)), keep ? `keep (${keep})` : 'remove'].map((text) =>
         printable(text),
       ),
     );
-  const cells = [...kernels, ['downloaded packages', bytes(Number(data.downloads)), 'remove']];
+  const cells = [...kernels, ['downloaded packages', readableSize(Number(data.downloads)), 'remove']];
   const free =
-    typeof data['boot-free'] === 'number' ? `Free space in /boot: ${bytes(data['boot-free'])}\n` : '';
+    typeof data['boot-free'] === 'number' ? `Free space in /boot: ${readableSize(data['boot-free'])}\n` : '';
   return table(columns, cells, tableStyle(session.output)) + free;
 };

@@ -1,6 +1,8 @@
 /** Text output of `pvesm reclaimable`, `pvesm adoptable` and `pvesm adopt-backups`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { Presenter } from './presenter.ts';
-import { bytes, isRecord, tableStyle } from './render.ts';
+import { isRecord, tableStyle } from './render.ts';
 import { table } from './table.ts';
 import { printable } from './width.ts';
 
@@ -8,7 +10,7 @@ const rowsOf = (value: unknown) => (Array.isArray(value) ? value.filter(isRecord
 const text = (value: unknown): string => printable(String(value ?? '-'));
 const columns = ['Kind', 'Node', 'VMID', 'Name', 'Size', 'Reason'].map((title) => ({ title }));
 
-const size = (used: unknown): string => (typeof used === 'number' ? bytes(used) : '-');
+const size = (used: unknown): string => (typeof used === 'number' ? readableSize(used) : '-');
 
 function unknownList(rows: Record<string, unknown>[], style: Parameters<typeof table>[2]): string {
   if (rows.length === 0) return '';
@@ -58,7 +60,7 @@ export const reclaimableList: Presenter = (data, { session }) => {
   const total = items.reduce((sum, { used }) => sum + Number(used ?? 0), 0);
   return [
     table(columns, cells, style),
-    `\nThe disks and backups take up to ${bytes(total)}. To remove one, run on its node: pvesm reclaim STORAGE NAME\n`,
+    `\nThe disks and backups take up to ${readableSize(total)}. To remove one, run on its node: pvesm reclaim STORAGE NAME\n`,
     items.some(({ kind }) => kind === 'snapshot')
       ? 'To remove a snapshot: qm delsnapshot VMID NAME, or pct delsnapshot VMID NAME\n'
       : '',

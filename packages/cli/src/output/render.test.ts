@@ -1,5 +1,6 @@
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { describe, expect, it } from 'vitest';
-import { bytes, cell, duration, outputOptions, resultText, timestamp } from './render.ts';
+import { cell, duration, outputOptions, resultText, timestamp } from './render.ts';
 import { table } from './table.ts';
 import { chunks, printable, textWidth, wrap } from './width.ts';
 
@@ -81,9 +82,9 @@ describe('tables', () => {
 
 describe('value formatting', () => {
   it('formats sizes, durations, timestamps and percentages', () => {
-    expect(bytes(1536)).toBe('1.50 KiB');
-    expect(bytes(17)).toBe('17 B');
-    expect(bytes(2 ** 40)).toBe('1.00 TiB');
+    expect(readableSize(1536)).toBe('1.50 KiB');
+    expect(readableSize(17)).toBe('17 B');
+    expect(readableSize(2 ** 40)).toBe('1.00 TiB');
     expect(duration(0)).toBe('0s');
     expect(duration(3600)).toBe('1h 0m 0s');
     expect(duration(90061)).toBe('1d 1h 1m 1s');

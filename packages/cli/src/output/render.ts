@@ -1,4 +1,6 @@
 /** Renders values and results as JSON, YAML, tables or `key: value` lines. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { CommonOption } from '../command.ts';
 import { UsageError } from '../errors.ts';
 import type { ResultField, ResultShape } from '../manifest.ts';
@@ -75,7 +77,7 @@ export function cell(value: unknown, field: ResultField | undefined, human: bool
 function number(value: number, renderer: string | undefined): string {
   switch (renderer) {
     case 'bytes':
-      return bytes(value);
+      return readableSize(value);
     case 'timestamp':
       return value === 0 ? '' : timestamp(value);
     case 'duration':
@@ -85,18 +87,6 @@ function number(value: number, renderer: string | undefined): string {
     default:
       return String(value);
   }
-}
-
-/** Formats a byte count, such as `1.50 GiB`. */
-export function bytes(value: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-  let unit = 0;
-  let scaled = value;
-  while (Math.abs(scaled) >= 1024 && unit < units.length - 1) {
-    scaled /= 1024;
-    unit++;
-  }
-  return unit === 0 ? `${value} B` : `${scaled.toFixed(2)} ${units[unit]}`;
 }
 
 /** Formats seconds since the epoch as local time, such as `2026-01-31 09:05:00`. */

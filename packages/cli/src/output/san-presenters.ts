@@ -1,6 +1,8 @@
 /** Text output of `pvesm san`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { Presenter } from './presenter.ts';
-import { bytes, cell, isRecord } from './render.ts';
+import { cell, isRecord } from './render.ts';
 import { table } from './table.ts';
 
 type Row = Record<string, unknown>;
@@ -18,7 +20,7 @@ function listing(rows: readonly Row[], keys: readonly string[]): string[] {
   const shown = keys.filter((key) => rows.some((row) => row[key] !== undefined));
   const cells = rows.map((row) =>
     shown.map((key) =>
-      key === 'size' && row.size ? bytes(Number(row.size)) : cell(row[key], undefined, false),
+      key === 'size' && row.size ? readableSize(Number(row.size)) : cell(row[key], undefined, false),
     ),
   );
   const columns = shown.map((title) => ({ title }));

@@ -1,19 +1,7 @@
-/**
- * Measures the display width of text in terminal columns. East Asian wide and fullwidth characters take two
- * columns (Unicode TR11).
- */
+/** Measures, pads and wraps text in terminal columns. */
+import { charWidth } from '@ryokan/api/display/char-width.ts';
 
-const wide =
-  /[\u1100-\u115f\u2329\u232a\u2e80-\u303e\u3041-\ua4cf\ua960-\ua97f\uac00-\ud7a3\uf900-\ufaff\ufe10-\ufe19\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6\u{16fe0}-\u{18dff}\u{1aff0}-\u{1b2ff}\u{1f200}-\u{1f2ff}\u{20000}-\u{3fffd}]|\p{Emoji_Presentation}/u;
-/** Zero-width characters: combining marks, joiners and variation selectors. */
-const zero = /[\p{Mn}\p{Me}\p{Cf}\u1160-\u11ff]/u;
 const plainAscii = /^[\x20-\x7e]*$/;
-
-/** Returns the width of one character in terminal columns. */
-export function charWidth(char: string): number {
-  if (zero.test(char)) return 0;
-  return wide.test(char) ? 2 : 1;
-}
 
 export function textWidth(text: string): number {
   if (plainAscii.test(text)) return text.length;

@@ -1,5 +1,5 @@
 /** Describes disks so that users can recognize them. */
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { Translated } from '../problem.ts';
 import type { Disk, DiskContent } from './inventory.ts';
 

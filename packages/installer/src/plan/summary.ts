@@ -1,6 +1,6 @@
 /** Describes a plan for the confirmation screen, the log and `ryokan installer plan`. */
 import { basename } from 'node:path';
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { describeDisks } from '../inventory/describe.ts';
 import type { Translated } from '../problem.ts';
 import type { Plan, PlannedCluster } from './plan.ts';

@@ -1,5 +1,5 @@
 /** Plans the partitions, volumes and file systems of the system disks. */
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { DiskSetup } from '../answer/answer.ts';
 import { swapProblems } from '../answer/check-disks.ts';
 import { describeDisks } from '../inventory/describe.ts';

@@ -1,10 +1,10 @@
 /** Health checks for high availability: this node's protection, failed guests, each guest's failover, and the spare memory. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { GuestNameOf } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
-import { readableSize } from '../util/readable-size.ts';
 import { vmidOf } from './configuration.ts';
 import type { HaClusterState } from './failover-outlook.ts';
 import { errorStateReason, FailoverOutlook } from './failover-outlook.ts';

@@ -1,6 +1,7 @@
 /** Health checks for the data folder and the current process. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../util/readable-size.ts';
 import { refusesWrites } from './hardware/refuses-writes.ts';
 import { type Finding, finding, type HealthCheck } from './health-check.ts';
 import { lowSpaceBytes, type NodeSpace } from './space-reserve.ts';

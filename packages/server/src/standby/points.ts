@@ -1,4 +1,6 @@
 /** Receives recovery points, and removes those that the job's retention no longer keeps. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { markBackups, type Retention } from '@ryokan/api/retention.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -16,7 +18,6 @@ import { type Datastore, encryptionKeyOf, type StoredBackup } from '../storage/d
 import { chunkSize, digestsIn } from '../storage/datastore/index-file.ts';
 import type { TaskContext } from '../tasks/task.ts';
 import { RateLimit } from '../util/rate-limit.ts';
-import { readableSize } from '../util/readable-size.ts';
 import { StoredDigestCache } from './digest-cache.ts';
 import type { StandbyJobConfig } from './job.ts';
 import {

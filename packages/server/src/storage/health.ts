@@ -1,8 +1,9 @@
 /** Health checks for storages that are unavailable or filling up. Guests on a full thin pool lose writes. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { daysUntilFull } from '@ryokan/api/forecast.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
-import { readableSize } from '../util/readable-size.ts';
 import { isForNode, isOn, isShared } from './core/config/storage-config.ts';
 import type { StorageConfig } from './core/driver.ts';
 import type { StorageManager, StorageSummary } from './core/manager.ts';

@@ -1,4 +1,5 @@
 /** Formats numbers, sizes, durations and times in the UI language, using `Intl`. */
+import { styledSize } from '@ryokan/api/display/readable-size.ts';
 
 const numberFormats = new Map<string, Intl.NumberFormat>();
 
@@ -12,19 +13,16 @@ function numberFormat(language: string, options: Intl.NumberFormatOptions): Intl
   return format;
 }
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB', 'EiB'] as const;
-
 /**
  * Formats bytes with a binary unit and about three significant digits, as in `1.5 GiB`, `512 MiB` or `0 B`.
  */
 export function formatBytes(bytes: number, language: string): string {
-  const exponent = bytes < 1 ? 0 : Math.min(Math.floor(Math.log2(bytes) / 10), units.length - 1);
-  // Use the next unit if the value would round to four digits. Otherwise 1023.9 KiB would be printed as 1,024
-  // KiB.
-  const step = bytes / 1024 ** exponent >= 999.5 && exponent < units.length - 1 ? exponent + 1 : exponent;
-  const value = bytes / 1024 ** step;
-  const digits = step === 0 || value >= 100 ? 0 : value >= 10 ? 1 : 2;
-  return `${numberFormat(language, { maximumFractionDigits: digits }).format(value)} ${units[step]}`;
+  return styledSize(bytes, {
+    // A value that rounds to four digits uses the next unit. Otherwise 1023.9 KiB would be printed as 1,024 KiB.
+    nextUnitFrom: 999.5,
+    formatNumber: (value, isBytes) =>
+      formatNumber(value, language, isBytes || value >= 100 ? 0 : value >= 10 ? 1 : 2),
+  });
 }
 
 export function formatRate(bytesPerSecond: number, language: string): string {

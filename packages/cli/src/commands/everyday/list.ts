@@ -1,7 +1,8 @@
 /** `ryokan list`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { LocalCommand } from '../../local-command.ts';
 import { freezeLine } from '../../output/freeze-text.ts';
-import { bytes } from '../../output/render.ts';
 import { printRows } from '../template-commands.ts';
 import { connectionLines, readConnection } from './connection.ts';
 import { type GuestRow, guestLabel, listGuests } from './find-guest.ts';
@@ -23,8 +24,8 @@ const cellsOf = (guest: GuestRow): string[] => [
     .join(' '),
   guest.node,
   String(guest.maxcpu ?? ''),
-  guest.maxmem ? bytes(guest.maxmem) : '',
-  guest.maxdisk ? bytes(guest.maxdisk) : '',
+  guest.maxmem ? readableSize(guest.maxmem) : '',
+  guest.maxdisk ? readableSize(guest.maxdisk) : '',
 ];
 
 export const listCommand: LocalCommand = {

@@ -1,10 +1,12 @@
 /** The options that make `ryokan list`, `restore` and `remove` work on the trash. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { trashList } from '@ryokan/api/methods/storage/trash.ts';
 import type { ParsedArguments } from '../../arguments.ts';
 import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
-import { bytes, timestamp } from '../../output/render.ts';
+import { timestamp } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
 import { printRows } from '../template-commands.ts';
@@ -48,7 +50,14 @@ const list: Run = async (session, parsed) => {
   if (entries.length === 0 && session.system.stdoutIsTerminal) note(session, 'Nothing in the trash.');
   return printRows(session, entries, ['ID', 'TIME', 'EXPIRES', 'SIZE', 'NODE', 'CONTENT'], (row) => {
     const { id, time, expires, size, node, text } = row as Entry;
-    return [id, timestamp(time), expires === undefined ? '' : timestamp(expires), bytes(size), node, text];
+    return [
+      id,
+      timestamp(time),
+      expires === undefined ? '' : timestamp(expires),
+      readableSize(size),
+      node,
+      text,
+    ];
   });
 };
 

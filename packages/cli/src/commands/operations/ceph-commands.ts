@@ -1,7 +1,9 @@
 /** Implements the `pveceph` commands whose output is not the plain result of one API call. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { ApiError, exitCode } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
-import { bytes, duration, isRecord, machineReadableText, resultText } from '../../output/render.ts';
+import { duration, isRecord, machineReadableText, resultText } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
 
@@ -33,7 +35,7 @@ function summaryLines(summary: Row): string[] {
     lines.push('', `${code} (${muted ? 'muted' : severity}): ${text}`, ...(remedy ? [`  ${remedy}`] : []));
   const { capacity, recovery } = summary;
   if (isRecord(capacity)) {
-    const size = (value: unknown) => bytes(Number(value));
+    const size = (value: unknown) => readableSize(Number(value));
     lines.push('', `Capacity: ${size(capacity.used)} of ${size(capacity.usable)} used`);
     const failure = capacity['worst-failure'];
     if (isRecord(failure)) {

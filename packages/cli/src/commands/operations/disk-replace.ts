@@ -1,7 +1,9 @@
 /** Implements `pvenode disk replace`, which asks for what is missing, shows the plan and follows the task. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { exitCode, LocalError, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
-import { bytes, isRecord, machineReadableText } from '../../output/render.ts';
+import { isRecord, machineReadableText } from '../../output/render.ts';
 import { printable } from '../../output/width.ts';
 import type { Session } from '../../session.ts';
 import { followAndReport, upidNode } from '../../task-follow.ts';
@@ -41,7 +43,7 @@ async function chooseDisk(session: Session, base: string): Promise<string> {
   const disks = listOf(data).filter(isRecord);
   if (disks.length === 0)
     throw new LocalError('the node has no empty disk. Connect the new disk, and wipe it if it has been used');
-  const cells = (row: Row) => [row.devpath, bytes(Number(row.size)), row.model, row.serial];
+  const cells = (row: Row) => [row.devpath, readableSize(Number(row.size)), row.model, row.serial];
   return String((await choose(session, 'New disk:', disks, cells)).devpath);
 }
 

@@ -1,5 +1,5 @@
 /** Describes a disk so that the user can tell it from the others. */
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { describeContents } from '../../inventory/describe.ts';
 import type { Disk } from '../../inventory/inventory.ts';
 import type { Translate } from '../form/rows.ts';

@@ -1,5 +1,5 @@
 /** The last two screens. They show the plan, which is what will be carried out. */
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import type { Plan } from '../../plan/plan.ts';
 import { gap, note, type Row } from '../form/rows.ts';
 import { diskContents, diskIdentity } from './disk-text.ts';

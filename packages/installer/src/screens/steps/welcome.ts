@@ -1,5 +1,5 @@
 /** The first two screens: language and hardware, and the license. */
-import { readableSize } from '@ryokan/server/util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { gap, note, type Row } from '../form/rows.ts';
 import { type Context, choiceField, type Step, withEffect } from './step.ts';
 

@@ -1,4 +1,5 @@
 /** Styled lines of text, measured in terminal columns. */
+import { charWidth } from '@ryokan/api/display/char-width.ts';
 
 export type Style = 'plain' | 'strong' | 'bar' | 'focus' | 'hint' | 'error' | 'warning' | 'good';
 
@@ -13,10 +14,6 @@ export type Line = readonly Span[];
 export const printable = (text: string): string => text.replace(/\p{Cc}/gu, ' ');
 
 export const span = (text: string, style: Style = 'plain'): Span => ({ text: printable(text), style });
-
-const wide = /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]/;
-
-const charWidth = (char: string): number => (char < '\u1100' || !wide.test(char) ? 1 : 2);
 
 export function widthOf(text: string): number {
   let width = 0;

@@ -5,6 +5,7 @@
 
 import { rename, rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
@@ -15,7 +16,6 @@ import { memoryInfo } from '../../host/process/procfs.ts';
 import { withIsolatedBridge } from '../../network/isolated-bridge.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { updateBackupState } from '../core/guest-state.ts';
 import type { BackupServices } from '../core/services.ts';
 import type { BackupSource } from '../core/source.ts';

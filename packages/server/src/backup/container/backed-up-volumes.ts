@@ -5,13 +5,13 @@
  * config inside a backup, it has no data, as in Proxmox VE and earlier releases. portable-config.ts converts between them.
  */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { lxcMountKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
 import { type ContainerVolume, containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { parseVolume, readVolume, volumeKind } from '../../guests/lxc/volumes/volume-value.ts';
-import { readableSize } from '../../util/readable-size.ts';
 
 export interface SplitVolumes {
   readonly included: readonly ContainerVolume[];

@@ -3,6 +3,7 @@
  * and the catalog that Proxmox Backup Server uses to browse them.
  */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -10,7 +11,6 @@ import { loadLocalGuest } from '../../guests/guest.ts';
 import type { NewBackup, StoredBackup } from '../../storage/datastore/datastore.ts';
 import { StreamWriter } from '../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { addStandbyBlobs } from '../core/standby-blobs.ts';
 import { archiveContainer } from './archive-container.ts';
 import type { ArchiveContainerOptions } from './archive-options.ts';

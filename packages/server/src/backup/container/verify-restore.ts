@@ -1,5 +1,6 @@
 /** Checks, without creating a volume, that a container backup is intact and can be unpacked. */
 import { posix } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
@@ -13,7 +14,6 @@ import { planVolume, prepareVolume } from '../../guests/lxc/volumes/volumes.ts';
 import type { IdRange } from '../../host/process/user-namespace.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { encodeName } from '../../util/file-name.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { DataRange, FileEntry } from '../../util/tar-stream/file-entry.ts';
 import type { TarMember } from '../../util/tar-stream/tar-reader.ts';
 import type { BackupSource } from '../core/source.ts';

@@ -1,5 +1,6 @@
 /** Copies deduplicated backups to a second storage, such as another disk, another site or a backup server. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { keepsAll } from '@ryokan/api/retention.ts';
 import { formatVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -16,7 +17,6 @@ import { NodeFolder } from '../../storage/datastore/node-folder.ts';
 import { BucketDatastore } from '../../storage/datastore/s3/bucket-datastore.ts';
 import { parseSnapshotName } from '../../storage/datastore/snapshots.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { beginSnapshot } from '../core/new-backup.ts';
 import { retentionOf } from '../core/options.ts';
 import { type Ownership, ownershipOf, pruneRecords } from '../core/ownership.ts';

@@ -1,4 +1,6 @@
 /** Checks that the volumes of a restore fit on their storages. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -6,7 +8,6 @@ import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
 import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { staysSparse } from '../../storage/core/volumes.ts';
 import { canFitDisk } from '../../storage/images/image-names.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { PlannedVolume } from '../core/strategy.ts';
 
 const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);

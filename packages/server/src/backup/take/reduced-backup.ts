@@ -2,11 +2,12 @@
  * Repeats a backup that does not fit without the volumes that are only included by default, so that the guest keeps
  * getting the backup that the user has asked for. Such a reduced backup never displaces the last copy of those volumes.
  */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestDisk } from '../../guests/core/driver.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { backupState, updateBackupState } from '../core/guest-state.ts';
 import type { BackupGuest } from '../core/job-selection.ts';
 import type { BackupSettings } from '../core/options.ts';

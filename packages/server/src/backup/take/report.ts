@@ -1,6 +1,7 @@
 /** Sends notifications about completed, failed and missed backup runs. */
 
 import { readFile } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { type AnyText, joinTexts, msg } from '@ryokan/api/text.ts';
@@ -11,7 +12,6 @@ import { tableOf } from '../../notifications/templates/format-helpers.ts';
 import { hasTemplates } from '../../notifications/templates/message-templates.ts';
 import { wording } from '../../notifications/templates/wording.ts';
 import { taskLogPath } from '../../tasks/task-log.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { type GuestResult, hasFailed, leftOutText } from '../core/guest-result.ts';
 import { readableDefaults } from '../core/node-defaults.ts';
 import type { BackupServices } from '../core/services.ts';

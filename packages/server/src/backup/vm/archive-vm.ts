@@ -1,11 +1,11 @@
 /** Backs up a VM to a VMA archive. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { chunkSize } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { CompressedFile } from '../core/compress.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';

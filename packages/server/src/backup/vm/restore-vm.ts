@@ -1,6 +1,7 @@
 /** Creates the disks and the config of a VM from its backup. */
 
 import { randomUUID } from 'node:crypto';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { qemuNetKeys, qemuVolumeKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
@@ -27,7 +28,6 @@ import { readsAsZeros } from '../../storage/images/new-image.ts';
 import { preferredFormat } from '../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { BackupRestorer, RestoredGuest, RestoreOptions, RestorePlan } from '../core/strategy.ts';
 import { estimateDataBytes, measureDataBytes } from './data-size.ts';
 import { configFromBackup, type MappedDisk } from './disk-map.ts';

@@ -1,12 +1,12 @@
 /** Backs up a VM to a datastore, reading and storing only the changes since the last backup. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { VmContent } from '../../guests/qemu/point-in-time/read-vm.ts';
 import { chunkConcurrency, type NewBackup } from '../../storage/datastore/datastore.ts';
 import { FixedIndex } from '../../storage/datastore/index-file.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { ReadLimits } from '../../util/rate-limit.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { DiskIndex } from './differential/known-disks.ts';
 import { deviceOf } from './disk-map.ts';
 import { forEachDisk } from './each-disk.ts';

@@ -7,6 +7,7 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../host/every.ts';
@@ -17,7 +18,6 @@ import type { ServedDisk } from '../../storage/images/nbd/server.ts';
 import { stagingPath, stagingPrefix } from '../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { RestoredDisk } from './restore-disk.ts';
 import { withVmSource } from './vm-source.ts';
 

@@ -1,7 +1,8 @@
 /** Health check for this node's etcd member: its disk latency, its quota and its certificate. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type Finding, finding, type HealthCheck } from '../../host/health-check.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { MemberHealth } from './health.ts';
 
 /** Fsync latency in ms above which a warning is shown. This is one tenth of the etcd election timeout. */

@@ -7,6 +7,7 @@
 import { constants } from 'node:fs';
 import { access, open, readdir, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type ImportableFormat,
@@ -39,7 +40,6 @@ import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
 import type { VsphereClient } from '../../storage/sources/vmware/client.ts';
 import { openEsxiDisk } from '../../storage/sources/vmware/served-disk.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { bandwidthLimit } from '../core/copy/bandwidth.ts';
 import { bytesToCopy } from '../core/copy/volume-copy.ts';
 import { assertStorageFreeSpace } from '../core/free-space.ts';

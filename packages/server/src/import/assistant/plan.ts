@@ -1,5 +1,6 @@
 /** Checks an import without changing anything. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ImportGuestPlan, ImportTargets } from '@ryokan/api/methods/migration/import-assistant.ts';
 import { type AnyText, joinSentences, msg } from '@ryokan/api/text.ts';
@@ -22,7 +23,6 @@ import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
 import { staysSparse } from '../../storage/core/volumes.ts';
 import { withFreed } from '../../storage/trash/space.ts';
 import { evictableBytes } from '../../storage/trash/trash.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { blocker, describeNote, noteText } from '../conversion/notes.ts';
 import { assertOverridesMatch, overridesOf } from '../conversion/overrides.ts';
 import { startNotes } from '../conversion/start-check.ts';

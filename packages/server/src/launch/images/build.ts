@@ -1,6 +1,7 @@
 /** The task that builds a cloud image from the apt mirror, and keeps it like a downloaded one. */
 
 import { mkdir, rm, statfs } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { imageBuild } from '@ryokan/api/methods/guests/image-build.ts';
@@ -11,7 +12,6 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { authorizeAllocateSpace } from '../../guests/core/permissions.ts';
 import { stagingPath } from '../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../storage/sources/uploads/undos.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { buildDebianCloudImage, scratchBytes } from '../builders/debian-cloud.ts';
 import { sha256Of, taskBuildContext } from '../builders/provide.ts';
 import { requireStorage } from '../plan.ts';

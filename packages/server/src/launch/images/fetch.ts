@@ -2,6 +2,7 @@
 import { chmod, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { decodeText } from '@ryokan/api/decode-text.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { datacenterOption } from '../../config-store/documents/datacenter-options.ts';
@@ -18,7 +19,6 @@ import {
   stagingPrefix,
 } from '../../storage/sources/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { withAlternatives } from './alternatives.ts';
 import { type CloudImage, isSigned, keyringOf } from './catalog.ts';
 

@@ -2,6 +2,7 @@
 
 import { chmod, mkdir, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { makeRoomIn } from '../../backup/core/space/shared-file-system.ts';
@@ -11,7 +12,6 @@ import { isReadableInSandbox } from '../../host/process/sandbox.ts';
 import { usableBytes } from '../../storage/sources/uploads/sparse-output.ts';
 import { ownStagingPath, removeAbandonedStaging } from '../../storage/sources/uploads/staging.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { Source } from '../types.ts';
 
 export async function withReadableSource(

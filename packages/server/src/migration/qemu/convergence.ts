@@ -1,11 +1,11 @@
 /** Makes the migration of a VM end even if the guest changes its memory faster than it can be sent. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { logTimer } from '../../guests/qemu/copy/catch-up.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { Migration } from '../../guests/qemu/qmp/migration-job.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 
 type Report = Pick<TaskContext, 'log' | 'progress'>;
 

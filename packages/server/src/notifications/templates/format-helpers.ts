@@ -1,5 +1,5 @@
 /** The helpers with which the message templates of Proxmox VE format sizes, times and tables. */
-import { readableSize } from '../../util/readable-size.ts';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { asText, member } from '../template-helpers.ts';
 
 /** Output that differs between text and HTML templates. `html` is already escaped. */

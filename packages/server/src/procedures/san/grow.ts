@@ -1,4 +1,6 @@
 /** Extends a volume group after its LUNs were enlarged on the array. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Services } from '../../node/services.ts';
@@ -8,7 +10,6 @@ import { nodeNamesOf } from '../../storage/hardware/san/cluster-status.ts';
 import { kernelNameOf } from '../../storage/hardware/san/topology.ts';
 import { lvm, lvmReport } from '../../storage/tools/lvm.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { type SanClient, surveyNodes } from './rescan.ts';
 
 export async function growStorage(services: Services, storage: string, client: SanClient, task: TaskContext) {

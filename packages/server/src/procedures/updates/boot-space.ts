@@ -1,10 +1,10 @@
 /** Estimates whether another kernel fits into /boot. apt cannot, because the initramfs is generated afterwards. */
 import { statfsSync } from 'node:fs';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { readDirOrEmpty } from '../../host/files.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { bootFileBytes, newestFirst, releaseOfImage } from './kernels.ts';
 import type { Update } from './packages.ts';
 

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { ParamsOf, ResultOf } from '@ryokan/api/method.ts';
 import type { nodeAptCleanup, nodeAptCleanupPlan } from '@ryokan/api/methods/node/packages.ts';
@@ -10,7 +11,6 @@ import { readDirOrEmpty } from '../../host/files.ts';
 import { type Finding, finding } from '../../host/health-check.ts';
 import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { type AptServices, aptEnvironment, withAptLock } from './apt.ts';
 import { type BootSpace, bootSpace, bootSpaceWarning, cleanupRemedy } from './boot-space.ts';
 import { assertNotInstalling, runDetached } from './install.ts';

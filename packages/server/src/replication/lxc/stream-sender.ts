@@ -1,12 +1,12 @@
 /** Sends the volumes of a container that both nodes can exchange as snapshot streams. */
 import type { Duplex } from 'node:stream';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { ExecError } from '../../host/process/exec.ts';
 import { isSyncPoint, type SnapshotStep } from '../../storage/copy/streams/snapshot-streams.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { changeReplicationState } from '../job-state.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica } from '../strategy.ts';

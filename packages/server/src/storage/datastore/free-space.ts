@@ -1,8 +1,9 @@
 /** Runs garbage collection on a deduplicated storage after backups have been removed. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../tasks/task.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { StorageManager } from '../core/manager.ts';
 import { riskLine } from './integrity/risks.ts';
 

@@ -1,7 +1,8 @@
 /** Naming rules for new images. Every storage type uses `vm-<vmid>-disk-<n>`. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { StorageStatus, VolumeFormat } from '../core/driver.ts';
 
 /** The requested name of a new image, or else the names that count as taken. */

@@ -1,5 +1,6 @@
 /** Brings a mounted file tree to the state of a deduplicated container backup. */
 import { rm } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { type UnpackOptions, unpackTemplate } from '../../../guests/lxc/template/unpack.ts';
@@ -10,7 +11,6 @@ import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { readStream } from '../../../storage/datastore/stream.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { nameToLatin1 } from '../../../util/file-name.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
 import { type JournalHeader, journalName, readJournal, readJournalHeader } from '../changes/journal.ts';
 import { excludeRules } from '../excludes.ts';

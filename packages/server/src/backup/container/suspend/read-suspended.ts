@@ -3,6 +3,7 @@
  * suspended while the backup waits for a network. Without space for that, only a local disk can receive it.
  */
 import { statfs } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
@@ -21,7 +22,6 @@ import type { VolumeOwner } from '../../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../../host/mount-table.ts';
 import { spareInodes } from '../../../storage/core/free-space-reserve.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { ArchiveContainerOptions, TreeSteps } from '../archive-options.ts';
 import { withCopiedTree } from '../copied-tree.ts';
 import {

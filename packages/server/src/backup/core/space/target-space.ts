@@ -4,6 +4,7 @@
  */
 import type { StatsFs } from 'node:fs';
 import { statfs } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { isNoSpace } from '../../../host/files.ts';
@@ -11,7 +12,6 @@ import { run } from '../../../host/process/exec.ts';
 import { reserveOf, spareInodes } from '../../../storage/core/free-space-reserve.ts';
 import { ignoreMissing } from '../../../storage/datastore/damage.ts';
 import type { WriteGuard } from '../../../storage/datastore/datastore.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { isDefaultJob } from '../default-job.ts';
 import {
   guestGrowthBytes,

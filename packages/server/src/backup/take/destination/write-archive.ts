@@ -1,5 +1,6 @@
 /** Writes the backup of a guest as an archive. */
 import { basename, dirname, join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
@@ -8,7 +9,6 @@ import type { StorageManager } from '../../../storage/core/manager.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { CompressedFile, type CompressOptions, compressionSuffixes } from '../../core/compress.ts';
 import type { BackupGuest } from '../../core/job-selection.ts';
 import type { BackupSettings } from '../../core/options.ts';

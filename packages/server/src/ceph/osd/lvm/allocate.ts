@@ -2,6 +2,8 @@
  * Checks the disks for a new OSD and creates its logical volumes. The names contain the UUID of the OSD, so that an
  * undo finds them before ceph-volume has tagged them. Unlike guest volumes, they are activated at boot.
  */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertDeviceNotAttached } from '../../../guests/core/config/attached-devices.ts';
@@ -10,7 +12,6 @@ import { type Disk, isOnDevice } from '../../../storage/hardware/disks/disk.ts';
 import { readDisks, requireEmptyDisk } from '../../../storage/hardware/disks/read.ts';
 import { lvm, lvmReport } from '../../../storage/tools/lvm.ts';
 import { waitForUdev } from '../../../storage/tools/udev.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { CephServices } from '../../ceph-services.ts';
 import type { FastDevice, NewOsd, OsdRequest, VolumeType } from '../backend.ts';
 import { resolveDevice } from '../request.ts';

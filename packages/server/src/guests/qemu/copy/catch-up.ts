@@ -1,8 +1,9 @@
 /** Makes the mirrors of a move, clone or migration end even if the guest writes faster than they copy. */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { QmpClient } from '../qmp/client.ts';
 import { type Mirror, mirrorProgress } from './block-jobs.ts';
 

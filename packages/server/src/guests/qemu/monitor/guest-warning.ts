@@ -3,11 +3,11 @@
  * running.
  */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { type AnyText, msg, type Text } from '@ryokan/api/text.ts';
 import type { ProcessId } from '../../../host/process/pidfile.ts';
 import { processStat } from '../../../host/process/procfs.ts';
 import { TemporaryError } from '../../../tasks/temporary-error.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { isFrozenByHa } from '../../core/ha-start.ts';
 

@@ -4,13 +4,13 @@
  */
 
 import { rm } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type QemuConfig, qemuNetKeys } from '@ryokan/api/schema/qemu-config.ts';
 import { qemuNetFields } from '@ryokan/api/schema/qemu-net.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { commandLine } from '../../../host/process/procfs.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { readGuest } from '../../core/guest-store.ts';
 import { runningMachineType } from '../command-line/machine-version.ts';

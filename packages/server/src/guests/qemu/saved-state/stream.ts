@@ -5,10 +5,10 @@
 
 import { chown, type FileHandle, open, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Owner } from '../../../host/files.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
 import { connectUnix } from '../qmp/json-socket.ts';
 import { type StateCipher, stateCipherOf, stateHeaderBytes } from './cipher.ts';

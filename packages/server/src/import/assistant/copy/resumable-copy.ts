@@ -2,11 +2,12 @@
  * One pass over the disks of a VM. A new disk is streamed, and an existing copy is continued or updated. A pass leaves
  * each disk verified against what it has read from the source.
  */
+
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertNoOtherUser, volumeExists } from '../../../guests/core/owned-volumes.ts';
 import { volumeOf } from '../../../guests/qemu/config-change.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { discardDisks, requireClaim, writeClaim } from '../claim.ts';
 import type { Job } from '../job.ts';
 import type { DiskRecord } from '../queue.ts';

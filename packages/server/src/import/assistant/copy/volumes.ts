@@ -1,6 +1,7 @@
 /** Creates the volumes of an imported guest and fills them from a source. */
 
 import { open } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
@@ -17,7 +18,6 @@ import { readsAsZeros } from '../../../storage/images/new-image.ts';
 import { preferredFormat } from '../../../storage/images/preferred-format.ts';
 import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { DiskReader, SourceView } from '../source.ts';
 import type { MappedVolume, Translation } from '../translate.ts';
 import { type CopyOptions, copyContent, digestContent } from './disk-stream.ts';

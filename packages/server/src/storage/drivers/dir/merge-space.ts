@@ -1,8 +1,8 @@
 /** Refuses a merge of two layer files that cannot fit, because it would leave the storage full for all guests. */
 import { stat, statfs } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { type ImageExtent, ownExtents } from '../../images/qemu-img.ts';
 import type { Merge } from '../layer-snapshots.ts';
 

@@ -5,6 +5,7 @@
 
 import { mkdir, realpath, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import {
   type ImportableFormat,
@@ -13,7 +14,6 @@ import {
   packedFormats,
 } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { MakeRoomIn } from '../../core/space-reservations.ts';
 import { type ByteRange, type DetectedFormat, isRawDiskName } from '../../images/untrusted-image.ts';
 import { type Unpacked, unpack } from '../uploads/unpack.ts';

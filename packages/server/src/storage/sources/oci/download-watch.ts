@@ -1,11 +1,11 @@
 /** skopeo reports no progress to a pipe and waits forever for a silent registry, so its directory is watched instead. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { every } from '../../../host/every.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 
 export interface WatchedDownload {
   readonly folder: string;

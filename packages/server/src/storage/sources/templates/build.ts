@@ -5,6 +5,7 @@
  */
 import { access, chmod, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { formatVolumeId, uploadFileName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -14,7 +15,6 @@ import { assertEgressAllowed, type EgressPolicy } from '../../../host/net/egress
 import { withEgressProxy } from '../../../host/net/egress-proxy.ts';
 import { ExecError, run } from '../../../host/process/exec.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { assertVolumeAbsent, type IncomingServices, newStagingPath } from '../uploads/incoming.ts';
 import { stagingPath } from '../uploads/staging.ts';
 import { stagedFileUndo } from '../uploads/undos.ts';

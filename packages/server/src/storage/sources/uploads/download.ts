@@ -7,13 +7,13 @@ import { open } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { Transform, type TransformCallback } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { errorCode } from '../../../host/files.ts';
 import { CertificateError } from '../../../host/net/connection-error.ts';
 import { requestUrl } from '../../../host/net/connector.ts';
 import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { asDiskFullError } from './staging.ts';
 
 export interface FetchOptions {

@@ -2,6 +2,7 @@
 
 import { chown, lstat, realpath, rename, rm, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import type { storageDownload, storageUpload } from '@ryokan/api/methods/storage/storage.ts';
@@ -17,7 +18,6 @@ import type { ConfigStore } from '../../../config-store/store.ts';
 import type { EgressPolicy } from '../../../host/net/egress-policy.ts';
 import type { DataPaths } from '../../../host/paths.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import type { StorageManager, Volume } from '../../core/manager.ts';
 import { noSpace } from '../../images/image-names.ts';
 import { isoProblem } from '../../images/iso-image.ts';
