@@ -11,10 +11,14 @@ describe('decodeText', () => {
     ['UTF-8 with a byte order mark', Buffer.from(`\ufeff${text}`)],
     ['UTF-16, little-endian, with a mark', Buffer.concat([Buffer.from([0xff, 0xfe]), utf16le])],
     ['UTF-16, big-endian, with a mark', Buffer.concat([Buffer.from([0xfe, 0xff]), utf16be])],
-    ['UTF-16, little-endian, without a mark', utf16le],
-    ['UTF-16, big-endian, without a mark', utf16be],
   ])('decodes %s', (_what, bytes) => {
     expect(decodeText(bytes)).toBe(text);
+  });
+
+  it('uses the given encoding, unless the file has a byte order mark', () => {
+    expect(decodeText(Buffer.from('O\x92Neil', 'latin1'), 'windows-1252')).toBe('O’Neil');
+    expect(decodeText(Buffer.from('97d1', 'hex'), 'shift_jis')).toBe('林');
+    expect(decodeText(Buffer.from('\ufeff林'), 'shift_jis')).toBe('林');
   });
 
   it('replaces invalid bytes with U+FFFD and accepts empty input', () => {

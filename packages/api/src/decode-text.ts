@@ -1,20 +1,12 @@
-/** Decodes user-supplied text files in UTF-8 or UTF-16, with or without a byte order mark. */
+/** The one place where a user's file becomes text. */
+import { getBOMEncoding } from '@exodus/bytes/encoding-lite.js';
 
 /**
- * Returns the text without its byte order mark. Invalid bytes become U+FFFD, so that the caller can detect a
- * file in another encoding.
+ * Decodes a file as a browser does (https://encoding.spec.whatwg.org/#decode): a byte order mark overrides `encoding`
+ * and is removed. Invalid bytes become U+FFFD, so that the caller can refuse a file in another encoding.
  */
-export function decodeText(bytes: Uint8Array): string {
-  return new TextDecoder(encodingOf(bytes)).decode(bytes);
-}
-
-/**
- * Without a byte order mark, a NUL in one of the first two bytes indicates UTF-16, because a UTF-8 text file
- * has no NUL there.
- */
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === undefined || second === undefined) return 'utf-8';
-  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le';
-  if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return 'utf-16be';
-  return 'utf-8';
+export function decodeText(bytes: Uint8Array, encoding = 'utf-8'): string {
+  const decoder = new TextDecoder(getBOMEncoding(bytes) ?? encoding);
+  // Without `stream`, some Node.js releases decode Windows-1252 as Latin-1.
+  return decoder.decode(bytes, { stream: true }) + decoder.decode();
 }

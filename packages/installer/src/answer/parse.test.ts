@@ -31,7 +31,7 @@ describe('parseAnswer', () => {
     ['a byte order mark and CRLF', `\ufeff${toml.replaceAll('\n', '\r\n')}`],
     ['CR', toml.replaceAll('\n', '\r')],
     ['UTF-16 LE', Buffer.from(`\ufeff${toml}`, 'utf16le')],
-    ['UTF-16 BE without a mark', Buffer.from(toml, 'utf16le').swap16()],
+    ['UTF-16 BE', Buffer.from(`\ufeff${toml}`, 'utf16le').swap16()],
     ['Shift_JIS in a comment', Buffer.from(edited('設定', shiftJis), 'latin1')],
     [
       'legacy keys with underscores',

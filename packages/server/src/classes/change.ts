@@ -51,7 +51,7 @@ export async function planChange(
       poolid: msg`[class.exists] class '${pool}' exists. Choose another name, or change that class with Edit or 'ryokan class apply'`,
     });
   const before = stored?.plan;
-  const plan = { ...withSettings(before, request), ...memberSource(services, stored, request) };
+  const plan = { ...withSettings(before, request), ...(await memberSource(services, stored, request)) };
   const next = { pool, plan, members: stored?.members ?? [] };
   const config = readUserConfig(store);
   const isChanged = (key: keyof ClassPlan) => plan[key] !== before?.[key];
@@ -174,16 +174,16 @@ function withSettings(before: ClassPlan | undefined, request: ClassRequest): Cla
   return { ...plan, node: request.node, role: plan.role ?? 'PVEVMAdmin', images, limits, end };
 }
 
-function memberSource(
+async function memberSource(
   { store }: GuestServices,
   stored: StoredClass | undefined,
-  { roster, group, 'login-prefix': prefix, delete: removed = '' }: ClassRequest,
-): Pick<ClassPlan, 'group' | 'roster'> {
+  { roster, 'roster-encoding': encoding, group, 'login-prefix': prefix, delete: removed = '' }: ClassRequest,
+): Promise<Pick<ClassPlan, 'group' | 'roster'>> {
   if (roster === undefined ? group === undefined && !stored : group !== undefined)
     throw new ParameterError({ group: msg`[class.sourceRequired] specify either a group or a roster file` });
   if (roster === undefined) return group === undefined ? {} : { group, roster: undefined };
   const chosen = prefix ?? (splitList(removed).includes('login-prefix') ? '' : undefined);
-  const { members, errors } = previewRoster(store, stored, roster, chosen);
+  const { members, errors } = await previewRoster(store, stored, { base64: roster, encoding }, chosen);
   const [first] = errors;
   if (first)
     throw new ParameterError({

@@ -1,4 +1,6 @@
 /** Checks a roster file against a class and the existing accounts. */
+
+import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { UserConfigView } from '../access/user-config.ts';
@@ -17,14 +19,14 @@ export function takenUserIds({ users, acl }: UserConfigView): Set<string> {
 export const accountTaken = (user: string) =>
   msg`[class.accountTaken] The account '${user}' already exists outside this class. Change the login, or set a login prefix`;
 
-export function previewRoster(
+export async function previewRoster(
   store: ConfigStore,
   stored: StoredClass | undefined,
-  base64: string,
+  file: { readonly base64: string; readonly encoding: RosterEncoding | undefined },
   prefix = stored?.plan['login-prefix'] ?? '',
 ) {
+  const roster = await parseRoster(Buffer.from(file.base64, 'base64'), file.encoding);
   const config = readUserConfig(store);
-  const roster = parseRoster(Buffer.from(base64, 'base64'));
   const taken = takenUserIds(config);
   const own = new Set(
     stored?.members.filter((member) => isCreatedAccount(store, member)).map(({ record }) => record.user),

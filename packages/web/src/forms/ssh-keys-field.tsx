@@ -7,6 +7,7 @@ import { run } from '../api/run.ts';
 import { api, session } from '../api/session.ts';
 import { useT } from '../i18n/index.ts';
 import { localized } from '../i18n/messages.ts';
+import { fileText } from './core/file-text.ts';
 import { AreaField } from './fields.tsx';
 
 /** Key files are small, so a larger file must have been selected by mistake. */
@@ -30,9 +31,7 @@ export function SshKeysField(props: {
   const { value, onChange } = props;
   const { problem } = readSshKeys(value);
   const add = async (files: readonly File[]) => {
-    const texts = await Promise.all(
-      files.filter((file) => file.size <= maxKeyFileBytes).map((file) => file.text()),
-    );
+    const texts = await Promise.all(files.filter((file) => file.size <= maxKeyFileBytes).map(fileText));
     onChange([value.trim(), ...texts.map((text) => text.trim())].filter(Boolean).join('\n'));
   };
   return (

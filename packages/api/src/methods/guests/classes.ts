@@ -1,6 +1,6 @@
 /** API methods for classes: stored plans that give each member an account, a pool, guests and a network. */
 import { defineMethod } from '../../method.ts';
-import { ClassCeiling, classSettings, maxClassImages } from '../../schema/pools/class.ts';
+import { ClassCeiling, classSettings, maxClassImages, rosterEncodings } from '../../schema/pools/class.ts';
 import { quotaEnd, quotaLimits } from '../../schema/pools/quota.ts';
 import { Bit, Enum, Format, Node, Null, type Static, StorageId, Texts, Type } from '../../schema/types.ts';
 
@@ -25,6 +25,9 @@ const roster = Type.String({
   description:
     'Roster file in base64. Each row gets a new account. Replaces the group or the earlier roster.',
 });
+const rosterEncoding = Optional(
+  Enum(rosterEncodings, { description: 'Encoding of the roster file. By default, it is detected.' }),
+);
 
 const {
   container,
@@ -114,7 +117,12 @@ export const classPreview = defineMethod({
   path: '/cluster/classes/preview',
   description:
     'Reads a roster file, and reports whom it would add to a class or drop from it. Changes nothing.',
-  params: Type.Object({ poolid, roster, 'login-prefix': classSettings['login-prefix'] }),
+  params: Type.Object({
+    poolid,
+    roster,
+    'roster-encoding': rosterEncoding,
+    'login-prefix': classSettings['login-prefix'],
+  }),
   returns: Type.Object({
     members: Type.Array(
       Type.Object({ row: Type.Integer(), userid: Type.String(), name: Type.String(), new: Bit() }),
@@ -141,6 +149,7 @@ export const classApply = defineMethod({
     poolid,
     create: Optional(Type.Boolean({ description: 'Fail if the class exists, instead of changing it.' })),
     roster: Optional(roster),
+    'roster-encoding': rosterEncoding,
     image: Optional(
       Type.Array(Type.String({ pattern: '\\S.*', maxLength: 8192 }), {
         maxItems: maxClassImages,

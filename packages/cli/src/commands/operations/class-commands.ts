@@ -123,7 +123,9 @@ const dateOf = ({ output }: Session, end: unknown): string =>
   cell(end, { name: 'end', renderer: 'timestamp' }, output.human);
 
 async function readPreview({ api }: Session, params: ParamValues): Promise<Preview> {
-  const own = Object.entries(params).filter(([name]) => ['poolid', 'roster', 'login-prefix'].includes(name));
+  const own = Object.entries(params).filter(([name]) =>
+    ['poolid', 'roster', 'roster-encoding', 'login-prefix'].includes(name),
+  );
   return (await api.call('POST', '/cluster/classes/preview', Object.fromEntries(own))).data as Preview;
 }
 

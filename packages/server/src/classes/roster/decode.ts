@@ -1,66 +1,48 @@
-/** Detects the encoding of a roster file, which spreadsheet programs do not record in most cases. */
+/** Turns a roster file into text. Spreadsheet programs do not record the encoding of a CSV file in most cases. */
+import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
+import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
 import { msg } from '@ryokan/api/text.ts';
 
-export type RosterEncoding = 'utf-8' | 'shift_jis' | 'utf-16le' | 'utf-16be' | 'windows-1252';
+/** The encodings that jschardet may choose from, by the names that it reports. */
+const encodingsByName: Readonly<Record<string, RosterEncoding>> = {
+  ascii: 'utf-8',
+  'utf-8': 'utf-8',
+  'UTF-8-SIG': 'utf-8',
+  'UTF-16': 'utf-16le',
+  'utf-16-le': 'utf-16le',
+  'utf-16-be': 'utf-16be',
+  CP932: 'shift_jis',
+  'Windows-1252': 'windows-1252',
+};
 
-/** ZIP (.xlsx, .ods, .numbers) and OLE (.xls, and encrypted .xlsx). */
-const workbookSignatures = ['504b0304', 'd0cf11e0'];
+/** ZIP (.xlsx, .ods, .numbers), OLE (.xls, and encrypted .xlsx), and the XML and HTML formats of Excel. */
+const workbook = /^(?:PK\p{Cc}{2}|\xd0\xcf\p{Cc}\xe0|(?:\xef\xbb\xbf)?\s*<(?:\?xml|!doctype|html|table))/iu;
 
-/** Throws if the file is not text in a supported encoding. */
-export function decodeRoster(bytes: Uint8Array): { text: string; encoding: RosterEncoding } {
-  if (workbookSignatures.includes(Buffer.from(bytes.subarray(0, 4)).toString('hex'))) throw workbookError();
-  for (const encoding of candidateEncodings(bytes)) {
-    const text = decodeStrictly(bytes, encoding);
-    if (text === undefined || !isPlausible(text, encoding)) continue;
-    if (/^\s*<(?:\?xml|!doctype|html|table)/i.test(text)) throw workbookError();
-    return { text, encoding };
-  }
-  throw new RyokanError(
-    'parameter',
-    msg`[roster.encoding] the file is not text in UTF-8, Shift JIS, UTF-16 or Windows-1252. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
-  );
+/** Any bytes are valid in Windows-1252, but Western words do not look like this. */
+const garbledWestern = /\P{ASCII}{4}|(?<![A-Za-z])\P{ASCII}{2}(?![a-z])|[ƒ\x80-\x9f]/u;
+
+/** Throws if the file is not text in the chosen encoding, or else in the detected one. */
+export async function decodeRoster(bytes: Uint8Array, chosen?: RosterEncoding): Promise<string> {
+  if (workbook.test(Buffer.from(bytes).toString('latin1', 0, 1024)))
+    throw new RyokanError(
+      'parameter',
+      msg`[roster.workbook] the file is a workbook, not a CSV file. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
+    );
+  const encoding = chosen ?? (await detectEncoding(bytes));
+  const text = decodeText(bytes, encoding);
+  const isGarbled = !chosen && encoding === 'windows-1252' && garbledWestern.test(text);
+  if (!encoding || isGarbled || (chosen && /[\0\ufffd]/.test(text)))
+    throw new RyokanError(
+      'parameter',
+      msg`[roster.encoding] the file cannot be read as text. Choose its encoding (--roster-encoding), or in Excel, choose File > Save As and the file type 'CSV UTF-8'`,
+    );
+  return text;
 }
 
-const workbookError = (): RyokanError =>
-  new RyokanError(
-    'parameter',
-    msg`[roster.workbook] the file is a workbook, not a CSV file. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
-  );
-
-function candidateEncodings(bytes: Uint8Array): RosterEncoding[] {
-  const start = Buffer.from(bytes.subarray(0, 3)).toString('hex');
-  if (start === 'efbbbf') return ['utf-8'];
-  if (start.startsWith('fffe')) return ['utf-16le'];
-  if (start.startsWith('feff')) return ['utf-16be'];
-  // A Japanese title has no NUL bytes in UTF-16, but every separator, digit and line break has one.
-  const nuls = { even: 0, odd: 0 };
-  for (const [at, byte] of bytes.entries()) if (byte === 0) nuls[at % 2 ? 'odd' : 'even']++;
-  const isUtf16 = Math.abs(nuls.odd - nuls.even) > Math.max(1, bytes.length / 32);
-  if (isUtf16) return [nuls.odd > nuls.even ? 'utf-16le' : 'utf-16be'];
-  return ['utf-8', 'shift_jis', 'windows-1252'];
+/** Returns undefined for binary data. */
+async function detectEncoding(bytes: Uint8Array): Promise<RosterEncoding | undefined> {
+  // The library's language models take 50 MB.
+  const { detect } = await import('jschardet');
+  return encodingsByName[detect(bytes, { detectEncodings: Object.keys(encodingsByName) }).encoding ?? ''];
 }
-
-function decodeStrictly(bytes: Uint8Array, encoding: RosterEncoding): string | undefined {
-  try {
-    // Without `stream`, some Node.js releases decode Windows-1252 as Latin-1.
-    const decoder = new TextDecoder(encoding, { fatal: true });
-    return decoder.decode(bytes, { stream: true }) + decoder.decode();
-  } catch {
-    return undefined;
-  }
-}
-
-/** Most byte sequences are valid in the legacy encodings, so the result must also look like words. */
-function isPlausible(text: string, encoding: RosterEncoding): boolean {
-  if ((text.match(/[^\P{Cc}\t\r\n]/gu)?.length ?? 0) > 2 + text.length / 10) return false;
-  if (encoding.startsWith('utf')) return true;
-  const words = text.split(/[\s!-@|]+/).filter((word) => /\P{ASCII}/u.test(word));
-  const garbled = encoding === 'shift_jis' ? garbledJapanese : garbledWestern;
-  return words.filter((word) => garbled.test(word)).length <= words.length / 3;
-}
-
-/** 'Renée' read as Shift JIS has a kanji between Latin letters. Chinese and Korean turn into half-width kana. */
-const garbledJapanese =
-  /^[A-Za-z]*(?:[\p{sc=Han}\p{Co}][A-Za-z]*[a-z]|[A-Za-z][\p{sc=Han}\p{Co}])$|[a-z]\p{sc=Han}[a-z]|[ｦ-ﾟ][a-z\p{sc=Han}]|\p{sc=Han}[ｦ-ﾟ]|[｡-､]|(?<![ｳｶ-ﾄﾊ-ﾎ])[ﾞﾟ]/u;
-const garbledWestern = /\P{ASCII}{3}|[^\p{ASCII}\p{sc=Latin}‘’“”–—´°]|ƒ/u;

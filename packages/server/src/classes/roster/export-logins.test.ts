@@ -24,12 +24,15 @@ describe('exportLogins', () => {
     expect(cells).toContain(cell);
   });
 
-  it.each(['en', 'ja'] as const)('writes a file in %s that can be imported again', (language) => {
+  it.each(['en', 'ja'] as const)('writes a file in %s that can be imported again', async (language) => {
     const members = [
       { login: '00123', number: '00123', name: '山田 太郎', email: 'taro@example.jp' },
       { login: 'ann', name: '=Ann' },
     ];
     const rows = members.map((member) => ({ ...member, password: 'secret', address: 'https://example.jp' }));
-    expect(parseRoster(Buffer.from(exportLogins(rows, language)))).toMatchObject({ members, errors: [] });
+    expect(await parseRoster(Buffer.from(exportLogins(rows, language)))).toMatchObject({
+      members,
+      errors: [],
+    });
   });
 });

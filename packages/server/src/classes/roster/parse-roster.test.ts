@@ -1,13 +1,15 @@
+import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
 import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import { maxRosterBytes, maxRosterMembers, parseRoster } from './parse-roster.ts';
 
-const read = (file: string | Uint8Array) => parseRoster(typeof file === 'string' ? Buffer.from(file) : file);
-const errorsOf = (file: string | Uint8Array) =>
-  read(file).errors.map(({ row, message }) => [row, message.id]);
+const read = (file: string | Uint8Array, encoding?: RosterEncoding) =>
+  parseRoster(typeof file === 'string' ? Buffer.from(file) : file, encoding);
+const errorsOf = async (file: string | Uint8Array, encoding?: RosterEncoding) =>
+  (await read(file, encoding)).errors.map(({ row, message }) => [row, message.id]);
 
-function membersOf(file: string | Uint8Array): string[] {
-  const { members, errors } = read(file);
+async function membersOf(file: string | Uint8Array, encoding?: RosterEncoding): Promise<string[]> {
+  const { members, errors } = await read(file, encoding);
   expect(errors.map(({ message }) => message.text)).toEqual([]);
   return members.map(({ login, name }) => `${login}=${name}`);
 }
@@ -22,13 +24,13 @@ const shiftJis = (text: string) =>
   Uint8Array.from([...text].flatMap((character) => shiftJisCodes.get(character) ?? character.charCodeAt(0)));
 
 describe('parseRoster', () => {
-  it('reads a Japanese roster with a title, split names and full-width digits', () => {
+  it('reads a Japanese roster with a title, split names and full-width digits', async () => {
     const file = shiftJis(
       '2027年度 情報演習①,,,,,\r\n,,,,,\r\nNo.,学籍番号,姓,名,フリガナ,メールアドレス\r\n' +
         '1,００１２３,髙橋,太郎,ﾀｶﾊｼ ﾀﾛｳ,ｔａｒｏ＠example.jp\r\n,,,,,\r\n2,00124,山﨑,能子,ﾔﾏｻﾞｷ ﾖｼｺ,\r\n合計,2,,,,\r\n',
     );
-    const { members, errors, ignored, encoding } = read(file);
-    expect([errors, encoding, ignored.map(({ row }) => row)]).toEqual([[], 'shift_jis', [1, 3, 7]]);
+    const { members, errors, ignored } = await read(file);
+    expect([errors, ignored.map(({ row }) => row)]).toEqual([[], [1, 3, 7]]);
     expect(members).toEqual([
       {
         row: 4,
@@ -60,23 +62,32 @@ describe('parseRoster', () => {
     ['情報\n\n1;s001;山田;太郎\n2;s002;佐藤;花子', ['s001=山田 太郎', 's002=佐藤 花子']],
     ['Ann Lee\nBo Kim,bo@example.org\nCy Ito,cy@example.org', ['ann.lee=Ann Lee', 'bo=Bo Kim', 'cy=Cy Ito']],
     ['login,name\nann,\ufa19田', ['ann=\ufa19田']],
-  ])('reads %j', (file, members) => expect(membersOf(file)).toEqual(members));
+  ])('reads %j', async (file, members) => expect(await membersOf(file)).toEqual(members));
 
-  it('distinguishes Windows-1252 from Shift JIS', () => {
-    expect(membersOf(Buffer.from('Name\nRenée Müller\nAnn O\x92Neil', 'latin1'))).toEqual([
+  it('distinguishes Windows-1252 from Shift JIS', async () => {
+    expect(await membersOf(Buffer.from('Name\nRenée Müller\nAnn O\x92Neil', 'latin1'))).toEqual([
       'renee.muller=Renée Müller',
       'ann.oneil=Ann O’Neil',
     ]);
-    expect(membersOf(Buffer.from('Name\nRenée Müller', 'latin1'))).toEqual(['renee.muller=Renée Müller']);
-    expect(membersOf(shiftJis('ann,林\nbo,ﾔﾏﾀﾞ ﾀﾛｳ'))).toEqual(['ann=林', 'bo=ヤマダ タロウ']);
+    expect(await membersOf(Buffer.from('Name\nRenée Müller', 'latin1'))).toEqual([
+      'renee.muller=Renée Müller',
+    ]);
+    expect(await membersOf(shiftJis('氏名\n山田 太郎'))).toEqual(['uzj37ct3=山田 太郎']);
   });
 
-  it('derives the same login from a Japanese name however the file spells and orders it', () => {
+  it('asks for the encoding of a file that is too short to detect it, and then uses it', async () => {
+    const file = shiftJis('ann,林\nbo,ﾔﾏﾀﾞ ﾀﾛｳ');
+    expect(await errorsOf(file)).toEqual([[undefined, 'roster.encoding']]);
+    expect(await membersOf(file, 'shift_jis')).toEqual(['ann=林', 'bo=ヤマダ タロウ']);
+    expect(await errorsOf(file, 'utf-8')).toEqual([[undefined, 'roster.encoding']]);
+  });
+
+  it('derives the same login from a Japanese name however the file spells and orders it', async () => {
     for (const file of ['山田太郎', '氏名\n佐藤 花子\n山田　太郎', '名,姓\n太郎,山田'])
-      expect(read(file).members.at(-1)?.login).toBe('uzj37ct3');
+      expect((await read(file)).members.at(-1)?.login).toBe('uzj37ct3');
   });
 
-  it('names the spreadsheet row of each error and keeps the other members', () => {
+  it('names the spreadsheet row of each error and keeps the other members', async () => {
     const file = [
       'sep=;',
       'Student number;Name;Email;Notes',
@@ -96,10 +107,10 @@ describe('parseRoster', () => {
     const ids = 'duplicate rounded lostCharacters email errorValue noMember login extraCells longName'.split(
       ' ',
     );
-    expect(errorsOf(file)).toEqual(ids.map((id, at) => [at + 4, `roster.${id}`]));
-    for (const { row, message } of read(file).errors)
+    expect(await errorsOf(file)).toEqual(ids.map((id, at) => [at + 4, `roster.${id}`]));
+    for (const { row, message } of (await read(file)).errors)
       expect(message.text).toMatch(new RegExp(`^Row ${row}\\b`));
-    expect(read(file).members.map(({ row }) => row)).toEqual([2, 13]);
+    expect((await read(file)).members.map(({ row }) => row)).toEqual([2, 13]);
   });
 
   it.each([
@@ -116,10 +127,12 @@ describe('parseRoster', () => {
     ['too many bytes', new Uint8Array(maxRosterBytes + 1), undefined, 'tooLarge'],
     ['too many members', 'ann\n'.repeat(maxRosterMembers + 1), undefined, 'tooManyMembers'],
     ['too many rows', `${'\n'.repeat(20_000)}ann`, undefined, 'tooManyRows'],
-  ])('refuses %s', (_title, file, row, id) => expect(errorsOf(file)).toEqual([[row, `roster.${id}`]]));
+  ])('refuses %s', async (_title, file, row, id) =>
+    expect(await errorsOf(file)).toEqual([[row, `roster.${id}`]]),
+  );
 
-  it('ignores any number of empty rows at the end', () => {
-    expect(membersOf(`Name,Email\nAnn,\n${',\r\n'.repeat(50_000)}`)).toEqual(['ann=Ann']);
+  it('ignores any number of empty rows at the end', async () => {
+    expect(await membersOf(`Name,Email\nAnn,\n${',\r\n'.repeat(50_000)}`)).toEqual(['ann=Ann']);
   });
 });
 
@@ -156,19 +169,19 @@ describe('parseRoster with generated files', () => {
     return { members, text: lines.join(newline) + pick(['', newline]) };
   }
 
-  it('reads the same members in every encoding and layout', () => {
+  it('reads the same members in every encoding and layout', async () => {
     for (let round = 0; round < 100; round++) {
       const { members, text } = generate();
-      expect(read(pick(encoders)(text)), JSON.stringify(text)).toMatchObject({ members, errors: [] });
+      expect(await read(pick(encoders)(text)), JSON.stringify(text)).toMatchObject({ members, errors: [] });
     }
   });
 
-  it('returns valid, unique logins or errors for damaged files', () => {
+  it('returns valid, unique logins or errors for damaged files', async () => {
     for (let round = 0; round < 120; round++) {
       const bytes = pick(encoders)(generate().text);
       for (let count = 0; count < 3; count++)
         bytes[Math.floor(random() * bytes.length)] = pick([0x22, 0x0a, 0x2c, Math.floor(random() * 256)]);
-      const { members, errors } = read(bytes);
+      const { members, errors } = await read(bytes);
       expect(members.length + errors.length).toBeGreaterThan(0);
       expect(new Set(members.map(({ login }) => login)).size).toBe(members.length);
       for (const { login, name } of members)

@@ -1,7 +1,8 @@
 /** Reads the members of a class from a file that a spreadsheet program has saved as text. */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
 import { msg, Text } from '@ryokan/api/text.ts';
-import { decodeRoster, type RosterEncoding } from './decode.ts';
+import { decodeRoster } from './decode.ts';
 import { findHeader, type Header, repeatedHeading } from './header.ts';
 import { inferColumns } from './infer-columns.ts';
 import { excerpt, memberOf, type RosterMember } from './member.ts';
@@ -25,18 +26,16 @@ export interface Roster {
   readonly errors: readonly RosterError[];
   /** Titles, the header and totals. A preview shows them, so that no row is dropped unnoticed. */
   readonly ignored: readonly { readonly row: number; readonly text: string }[];
-  readonly encoding: RosterEncoding;
 }
 
-/** Reports every problem of the file in `errors`. */
-export function parseRoster(bytes: Uint8Array): Roster {
+/** Reports every problem of the file in `errors`. Without `encoding`, it is detected. */
+export async function parseRoster(bytes: Uint8Array, encoding?: RosterEncoding): Promise<Roster> {
   if (bytes.length > maxRosterBytes)
     return refused(
       msg`[roster.tooLarge] The file is larger than ${maxRosterBytes / 1024} KiB. Keep only the rows and columns of this class, and save it with the file type 'CSV UTF-8'`,
     );
   try {
-    const { text, encoding } = decodeRoster(bytes);
-    return { ...readMembers(readTable(text)), encoding };
+    return readMembers(readTable(await decodeRoster(bytes, encoding)));
   } catch (error) {
     if (!(error instanceof RyokanError) || !error.text) throw error;
     return refused(error.text, Number(error.context.row) || undefined);
@@ -47,10 +46,9 @@ const refused = (message: Text, row?: number): Roster => ({
   members: [],
   errors: [{ row, message }],
   ignored: [],
-  encoding: 'utf-8',
 });
 
-function readMembers(rows: readonly Row[]): Omit<Roster, 'encoding'> {
+function readMembers(rows: readonly Row[]): Roster {
   const header = findHeader(rows);
   const repeated = header && repeatedHeading(header);
   if (repeated) {

@@ -12,6 +12,8 @@ export const classes = {
   'classes.create': 'Create',
   'classes.disk': 'Disk per guest',
   'classes.edit': 'Edit class',
+  'classes.encoding': 'Encoding',
+  'classes.encodingHelp': 'Choose it if the names above are garbled or the file cannot be read.',
   'classes.extend': 'Change end date',
   'classes.forAll': 'This applies to all members of {{poolid}}.',
   'classes.forMembers': 'This applies to {{members}}.',

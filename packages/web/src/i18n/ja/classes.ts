@@ -12,6 +12,8 @@ export const classes = {
   'classes.create': '作成',
   'classes.disk': 'ゲストのディスク',
   'classes.edit': 'クラスを編集',
+  'classes.encoding': '文字コード',
+  'classes.encodingHelp': '上の氏名が文字化けしている場合や、ファイルを読み込めない場合に選択してください。',
   'classes.extend': '終了日時を変更',
   'classes.forAll': '{{poolid}} のメンバー全員が対象です。',
   'classes.forMembers': '対象: {{members}}',

@@ -6,6 +6,7 @@ import {
   classPreview,
 } from '@ryokan/api/methods/guests/classes.ts';
 import { launchOptions } from '@ryokan/api/methods/guests/launch.ts';
+import { type RosterEncoding, rosterEncodings } from '@ryokan/api/schema/pools/class.ts';
 import { useState } from 'react';
 import { useOnlineNodeNames } from '../../api/hooks.ts';
 import { usePathsWith } from '../../api/privileges.ts';
@@ -22,6 +23,14 @@ import { LimitFields } from '../quotas/quota-dialogs.tsx';
 import { RosterField } from './roster-field.tsx';
 
 type Form = EditForm<typeof classApply>;
+
+const encodingNames: Record<RosterEncoding, string> = {
+  'utf-8': 'UTF-8',
+  shift_jis: 'Shift JIS',
+  'windows-1252': 'Windows-1252',
+  'utf-16le': 'UTF-16 LE',
+  'utf-16be': 'UTF-16 BE',
+};
 
 export function ClassDialog(props: {
   saved: ClassSummary | undefined;
@@ -40,10 +49,13 @@ export function ClassDialog(props: {
   const roster = source === 'roster' ? form.text('roster').value : '';
   const group = source === 'group' ? form.text('group').value.trim() : '';
   const prefix = form.text('login-prefix').value.trim() || undefined;
+  const encoding = rosterEncodings.find(
+    (name) => roster !== '' && name === form.text('roster-encoding').value,
+  );
   const hasPreview = roster !== '' && poolid !== '';
   const preview = useCall(
     classPreview,
-    { poolid, roster, 'login-prefix': prefix },
+    { poolid, roster, 'roster-encoding': encoding, 'login-prefix': prefix },
     { enabled: hasPreview, staleTime: 0 },
   );
   const keepsRoster = source === 'roster' && saved !== undefined && saved.group === undefined;
@@ -69,6 +81,7 @@ export function ClassDialog(props: {
         poolid,
         create: saved ? undefined : true,
         roster: roster || undefined,
+        'roster-encoding': encoding,
         group: group || undefined,
         ...(source === 'group' ? { 'login-prefix': undefined } : {}),
       })}
@@ -122,6 +135,16 @@ export function ClassDialog(props: {
           {...form.text('roster')}
         />
       ) : null}
+      {roster === '' ? null : (
+        <SelectField
+          id="class-roster-encoding"
+          label={t('classes.encoding')}
+          help={t('classes.encodingHelp')}
+          empty={t('classes.automatic')}
+          choices={encodingNames}
+          {...form.text('roster-encoding')}
+        />
+      )}
       {hasPreview && preview.error ? <ErrorNotice error={preview.error} /> : null}
       {nodes.length > 1 ? (
         <SelectField

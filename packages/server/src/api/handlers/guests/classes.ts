@@ -79,26 +79,29 @@ function queryHandlers(table: HandlerTable, services: Services): void {
     const host = isRemote ? /^([\w.-]+)(?::\d+)?$/.exec(call.host ?? '')?.[1] : undefined;
     return { csv: loginsCsv(services, target, namedMembers(store, target, member), { host, language }) };
   });
-  table.on(classPreview, ({ poolid, roster, 'login-prefix': prefix }, call) => {
-    authorizeClass(call, poolid);
-    const { members, leaving, ignored, errors } = previewRoster(
-      store,
-      readClass(services, poolid),
-      roster,
-      prefix,
-    );
-    return {
-      members: members.map(({ row, user, name, isNew }) => ({
-        row,
-        userid: user,
-        name,
-        new: isNew ? (1 as const) : (0 as const),
-      })),
-      leaving,
-      ignored: [...ignored],
-      errors: errors.map(({ row, message }) => ({ row, ...withTexts({ message }) })),
-    };
-  });
+  table.on(
+    classPreview,
+    async ({ poolid, roster, 'roster-encoding': encoding, 'login-prefix': prefix }, call) => {
+      authorizeClass(call, poolid);
+      const { members, leaving, ignored, errors } = await previewRoster(
+        store,
+        readClass(services, poolid),
+        { base64: roster, encoding },
+        prefix,
+      );
+      return {
+        members: members.map(({ row, user, name, isNew }) => ({
+          row,
+          userid: user,
+          name,
+          new: isNew ? (1 as const) : (0 as const),
+        })),
+        leaving,
+        ignored: [...ignored],
+        errors: errors.map(({ row, message }) => ({ row, ...withTexts({ message }) })),
+      };
+    },
+  );
   table.on(classRemoval, (scope, call) => {
     const { items, digest } = planRemoval(store, managedClass(services, call, scope.poolid), scope);
     return { items, digest };

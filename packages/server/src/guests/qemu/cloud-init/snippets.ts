@@ -4,6 +4,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { readFile, stat } from 'node:fs/promises';
+import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parsePropertyString } from '@ryokan/api/schema/property-string.ts';
 import type { QemuConfig } from '@ryokan/api/schema/qemu-config.ts';
@@ -54,9 +55,6 @@ async function readSnippet(services: GuestServices, part: string, volid: string)
  * is converted and a byte order mark is stripped, because cloud-init expects plain UTF-8.
  */
 export function fileContent(bytes: Buffer): FileContent {
-  const mark = bytes.subarray(0, 2).toString('hex');
-  if (mark === 'fffe') return new TextDecoder('utf-16le').decode(bytes);
-  if (mark === 'feff') return new TextDecoder('utf-16be').decode(bytes);
-  if (!isUtf8(bytes)) return bytes;
-  return new TextDecoder('utf-8').decode(bytes);
+  const text = decodeText(bytes);
+  return isUtf8(bytes) || !text.includes('\ufffd') ? text : bytes;
 }

@@ -2,6 +2,7 @@ import { Button } from '@patternfly/react-core';
 import { certificateUpload, nodeCertificates } from '@ryokan/api/methods/node/certificates.ts';
 import { useRef } from 'react';
 import { requestOf } from '../../../api/request.ts';
+import { fileText } from '../../../forms/core/file-text.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -64,7 +65,8 @@ function PemField(props: {
         type="file"
         hidden
         onChange={(event) => {
-          void event.target.files?.[0]?.slice(0, maxFileBytes).text().then(props.onChange);
+          const file = event.target.files?.[0];
+          if (file) void fileText(file.slice(0, maxFileBytes)).then(props.onChange);
           // Reset the input so that the same file can be selected again.
           event.target.value = '';
         }}
