@@ -38,10 +38,13 @@ test('forwards each new email once, but neither earlier ones nor bounced notific
 test.each([
   'Subject: =?UTF-8?B?5peF?=\n =?utf-8?Q?=E9=A4=A8?=\nContent-Transfer-Encoding: base64\n\n5peF6aSo\n',
   'Subject: 旅館\nContent-Type: text/plain; charset=US-ASCII\n\n旅館',
+  'Subject: 旅館\nContent-Type: text/plain; charset=ANSI_X3.4-1968\n\n旅館',
+  'Subject: 旅館\nContent-Type: text/html\n\n旅館',
+  'Subject: 旅館\n\n旅館',
   'Subject: 旅館\nContent-Type: text/plain; charset=ISO-2022-JP\n\n\x1b$BN94[\x1b(B',
   'Subject: 旅館\nContent-Type: multipart/mixed; boundary="b"\n\n--b\nContent-Transfer-Encoding: quoted-printable\n\n=E6=97=85=\n=E9=A4=A8\n--b--',
-])('decodes the email %j', (raw) => {
-  const { subject, text } = parseMail(Buffer.from(raw).toString('latin1'));
+])('decodes the email %j', async (raw) => {
+  const { subject, text } = await parseMail(Buffer.from(raw).toString('latin1'));
   expect([subject, text.trim()]).toEqual(['旅館', '旅館']);
 });
 

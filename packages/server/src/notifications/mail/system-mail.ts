@@ -58,12 +58,16 @@ export async function forwardNewMail(sender: Sender, mailbox: string, now = Date
   if (before?.version === version || Math.abs(now - mtimeMs) < settleMs) return;
   const messages = await readMessages(mailbox, size);
   const seen = new Set(before?.seen);
-  const mails: { subject: AnyText; text: string }[] = messages
+  const unseen = messages
     .filter(({ id, time }) => before && !(time < before.since) && !seen.has(id))
     // A bounce quotes the headers of the notification, and forwarding it would cause the next bounce.
-    .filter(({ raw }) => !raw.includes(ownMailHeader))
-    .map(({ raw }) => parseMail(raw.slice(0, maxMailBytes)))
-    .map(({ subject, text }) => ({ subject: subject.replace(/\p{Cc}+/gu, ' '), text }));
+    .filter(({ raw }) => !raw.includes(ownMailHeader));
+  const mails: { subject: AnyText; text: string }[] = [];
+  for (const { raw } of unseen) {
+    // The first line is the envelope of the mailbox format.
+    const { subject, text } = await parseMail(raw.slice(raw.indexOf('\n') + 1, maxMailBytes));
+    mails.push({ subject: subject.replace(/\p{Cc}+/gu, ' '), text });
+  }
   const rest = mails.splice(maxMailsPerRound);
   if (rest.length > 0)
     mails.push({

@@ -146,3 +146,27 @@ test.each([
   );
   expect(await client.put('key', Buffer.alloc(1)).catch(isWriteRefused)).toBe(isRefused);
 });
+
+test('signs keys and queries with reserved characters as Signature Version 4 requires', async () => {
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.UTC(2026, 0, 2, 3, 4, 5) });
+  onTestFinished(() => void vi.useRealTimers());
+  const signatures: string[] = [];
+  const { endpoint: proxy } = await serve(({ headers }, response) => {
+    signatures.push(String(headers.authorization?.split('Signature=')[1]));
+    response.end('<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>');
+  });
+  const client = new S3Client({ ...bucket, endpoint: 'http://localhost:9000', proxy }, noRetries);
+  const key = "vm/100/2026-01-02T03:04:05Z//a b+c%2F(旅)*'~/../?#";
+  await client.put(key, Buffer.from('data'));
+  await client.get(key, 4);
+  await client.list(key);
+  await client.configuration('lifecycle');
+  expect(signatures).toMatchInlineSnapshot(`
+    [
+      "05c33d39f689e2711de67bc1f2d7af72526fd9a23e8ec43fb2d9161e02cd6cf7",
+      "06d53135638450435a7f92aa2007253326cbbfde69607aaef911075bf616729c",
+      "e11c9a5b024af14265a8dbefaabb06449e240bbb6dc092530e1cd1260df4eb26",
+      "feda8ce6badc6517c2252cdf4604acad626813324d6b2acc5e9c4ab30ee61d8a",
+    ]
+  `);
+});

@@ -4,11 +4,12 @@
  * https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-authenticating-requests.html
  */
 
-import { createHash, createHmac } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
+import aws4 from 'aws4';
 import { CertificateError } from '../../../host/net/connection-error.ts';
 import { Connector, targetOf } from '../../../host/net/connector.ts';
 import { retryAfterMs } from '../../../host/net/retry-after.ts';
@@ -70,8 +71,6 @@ const transientCodes = ['RequestTimeout', 'SlowDown', 'OperationAborted'];
  */
 export const maxConcurrentRequests = 64;
 
-const sha256 = (data: Buffer | string): string => createHash('sha256').update(data).digest('hex');
-const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 /**
  * Percent-encodes everything except letters, digits and `-._~`. Keys are encoded segment by segment to keep
  * their slashes.
@@ -82,8 +81,6 @@ const uriEncode = (text: string): string =>
 export class S3Client implements ObjectStore {
   private readonly url: URL;
   private readonly connector: Connector;
-  /** Deriving the key costs more than signing a request, and the scope changes only once a day. */
-  private signingKey: { readonly scope: string; readonly key: Buffer | string } | undefined;
 
   constructor(
     private readonly target: Bucket,
@@ -198,12 +195,13 @@ export class S3Client implements ObjectStore {
       .map(([name, value]) => `${uriEncode(name)}=${uriEncode(value)}`)
       .sort()
       .join('&');
+    const pathAndQuery = search === '' ? path : `${path}?${search}`;
     const response = await this.connector.send({
       method,
-      path: search === '' ? path : `${path}?${search}`,
+      path: pathAndQuery,
       headers: {
         ...headers,
-        ...this.signedHeaders(method, path, search, body),
+        ...this.signedHeaders(method, pathAndQuery, body),
         'Content-Length': String(body.length),
       },
       body,
@@ -214,21 +212,12 @@ export class S3Client implements ObjectStore {
     return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };
   }
 
-  private signedHeaders(method: string, path: string, search: string, body: Buffer): Record<string, string> {
-    const { region, accessKey, secretKey } = this.target;
-    const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
-    const scope = `${time.slice(0, 8)}/${region}/s3/aws4_request`;
-    const digest = sha256(body);
-    const headers = { host: this.url.host, 'x-amz-content-sha256': digest, 'x-amz-date': time };
-    const names = Object.keys(headers).join(';');
-    const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}\n`);
-    const canonical = [method, path, search, lines.join(''), names, digest].join('\n');
-    const text = ['AWS4-HMAC-SHA256', time, scope, sha256(canonical)].join('\n');
-    if (this.signingKey?.scope !== scope)
-      this.signingKey = { scope, key: scope.split('/').reduce<Buffer | string>(hmac, `AWS4${secretKey}`) };
-    const signature = hmac(this.signingKey.key, text).toString('hex');
-    const credential = `Credential=${accessKey}/${scope}, SignedHeaders=${names}, Signature=${signature}`;
-    return { ...headers, Authorization: `AWS4-HMAC-SHA256 ${credential}` };
+  private signedHeaders(method: string, path: string, body: Buffer) {
+    const { region, accessKey: accessKeyId, secretKey: secretAccessKey } = this.target;
+    // Given the body itself, aws4 would add the content type of a form.
+    const headers = { 'X-Amz-Content-Sha256': createHash('sha256').update(body).digest('hex') };
+    const request = { service: 's3', region, host: this.url.host, method, path, headers };
+    return aws4.sign(request, { accessKeyId, secretAccessKey }).headers;
   }
 }
 
