@@ -6,34 +6,13 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type LxcConfig, lxcNetFields, lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { splitContainerCommand } from '../../../util/text/split-words.ts';
 import { parseNetDevice } from '../net-device.ts';
 import { type ImageSettings, parseImageSettings } from './image-settings.ts';
 
 export type CommandOptions = Pick<LxcConfig, 'oci-config' | 'entrypoint' | 'cmd' | 'lxc'>;
 
 const initSystem = /^(?:\/usr)?\/(?:sbin\/init|lib\/systemd\/systemd)$/;
-
-/** Splits a command line into words. Quotes group words as in a shell, but nothing is expanded. */
-export function splitWords(line: string): string[] {
-  const words: string[] = [];
-  let word: string | undefined;
-  let quote = '';
-  for (let i = 0; i < line.length; i++) {
-    const char = line.charAt(i);
-    if (quote === '' && /[ \t]/.test(char)) {
-      if (word !== undefined) words.push(word);
-      word = undefined;
-      continue;
-    }
-    word ??= '';
-    const escapable = quote === '' ? /[ "'\\]/ : /["\\]/;
-    if (char === '\\' && quote !== "'" && escapable.test(line.charAt(i + 1))) word += line.charAt(++i);
-    else if (char === quote) quote = '';
-    else if (quote === '' && /["']/.test(char)) quote = char;
-    else word += char;
-  }
-  return word === undefined ? words : [...words, word];
-}
 
 /** Returns the values of the raw lines with this key, such as `init.uid`. Only root can write such lines. */
 export const rawValues = ({ lxc = '' }: Pick<LxcConfig, 'lxc'>, key: string): string[] =>
@@ -45,9 +24,9 @@ export const rawValues = ({ lxc = '' }: Pick<LxcConfig, 'lxc'>, key: string): st
 /** Returns the command that the container runs. It is empty if neither the image nor the user has one. */
 export function commandOf(image: ImageSettings, config: CommandOptions): readonly string[] {
   const entrypoint = rawValues(config, 'init.cmd').at(-1) ?? config.entrypoint;
-  const cmd = config.cmd === undefined ? undefined : splitWords(config.cmd);
+  const cmd = config.cmd === undefined ? undefined : splitContainerCommand(config.cmd);
   // As in Docker, another entry point also discards the image's Cmd, which holds arguments for the image's own.
-  if (entrypoint !== undefined) return [...splitWords(entrypoint), ...(cmd ?? [])];
+  if (entrypoint !== undefined) return [...splitContainerCommand(entrypoint), ...(cmd ?? [])];
   return [...image.Entrypoint, ...(cmd ?? image.Cmd)];
 }
 

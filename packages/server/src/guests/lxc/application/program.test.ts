@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
+import { splitContainerCommand } from '../../../util/text/split-words.ts';
 import type { LxcConfig } from '../config.ts';
 import { formatImageSettings, imageSettings, parseImageSettings } from './image-settings.ts';
-import { consoleModeOf, isApplication, readsConsole, splitWords } from './kind.ts';
+import { consoleModeOf, isApplication, readsConsole } from './kind.ts';
 import { mergeProgram } from './program.ts';
 
 const files: Record<string, string> = {
@@ -69,7 +70,7 @@ it('derives the kind and the console from the command that is in effect', () => 
 });
 
 it('gives the console as input only to a bare interpreter, or on request', () => {
-  const reads = (line: string) => readsConsole(splitWords(line), {});
+  const reads = (line: string) => readsConsole(splitContainerCommand(line), {});
   expect(['bash', '/bin/sh -l', 'python3', 'docker-entrypoint.sh node'].filter(reads)).toHaveLength(4);
   expect(['apache2-foreground', 'bash /run.sh', 'node server.js', '/entry.sh', ''].filter(reads)).toEqual([]);
   expect(readsConsole(['/start'], { cmode: 'console' })).toBe(true);
@@ -85,7 +86,9 @@ it('round-trips random words through quoting and through the stored settings', (
   const word = () => Array.from({ length: random(6) }, () => characters[random(characters.length)]).join('');
   for (let i = 0; i < 500; i++) {
     const Cmd = Array.from({ length: random(4) }, word);
-    expect(splitWords(Cmd.map((text) => `"${text.replace(/["\\]/g, '\\$&')}"`).join(' '))).toEqual(Cmd);
+    expect(splitContainerCommand(Cmd.map((text) => `"${text.replace(/["\\]/g, '\\$&')}"`).join(' '))).toEqual(
+      Cmd,
+    );
     const settings = imageSettings({ Cmd, Env: [`A=${word()}`], Volumes: { [word()]: {} } });
     expect(formatImageSettings(settings)).toMatch(/^[ -~]+$/);
     expect(parseImageSettings(formatImageSettings(settings))).toEqual(settings);
