@@ -2,6 +2,7 @@
 import { encodeParams, type Params } from '../client.ts';
 import type { Method } from '../method.ts';
 import { isSecretParameter } from '../secrets/secrets.ts';
+import { shellQuoted } from './shell-quoted.ts';
 
 const verbs = { GET: 'get', POST: 'create', PUT: 'set', DELETE: 'delete' } as const;
 
@@ -11,7 +12,7 @@ const escaped = (char: string) => (char === '\n' ? '\\n' : encodeURIComponent(ch
 
 export function shellWord(word: string): string {
   if (/^[\w@%+=:,./-]+$/.test(word)) return word;
-  if (word.search(invisible) < 0) return `'${word.replaceAll("'", "'\\''")}'`;
+  if (word.search(invisible) < 0) return shellQuoted(word);
   // With `\'`, history expansion would take the rest of the word as unquoted.
   return `$'${word.replaceAll('\\', '\\\\').replaceAll("'", '\\x27').replace(invisible, escaped)}'`;
 }

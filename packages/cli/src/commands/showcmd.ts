@@ -1,6 +1,8 @@
 /**
  * `qm showcmd` prints the QEMU command line for the next start, quoted so that it can be pasted into a shell.
  */
+
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import { exitCode } from '../errors.ts';
 import { type LocalCommand, singleParam } from '../local-command.ts';
 
@@ -38,5 +40,4 @@ function shellLine(words: readonly string[], pretty: boolean): string {
   return words.map((word, index) => (index === 0 ? '' : separator(word)) + shellWord(word)).join('');
 }
 
-const shellWord = (word: string): string =>
-  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+const shellWord = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : shellQuoted(word));

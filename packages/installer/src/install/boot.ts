@@ -5,6 +5,7 @@
 import { appendFile, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import type { Plan, PlannedDisk } from '../plan/plan.ts';
 import { writeInTarget } from './configure.ts';
 import type { CreatedFileSystem } from './file-systems.ts';
@@ -12,8 +13,6 @@ import { inTarget, type Machine } from './machine.ts';
 
 const biosDisks = ({ disks }: Plan): PlannedDisk[] =>
   disks.filter(({ partitions }) => partitions.some(({ purpose }) => purpose === 'bios-boot'));
-
-const shellQuoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
 
 function grubDefaults({ boot }: Plan): string {
   const kernelArguments = boot.kernelArguments.join(' ');

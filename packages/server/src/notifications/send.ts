@@ -1,6 +1,7 @@
 /** Sends an event to a target of any type. */
 import { ParameterError, RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, joinTexts, msg, Text } from '@ryokan/api/text.ts';
+import escapeStringRegexp from 'escape-string-regexp';
 import { datacenterOption } from '../config-store/documents/datacenter-options.ts';
 import { type Section, sectionValues } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
@@ -123,7 +124,7 @@ function masker(secrets: readonly string[]): (text: string) => string {
     ])
     .filter((form) => form !== '')
     .sort((a, b) => b.length - a.length)
-    .map((form) => form.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+    .map(escapeStringRegexp);
   // One pass, so that a short secret is not found again in the replacement.
   return (text) => (forms.length === 0 ? text : text.replace(new RegExp(forms.join('|'), 'gi'), '<masked>'));
 }

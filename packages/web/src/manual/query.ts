@@ -1,4 +1,6 @@
 /** Turns what a reader types into the terms that the search looks for. */
+
+import escapeStringRegexp from 'escape-string-regexp';
 import { searchWords } from '../util/search-text.ts';
 
 export interface Term {
@@ -62,7 +64,7 @@ function baseFormOf(word: string, titles: readonly string[]): string {
 
 function termOf(word: string, base: string, isNegated: boolean): Term {
   const spellings = [...new Set([word, base, ...(synonymsOf(base) ?? [])])];
-  const pattern = spellings.map((spelling) => spelling.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&')).join('|');
+  const pattern = spellings.map(escapeStringRegexp).join('|');
   return {
     spellings,
     wholeWord: new RegExp(`(?<![a-z])(?:${pattern})(?:e?s)?(?![a-z])`),

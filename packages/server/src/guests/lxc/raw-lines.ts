@@ -2,6 +2,8 @@
  * Translates the user's `lxc.*` lines. They are written for Proxmox VE, whose LXC has more keys and which provides
  * volumes and network devices by other means. Each line must still have the effect that it has there.
  */
+
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { type LxcHost, stagePath } from './host-input.ts';
@@ -15,8 +17,6 @@ export function parseRawLines(text: string | undefined): (readonly [key: string,
     return key === undefined ? [] : [[key, value] as const];
   });
 }
-
-const shellQuoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`;
 
 /**
  * Returns the lines to append to the generated config. A line without a value clears all earlier lines with its key.

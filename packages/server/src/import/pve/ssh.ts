@@ -7,6 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
@@ -148,7 +149,7 @@ export class SshClient {
     const master = await this.master;
     const { socket, chunks, writer } = await outputChannel(this.scratchFolder);
     // The server passes the command to root's shell.
-    const quoted = words.map((word) => `'${word.replaceAll("'", "'\\''")}'`);
+    const quoted = words.map(shellQuoted);
     // If the server allows no further session on the connection, ssh logs in by itself.
     const child = spawn('ssh', ['-S', master.socket, ...this.args, ...quoted], {
       cwd: this.scratchFolder,

@@ -5,6 +5,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { run } from '../../host/process/exec.ts';
@@ -70,8 +71,6 @@ export async function withAppliance<T>(
   }
 }
 
-const quote = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
-
 const crashed = () =>
   new RyokanError('failed', msg`[launch.applianceCrashed] the helper VM that mounts the disks has crashed`);
 
@@ -102,7 +101,7 @@ async function withShell<T>(
   try {
     await response();
     return await work(async (script, ...words) => {
-      const command = `(set -e -- ${words.map(quote).join(' ')}\n${script}\n) </dev/null >/tmp/out 2>&1`;
+      const command = `(set -e -- ${words.map(shellQuoted).join(' ')}\n${script}\n) </dev/null >/tmp/out 2>&1`;
       requests.write(Buffer.from(`${command}; echo $? $(base64 /tmp/out)\n`, 'latin1'));
       const [code, ...parts] = (await response()).trim().split(' ');
       const output = Buffer.from(parts.join(''), 'base64');

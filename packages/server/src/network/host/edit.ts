@@ -9,6 +9,7 @@ import type { nodeNetworkCreate } from '@ryokan/api/methods/network/node-network
 import { splitList } from '@ryokan/api/schema/formats.ts';
 import type { AddressMethod, InterfaceType } from '@ryokan/api/schema/network.ts';
 import { msg } from '@ryokan/api/text.ts';
+import escapeStringRegexp from 'escape-string-regexp';
 import type { IfaceStanza, InterfacesFile } from '../interfaces-file.ts';
 import {
   acceptRaCommand,
@@ -242,7 +243,7 @@ function textOf(field: OptionField, type: InterfaceType, value: string | null): 
 
 /** Returns true if the name already implies the parent device, as in `eno1.5`. */
 const isNamedByParent = (iface: string, parent: string | null): boolean =>
-  parent !== null && new RegExp(`^${parent.replace(/[^\w]/g, '\\$&')}\\.\\d+$`).test(iface);
+  parent !== null && new RegExp(`^${escapeStringRegexp(parent)}\\.\\d+$`).test(iface);
 
 function cidrOf(
   cidr: string | null | undefined,

@@ -2,6 +2,7 @@
 import { StringDecoder } from 'node:string_decoder';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import escapeStringRegexp from 'escape-string-regexp';
 import { readableMessage } from '../../host/log.ts';
 import { ExecError, run } from '../../host/process/exec.ts';
 import { type LogEntry, type LogFilter, type LogSource, loggingUnit } from './log-source.ts';
@@ -80,7 +81,7 @@ function matchArgs({ priority, unit, identifiers = [], kernel, search }: LogFilt
  * selects those that contain all words of the search, and `showsText` decides.
  */
 function searchPattern(search: string): string {
-  const literal = search.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+  const literal = escapeStringRegexp(search);
   const words = search.match(/[\p{L}\p{N}]+/gu) ?? [];
   if (words[0] === search) return literal;
   return `${literal}|^\\{"level":${words.map((word) => `(?=.*${word})`).join('')}`;

@@ -1,4 +1,6 @@
 /** Generates the OpenNebula contextualization script, which is a list of shell variables. */
+
+import { shellQuoted } from '@ryokan/api/command-line/shell-quoted.ts';
 import { type CloudInitNetDevice, type CloudInitSettings, splitIpv4Cidr, splitIpv6Cidr } from './settings.ts';
 
 /**
@@ -68,5 +70,5 @@ function addresses6({ ip6, mac, gateway6 }: CloudInitNetDevice): Record<string, 
  */
 function shellWord(value: string): string {
   if (/^[\w.:/@=+-]+$/.test(value)) return value;
-  return /["$`\\!]/.test(value) ? `'${value.replaceAll("'", "'\\''")}'` : `"${value}"`;
+  return /["$`\\!]/.test(value) ? shellQuoted(value) : `"${value}"`;
 }
