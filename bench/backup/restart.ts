@@ -37,7 +37,7 @@ export async function backupRestart({ note }: BenchContext): Promise<Measured[]>
 }
 
 async function createVm(node: TestNode, ends: TaskEnds, folder: string): Promise<void> {
-  const major = Number.parseInt(await qemuVersion(join(node.dataDir, 'run/qemu-version')), 10);
+  const { major } = await qemuVersion(join(node.dataDir, 'run/qemu-version'));
   await ends.run('POST', `${node.path}/qemu`, {
     vmid,
     ostype: 'l26',

@@ -65,7 +65,7 @@ beforeAll(async () => {
       content: 'backup',
       deduplicate: 1,
     });
-  const major = Number.parseInt(await qemuVersion(join(node.dataDir, 'run/qemu-version')), 10);
+  const { major } = await qemuVersion(join(node.dataDir, 'run/qemu-version'));
   const scsi0 = `local:0.0625,format=qcow2,iothread=${major >= minIoThreadBackupQemu ? 1 : 0}`;
   await admin.run('POST', `${node.path}/qemu`, {
     vmid,

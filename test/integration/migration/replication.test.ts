@@ -40,7 +40,7 @@ describe('VM replication', () => {
     await first.cli('pvecm', 'create', 'test');
     await joinCluster(second, first);
     // Use the wizard's default, which is an I/O thread wherever QEMU can replicate it incrementally.
-    const major = Number.parseInt(await qemuVersion(join(first.data, 'run/qemu-version')), 10);
+    const { major } = await qemuVersion(join(first.data, 'run/qemu-version'));
     const scsi0 = `local:1,iothread=${major >= minIoThreadBackupQemu ? 1 : 0}`;
     const disks = ['--scsihw', 'virtio-scsi-single', '--scsi0', scsi0, '--scsi1', 'local:1,format=raw'];
     await first.cli('qm', 'create', '100', '--memory', '64', ...disks);

@@ -133,7 +133,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
     consoles: new ConsoleSessions(core.services.access),
     runUndos: (undos) => tasks.rollBack(undos),
     accelerator: () => accelerator.current,
-    qemuVersion: () => qemuVersion(join(paths.run, 'qemu-version')),
+    qemuVersion: async () => (await qemuVersion(join(paths.run, 'qemu-version'))).text,
     healthChecks: healthChecksOf(core.services, { live, accelerator, space, etcdMaintenance, ha, firewall }),
     health,
     setAccelerator: (setting) => accelerator.set(setting),

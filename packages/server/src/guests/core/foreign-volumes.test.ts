@@ -216,7 +216,9 @@ describe.each([
 it('refuses a disk of another VMID in a new or existing VM template', async () => {
   await registerGuest(services.store, 'qemu', 'pve1', 100, 'template: 1\n', 'test');
   const creation = changeOf({ set: { template: '1', scsi0: volid } });
-  await expect(createVm(services, 100, creation, '10.0.0', task)).rejects.toThrow('belongs to guest 9999');
+  await expect(
+    createVm(services, 100, creation, { major: 10, minor: 0, micro: 0, text: '10.0.0' }, task),
+  ).rejects.toThrow('belongs to guest 9999');
   const change = changeOf({ set: { scsi0: volid } });
   await expect(updateVm(services, 100, { change, author: 'test' }, task)).rejects.toThrow(
     'belongs to guest 9999',

@@ -8,22 +8,32 @@ import type { QmpGreeting } from './qmp/client.ts';
 
 type QemuRelease = QmpGreeting['version']['qemu'];
 
+export interface QemuVersion extends QemuRelease {
+  /** Such as `7.2.9`. */
+  readonly text: string;
+}
+
 export const qemuProgram = '/usr/bin/qemu-system-x86_64';
 /** Firmware directory of Debian's ovmf package. */
 export const ovmfFolder = '/usr/share/OVMF';
 
-let cachedVersion: Promise<string> | undefined;
+let cachedVersion: Promise<QemuVersion> | undefined;
 
 /**
- * Returns the installed QEMU version, such as `7.2.9`. Running QEMU takes at least 20 ms, so the result is
+ * Returns the installed QEMU version. Running QEMU takes at least 20 ms, so the result is
  * cached in `cacheFile` until the mtime or size of the binary changes.
  */
-export function qemuVersion(cacheFile: string): Promise<string> {
-  cachedVersion ??= installedQemuVersion(cacheFile).catch((error: unknown) => {
+export function qemuVersion(cacheFile: string): Promise<QemuVersion> {
+  cachedVersion ??= installedQemuVersion(cacheFile).then(parseQemuVersion, (error: unknown) => {
     cachedVersion = undefined;
     throw error;
   });
   return cachedVersion;
+}
+
+function parseQemuVersion(text: string): QemuVersion {
+  const [major = 0, minor = 0, micro = 0] = text.split('.').map(Number);
+  return { major, minor, micro, text };
 }
 
 /** Unlike `qemuVersion`, this notices an upgrade of QEMU while the process runs. */

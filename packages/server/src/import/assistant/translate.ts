@@ -309,7 +309,7 @@ class Translator {
     Object.assign(config, { ...newestHardware, ...config });
     // A VM from Proxmox VE derives its machine version from `meta`, even if that is missing.
     if (this.guest.vmid === undefined)
-      config.meta ??= `creation-qemu=${await qemuVersion(join(this.services.paths.run, 'qemu-version'))}`;
+      config.meta ??= `creation-qemu=${(await qemuVersion(join(this.services.paths.run, 'qemu-version'))).text}`;
   }
 
   /** Handles the drives that are created empty, and checks a volume that the user has chosen. */

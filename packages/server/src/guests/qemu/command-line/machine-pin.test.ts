@@ -16,7 +16,7 @@ describe('pinMachine', () => {
     [{ machine: 'q35' }, windows, 'pc-q35-7.2'],
     [{ memory: '2048' }, windows, undefined],
   ])('given values %j and current config %j, sets machine to %s', (values, present, machine) => {
-    expect(pinMachine(values, present, '7.2.22').machine).toBe(machine);
+    expect(pinMachine(values, present, { major: 7, minor: 2 }).machine).toBe(machine);
   });
 });
 

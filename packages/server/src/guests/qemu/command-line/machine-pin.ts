@@ -38,13 +38,13 @@ function withVersion({ type }: QemuMachine, version: Version): string | undefine
 export function pinMachine(
   values: ConfigProperties,
   present: ConfigProperties,
-  qemuVersion: string,
+  installed: { readonly major: number; readonly minor: number },
 ): ConfigProperties {
   const { config } = readQemuConfig({ ...present, ...values });
   const creation = Object.keys(present).length === 0;
   if (!isWindows(config) || (!creation && values.machine === undefined)) return values;
   const machine = configuredMachine(config);
-  const type = withVersion(machine, parseVersion(qemuVersion));
+  const type = withVersion(machine, [installed.major, installed.minor]);
   return type === undefined
     ? values
     : { ...values, machine: formatPropertyString(machineFields, { ...machine, type }) };

@@ -44,7 +44,7 @@ export const vmCloning: CloneOperations = {
       vmid: request.vmid,
       name: request.name,
       description: request.description,
-      meta: `creation-qemu=${version},ctime=${Math.floor(Date.now() / 1000)}`,
+      meta: `creation-qemu=${version.text},ctime=${Math.floor(Date.now() / 1000)}`,
       newUuid: randomUUID,
       newNetDevice: (text) => withNewMac(text, services.store),
     });

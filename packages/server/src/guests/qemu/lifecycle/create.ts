@@ -25,6 +25,7 @@ import { assertDistinctVolumes, planVolumes, prepareDrive } from '../disks.ts';
 import { isCdrom, newVolumeRequest, parseDrive } from '../drive-value.ts';
 import { assertSecureBootPossible } from '../firmware/secure-boot.ts';
 import { hashGuestPassword } from '../guest-password.ts';
+import type { QemuVersion } from '../qemu-facts.ts';
 
 /**
  * Creates the VM under an already reserved VMID. Registers an undo step for everything it creates. `beforeCommit` runs
@@ -34,7 +35,7 @@ export async function createVm(
   services: GuestServices,
   vmid: number,
   change: ConfigChange,
-  qemuVersion: string,
+  qemuVersion: QemuVersion,
   context: ChangeContext,
   beforeCommit?: (config: ConfigProperties) => Promise<void>,
 ): Promise<void> {
@@ -94,10 +95,10 @@ export const newDiskKeys = (values: ConfigProperties): string[] =>
 const volumeKeysOf = (values: ConfigProperties): string[] =>
   [...qemuVolumeKeys, ...qemuUnusedKeys].filter((key) => values[key] !== undefined);
 
-function defaults(given: ConfigProperties, qemuVersion: string): ConfigProperties {
+function defaults(given: ConfigProperties, qemuVersion: QemuVersion): ConfigProperties {
   const values: Record<string, string> = {
     ...newestHardware,
-    meta: `creation-qemu=${qemuVersion},ctime=${Math.floor(Date.now() / 1000)}`,
+    meta: `creation-qemu=${qemuVersion.text},ctime=${Math.floor(Date.now() / 1000)}`,
   };
   if (given.smbios1 === undefined) values.smbios1 = `uuid=${randomUUID()}`;
   if (given.vmgenid === undefined || given.vmgenid === '1') values.vmgenid = randomUUID();

@@ -74,9 +74,7 @@ export async function prepareQemuHost(start: VmStartContext): Promise<QemuHost> 
 export async function nodeFacts({
   services: { paths, store },
 }: Pick<VmStartContext, 'services'>): Promise<Partial<QemuHost>> {
-  const [major = 0, minor = 0, micro = 0] = (await qemuVersion(join(paths.run, 'qemu-version')))
-    .split('.')
-    .map(Number);
+  const { major, minor, micro } = await qemuVersion(join(paths.run, 'qemu-version'));
   const keyboard = datacenterOption(store, 'keyboard');
   return {
     accelerator: readAccelerator(join(paths.run, 'accelerator.json'), readSettings(paths).accelerator),

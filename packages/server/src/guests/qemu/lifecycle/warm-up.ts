@@ -61,9 +61,7 @@ export async function warmUpVmStart(services: GuestServices): Promise<string[]> 
   const user = guestAccount();
   isRunning(paths, vmid);
   guestCgroup(vmid, settings.controlGroup);
-  const [major = 0, minor = 0, micro = 0] = (await qemuVersion(join(paths.run, 'qemu-version')))
-    .split('.')
-    .map(Number);
+  const { major, minor, micro } = await qemuVersion(join(paths.run, 'qemu-version'));
   const host = {
     vmid,
     accelerator: readAccelerator(join(paths.run, 'accelerator.json'), 'auto'),

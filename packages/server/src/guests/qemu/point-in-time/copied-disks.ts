@@ -27,7 +27,7 @@ export async function needsDiskCopies(services: GuestServices, vmid: number): Pr
   const major = await withQmpIfRunning(services, vmid, async (qmp) =>
     qmp
       ? qmp.greeting.version.qemu.major
-      : Number.parseInt(await qemuVersion(join(services.paths.run, 'qemu-version')), 10),
+      : (await qemuVersion(join(services.paths.run, 'qemu-version'))).major,
   );
   return major < minIoThreadBackupQemu;
 }

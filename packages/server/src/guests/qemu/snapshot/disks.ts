@@ -52,9 +52,8 @@ export async function layerProblem(
   key: string,
   text: string,
 ): Promise<Text | undefined> {
-  const version = await qemuVersion(join(paths.run, 'qemu-version'));
-  if (!parseDrive(key, text).iothread || Number.parseInt(version, 10) >= minReopenQemuVersion)
-    return undefined;
+  const { major, text: version } = await qemuVersion(join(paths.run, 'qemu-version'));
+  if (!parseDrive(key, text).iothread || major >= minReopenQemuVersion) return undefined;
   return msg`[qemu.snapshotIothread] '${key}' has iothread=1 and keeps its snapshots in separate files. QEMU ${version} does not support this combination while the VM is running (QEMU ${minReopenQemuVersion}.0 does). Shut down the VM, or remove 'iothread' from the disk`;
 }
 
