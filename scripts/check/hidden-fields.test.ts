@@ -33,7 +33,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/account/login-again-dialog.tsx': [2, dropped],
   'pages/account/second-step.tsx': [2, cleared],
   'pages/classes/action-dialogs.tsx': [1, 'shown whenever it has a value'],
-  'pages/classes/class-dialog.tsx': [4, dropped],
+  'pages/classes/class-dialog.tsx': [5, dropped],
   'pages/classes/classes-page.tsx': [1, filter],
   'pages/datacenter/access/access-dialogs.tsx': [1, fixed],
   'pages/datacenter/access/edit-dialogs.tsx': [1, fixed],
