@@ -14,10 +14,10 @@ const password = 'a-long-password';
 const button = (name: string) => page.getByRole('button', { name, exact: true });
 const screenshot = (name: string) =>
   page.screenshot({ path: join(projectRoot, 'test-output/pages', `classes-${name}.png`) });
-const chooseRoster = (text: string) =>
+const chooseRoster = (file: string | Buffer) =>
   page
     .getByTestId('roster-file')
-    .setInputFiles({ name: 'names.csv', mimeType: 'text/csv', buffer: Buffer.from(text) });
+    .setInputFiles({ name: 'names.csv', mimeType: 'text/csv', buffer: Buffer.from(file) });
 
 beforeAll(async () => {
   node = await startNode();
@@ -54,14 +54,17 @@ test('a teacher creates a class, sees the screen of a member and removes the cla
   await chooseRoster('login,name\nann,山田 杏\nsato,佐藤\n');
   await page.getByText("Row 3: The account 'sato@pve' already exists").waitFor();
   await screenshot('dialog');
-  await chooseRoster('login,name\nann,山田 杏\nbob,Bob\n');
+  // This file in Shift JIS is too short for its encoding to be detected.
+  await chooseRoster(Buffer.from('login,name\nann,\x97\xd1\nbob,Bob\n', 'latin1'));
+  await page.getByText(/cannot be read as text/).waitFor();
+  await page.getByLabel('Encoding').selectOption('shift_jis');
   await page.getByText('Row 3: bob@pve Bob').waitFor();
   await page.locator('#class-image-9000').check();
   await page.getByRole('dialog').getByRole('button', { name: 'Create', exact: true }).click();
   await page.getByText('2 of 2 ready').waitFor();
 
   const [download] = await Promise.all([page.waitForEvent('download'), button('Export logins').click()]);
-  expect(await readFile(await download.path(), 'utf8')).toContain('山田 杏');
+  expect(await readFile(await download.path(), 'utf8')).toContain('林');
   await page
     .getByRole('row', { name: /\bann\b/ })
     .locator('.ry-row-menu')
