@@ -4,6 +4,7 @@
  */
 
 import { stat } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -23,7 +24,6 @@ import { readLine } from '../../transfer/increment/lines.ts';
 import { IncrementWriter, type SentDisk } from '../../transfer/increment/writer.ts';
 import { ByteReader } from '../../util/byte-reader.ts';
 import { RateLimit } from '../../util/rate-limit.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import type { ReplicationJob } from '../jobs.ts';
 import type { ReplicaVolume } from '../protocol.ts';
 import type { OutgoingReplica, ReplicaContents, ReplicaTarget, SyncResult } from '../strategy.ts';

@@ -1,11 +1,11 @@
 /** Writes the share of an increment that belongs to one storage, and adds segments as it grows. */
 
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { usableBytes } from '../../storage/copy/waiting-for-space.ts';
 import { bytesOf, type IncrementPart } from '../../transfer/increment/format.ts';
-import { readableSize } from '../../util/readable-size.ts';
 import { maxPayloadBytes } from './frames.ts';
 import { type Segment, SegmentWriter, type StagingTask } from './segment.ts';
 import { planSegment, stagingReserve } from './space.ts';

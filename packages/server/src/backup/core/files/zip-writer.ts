@@ -1,4 +1,8 @@
-/** Writes zip archives (PKWARE APPNOTE 6.3), with the ZIP64 extensions where sizes or counts need them. */
+/**
+ * Writes zip archives (PKWARE APPNOTE 6.3), with the ZIP64 extensions where sizes or counts need them. The package
+ * yazl would lose files: it gives names that are not UTF-8 the same replacement name, and turns backslashes into
+ * slashes. It also cannot copy an earlier entry for a hard link.
+ */
 import { isUtf8 } from 'node:buffer';
 import type { FileHandle } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';

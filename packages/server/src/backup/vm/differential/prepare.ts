@@ -1,5 +1,6 @@
 /** The differential restore of a VM: compares its disks with the indexes of a backup, and writes the changed chunks. */
 import { open } from 'node:fs/promises';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { ConfigProperties } from '../../../guests/core/config/config-file.ts';
 import { formatSize } from '../../../guests/core/config/disk-size.ts';
@@ -24,7 +25,6 @@ import type { FixedIndex } from '../../../storage/datastore/index-file.ts';
 import { withImage } from '../../../storage/images/image-server.ts';
 import type { NbdClient } from '../../../storage/images/nbd/client.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { volumesIn } from '../../core/replaced-volumes.ts';
 import type { DifferentialOptions, PreparedRestore } from '../../core/strategy.ts';
 import { configFromBackup, type MappedDisk } from '../disk-map.ts';

@@ -6,6 +6,7 @@
 
 import { chmod, chown, open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { type Compression, compressionOf, tarDecompressOptions } from '../../../host/archive-compression.ts';
@@ -21,7 +22,6 @@ import { allAttributeOptions, extractOptions } from '../../../storage/copy/files
 import type { SpaceReservations } from '../../../storage/core/space-reservations.ts';
 import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/sources/oci/image.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { type DeferredFile, fillDeferredFiles } from './deferred-files.ts';
 import { type ContainerProgram, containerProgram } from './oci-program.ts';
 import {

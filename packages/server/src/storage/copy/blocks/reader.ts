@@ -1,5 +1,5 @@
 /** Reads the pieces of a disk with read-ahead, into reused buffers. */
-import { ConcurrencyLimit } from '../../../util/concurrency-limit.ts';
+import pLimit from 'p-limit';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
 import type { NbdClient } from '../../images/nbd/client.ts';
 import { releaseBlockBuffer, takeBlockBuffer } from './buffers.ts';
@@ -34,7 +34,7 @@ export async function readBlocks(
 ): Promise<void> {
   const iterator =
     Symbol.asyncIterator in pieces ? pieces[Symbol.asyncIterator]() : pieces[Symbol.iterator]();
-  const reads = new ConcurrencyLimit(maxReads, Number.POSITIVE_INFINITY);
+  const reads = pLimit(maxReads);
   let isOver = false;
   /** Resolves once all the pieces that have been taken so far are done. */
   let allTaken = Promise.resolve();
@@ -60,7 +60,7 @@ export async function readBlocks(
       allTaken.catch(() => {});
       return readNext();
     };
-    const done: Promise<void> = reads.run(takeTurn).then(async (block) => {
+    const done: Promise<void> = reads(takeTurn).then(async (block) => {
       isOver ||= !block;
       if (block) await visit(block, () => earlier.then(() => signal.throwIfAborted()));
       // After a failure, the buffer is not reused, because an operation may still be writing to it.

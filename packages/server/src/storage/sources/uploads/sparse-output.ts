@@ -2,9 +2,9 @@
 
 import { type FileHandle, open, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { readableSize } from '../../../util/readable-size.ts';
 import { splitAtZeros } from '../../copy/blocks/compare.ts';
 import type { MakeRoomIn } from '../../core/space-reservations.ts';
 

@@ -1,1 +1,0 @@
-export { readableSize } from '@ryokan/api/display/readable-size.ts';
