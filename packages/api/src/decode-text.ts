@@ -10,3 +10,6 @@ export function decodeText(bytes: Uint8Array, encoding = 'utf-8'): string {
   // Without `stream`, some Node.js releases decode Windows-1252 as Latin-1.
   return decoder.decode(bytes, { stream: true }) + decoder.decode();
 }
+
+/** For the text of a file that a client has decoded, and may have sent with its mark. */
+export const withoutByteOrderMark = (text: string): string => text.replace(/^\ufeff+/, '');

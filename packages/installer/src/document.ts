@@ -1,5 +1,5 @@
 /** Reads TOML or JSON as editors save it, and names the cause if that fails. Never quotes the file's content. */
-import { decodeText } from '@ryokan/api/decode-text.ts';
+import { decodeText, withoutByteOrderMark } from '@ryokan/api/decode-text.ts';
 import { parse, TomlError } from 'smol-toml';
 import { problem, type Result, refuse, resultOf } from './problem.ts';
 
@@ -40,9 +40,7 @@ const lookalikes: readonly (readonly [RegExp, string, string])[] = [
 ];
 
 export function parseDocument(bytes: Uint8Array): Result<unknown> {
-  const text = decodeText(bytes)
-    .replace(/^\ufeff+/, '')
-    .replace(/\r+\n|\r/g, '\n');
+  const text = withoutByteOrderMark(decodeText(bytes)).replace(/\r+\n|\r/g, '\n');
   const start = text.trimStart();
   if (start === '') return fail('The file is empty.', 'ファイルが空です。');
   if (start.startsWith('{\\rtf') || start.startsWith('<') || text.includes('\0'))

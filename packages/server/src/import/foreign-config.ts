@@ -1,5 +1,6 @@
 /** Imports a guest config file from Proxmox VE. */
 
+import { withoutByteOrderMark } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { allProperties } from '../guests/core/config/config-change.ts';
@@ -52,8 +53,7 @@ export async function importConfig(
   rawText: string,
   author: string,
 ): Promise<{ missing: MissingVolume[]; notes: SourceNote[] }> {
-  // An editor may have prepended a byte order mark.
-  const text = rawText.replace(/^\ufeff/, '');
+  const text = withoutByteOrderMark(rawText);
   const file = parseConfigFile(text, `given for ${guestDrivers[type].label} ${vmid}`);
   assertGuestType(type, file.properties, vmid);
   // A config without settings indicates a failed copy or unusual line endings.

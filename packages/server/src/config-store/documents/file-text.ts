@@ -1,4 +1,6 @@
 /** Lines, booleans and comments, which all file formats of Proxmox VE write in the same way. */
+
+import { withoutByteOrderMark } from '@ryokan/api/decode-text.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 
@@ -15,7 +17,7 @@ export interface LineProblem {
 }
 
 /** Splits a file into lines, without the byte order mark and the carriage returns that Windows editors add. */
-export const fileLines = (text: string): string[] => text.replace(/^\ufeff/, '').split(/\r?\n/);
+export const fileLines = (text: string): string[] => withoutByteOrderMark(text).split(/\r?\n/);
 
 /** Checks a file that has one record per line. `form` shows the user what a record looks like. */
 export const recordProblems = (

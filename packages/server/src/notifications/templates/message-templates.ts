@@ -38,7 +38,6 @@ export function applyTemplates(
         target,
         ...event.data,
       };
-      // Editors on Windows begin a UTF-8 file with a byte order mark.
       const output = renderTemplate(doc.text.replace(/^\uFEFF/, ''), data, {
         isHtml: part.endsWith('.html'),
       });

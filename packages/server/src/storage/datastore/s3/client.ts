@@ -9,7 +9,6 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { finished } from 'node:stream/promises';
 import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import aws4 from 'aws4';
 import { CertificateError } from '../../../host/net/connection-error.ts';
 import { Connector, targetOf } from '../../../host/net/connector.ts';
 import { retryAfterMs } from '../../../host/net/retry-after.ts';
@@ -201,7 +200,7 @@ export class S3Client implements ObjectStore {
       path: pathAndQuery,
       headers: {
         ...headers,
-        ...this.signedHeaders(method, pathAndQuery, body),
+        ...(await this.signedHeaders(method, pathAndQuery, body)),
         'Content-Length': String(body.length),
       },
       body,
@@ -212,7 +211,8 @@ export class S3Client implements ObjectStore {
     return { status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) };
   }
 
-  private signedHeaders(method: string, path: string, body: Buffer) {
+  private async signedHeaders(method: string, path: string, body: Buffer) {
+    const { default: aws4 } = await import('aws4');
     const { region, accessKey: accessKeyId, secretKey: secretAccessKey } = this.target;
     // Given the body itself, aws4 would add the content type of a form.
     const headers = { 'X-Amz-Content-Sha256': createHash('sha256').update(body).digest('hex') };
