@@ -78,7 +78,7 @@ export class CompressedFile {
     /** Number of parts that are compressed in-process at a time. 0 if none are. */
     readonly threads = 0,
   ) {
-    this.compressors = pLimit(threads);
+    this.compressors = pLimit(Math.max(1, threads));
     program?.stderr?.on('data', (data) => {
       if (this.stderr.length < 4000) this.stderr += String(data);
     });
