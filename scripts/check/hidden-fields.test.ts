@@ -46,7 +46,7 @@ const reviewed: Readonly<Record<string, readonly [count: number, reason: string]
   'pages/datacenter/ha/rule-dialog.tsx': [4, dropped],
   'pages/datacenter/mappings/entry-field.tsx': [3, cleared],
   'pages/datacenter/mappings/mapping-dialog.tsx': [4, cleared],
-  'pages/datacenter/metrics/server-dialog.tsx': [6, 'shownDraft'],
+  'pages/datacenter/metrics/server-dialog.tsx': [6, 'shownOptions'],
   'pages/datacenter/notifications/alert-setup.tsx': [9, dropped],
   'pages/datacenter/notifications/matcher-dialog.tsx': [1, fixed],
   'pages/datacenter/notifications/rule-editor.tsx': [2, 'toMatch'],

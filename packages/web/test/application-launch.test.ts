@@ -42,6 +42,6 @@ test('keeps the stored password when a registry login is edited', async () => {
     await page.getByRole('menuitem', { name: 'Edit' }).click();
     await page.uncheck('#shared');
     const sent = await submit(page, 'Save', 'PUT');
-    expect(Object.fromEntries(sent)).toEqual({ username: 'builder', delete: 'ca,shared,insecure' });
+    expect(Object.fromEntries(sent)).toEqual({ shared: '0' });
   });
 });

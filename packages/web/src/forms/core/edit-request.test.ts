@@ -27,3 +27,7 @@ test('clears an option in the way that the method accepts', () => {
   expect(updateOf(matchers.update, { target: ['a'] }, {}, { target: [] })).toEqual({ delete: ['target'] });
   expect(updateOf(userUpdate, { comment: 'old' }, {}, { comment: '' })).toEqual({ comment: '' });
 });
+
+test("sends the text '0' for an unset flag, whose default may be on", () => {
+  expect(updateOf(replicationUpdate, {}, {}, { disable: '0' })).toEqual({ disable: false });
+});

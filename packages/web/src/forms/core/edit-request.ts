@@ -29,7 +29,9 @@ export function updateOf(method: Method, saved: Inputs, defaults: Inputs, edits:
   for (const [name, input] of Object.entries(edits)) {
     if (input === undefined) continue;
     const value = parsed(method, name, input);
-    const before = parsed(method, name, saved[name] ?? defaults[name]);
+    // A checkbox shows an unset flag as off. The text '0' differs from it, because the default may be on.
+    const unset = typeof input === 'string' ? '' : undefined;
+    const before = parsed(method, name, saved[name] ?? defaults[name] ?? unset);
     if (value === undefined) {
       if (parsed(method, name, saved[name] ?? '') !== undefined) cleared.push(name);
     } else if (JSON.stringify(value) !== JSON.stringify(before)) update[name] = value;

@@ -2,12 +2,6 @@ import { digestMismatch } from '@ryokan/api/errors.ts';
 
 export const isSame = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
 
-/** Returns the values that differ from `initial`. A form that sends the others would store its own defaults. */
-export const changedValues = <T extends object>(initial: T, values: T): Partial<T> =>
-  Object.fromEntries(
-    Object.entries(values).filter(([key, value]) => !isSame(value, initial[key as keyof T])),
-  ) as Partial<T>;
-
 /**
  * For dialogs that are opened from a list without a digest. Returns the digest of `current` as a parameter, and
  * throws a conflict if `current` no longer has the values that the dialog showed.

@@ -9,6 +9,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
+import { useEditForm } from '../../forms/core/edit-form.ts';
 import { rulesOf } from '../../forms/core/rules.ts';
 import { AreaField, CheckField, TextField } from '../../forms/fields.tsx';
 import { FormDialog } from '../../forms/form-dialog.tsx';
@@ -72,27 +73,15 @@ export function RegistriesDialog({ onClose }: { onClose: () => void }) {
 
 function RegistryForm({ entry, onClose }: { entry: Registry | undefined; onClose: () => void }) {
   const t = useT();
-  const [registry, setRegistry] = useState(entry?.registry ?? '');
-  const [username, setUsername] = useState(entry?.username ?? '');
-  const [password, setPassword] = useState('');
-  const [shared, setShared] = useState(entry?.shared === 1);
-  const [ca, setCa] = useState(entry?.ca ?? '');
-  const [insecure, setInsecure] = useState(entry?.insecure === 1);
+  const form = useEditForm(registrySet, entry);
+  const [registry, username] = [form.text('registry').value, form.text('username').value];
   const needsPassword = username !== '' && username !== entry?.username;
-  const values = { username, ca: ca.trim() && ca, shared, insecure };
-  const unset = Object.entries(values).flatMap(([name, value]) => (value ? [] : [name]));
-  const request = requestOf(registrySet, {
-    registry,
-    ...Object.fromEntries(Object.entries(values).filter(([, value]) => value)),
-    ...(password ? { password } : {}),
-    ...(entry && unset.length > 0 ? { delete: unset.join(',') } : {}),
-  });
   return (
     <FormDialog
       title={entry?.registry ?? t('registries.add')}
       rules={rulesOf(registrySet)}
-      ready={registry !== '' && (!needsPassword || password !== '')}
-      request={request}
+      ready={registry !== '' && (!needsPassword || form.text('password').value !== '')}
+      request={requestOf(registrySet, { ...form.changes, registry })}
       refresh={[registryList]}
       onClose={onClose}
     >
@@ -104,40 +93,30 @@ function RegistryForm({ entry, onClose }: { entry: Registry | undefined; onClose
           required
           trim
           suggestions={['docker.io', 'ghcr.io', 'quay.io']}
-          value={registry}
-          onChange={setRegistry}
+          {...form.text('registry')}
         />
       )}
-      <TextField
-        id="username"
-        label={t('registries.username')}
-        trim
-        value={username}
-        onChange={setUsername}
-      />
+      <TextField id="username" label={t('registries.username')} trim {...form.text('username')} />
       <TextField
         id="password"
         type="password"
         label={t('registries.password')}
         help={username && !needsPassword ? t('registries.passwordKept') : undefined}
         required={needsPassword}
-        value={password}
-        onChange={setPassword}
+        {...form.text('password')}
       />
       <CheckField
         id="shared"
         label={t('registries.shared')}
         help={t('registries.sharedHelp')}
-        value={shared}
-        onChange={setShared}
+        {...form.flag('shared')}
       />
-      <AreaField id="ca" label={t('registries.ca')} mono value={ca} onChange={setCa} />
+      <AreaField id="ca" label={t('registries.ca')} mono {...form.text('ca')} />
       <CheckField
         id="insecure"
         label={t('registries.insecure')}
         help={t('registries.insecureHelp')}
-        value={insecure}
-        onChange={setInsecure}
+        {...form.flag('insecure')}
       />
     </FormDialog>
   );

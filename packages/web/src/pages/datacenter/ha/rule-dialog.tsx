@@ -8,6 +8,7 @@ import { requestOf } from '../../../api/request.ts';
 import { isGuest } from '../../../api/rows.ts';
 import { Alert } from '../../../components/feedback/alert.tsx';
 import { ChecksField } from '../../../forms/checks-field.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -25,6 +26,7 @@ const kindOf = ({ type, affinity }: Rule): Kind =>
 /** Creates an HA rule, or edits `present` if it is given. */
 export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () => void }) {
   const t = useT();
+  const form = useEditForm(haRuleUpdate, present);
   const before = chosenNodes(present?.nodes ?? '');
   const [{ rule, kind, resources, nodes }, bind] = useFields({
     rule: present?.rule ?? '',
@@ -55,7 +57,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
       ? {
           ...base,
           type: 'node-affinity' as const,
-          ...(present && strict === Boolean(present.strict) ? {} : { strict }),
+          strict,
           nodes: isSame ? (present?.nodes ?? list) : list,
         }
       : {
@@ -74,7 +76,7 @@ export function RuleDialog({ present, onClose }: { present?: Rule; onClose: () =
       onClose={onClose}
       request={
         present
-          ? requestOf(haRuleUpdate, { ...values, digest: present.digest })
+          ? requestOf(haRuleUpdate, { ...form.changesWith(values), rule: present.rule, type: values.type })
           : requestOf(haRuleCreate, values)
       }
       refresh={[haRules]}

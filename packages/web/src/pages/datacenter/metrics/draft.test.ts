@@ -1,17 +1,16 @@
 import { expect, it } from 'vitest';
-import { changesOf, draftOf } from './draft.ts';
+import { draftOf, shownOptions } from './draft.ts';
 
-it('sends only changed options, resets emptied ones and keeps an untouched token', () => {
-  const stored = draftOf({ type: 'influxdb', digest: '0', port: 8086, bucket: 'a', organization: 'b' });
-  expect(changesOf({ ...stored, bucket: '', organization: 'c', token: '' }, stored)).toEqual({
-    values: { organization: 'c' },
-    removed: ['bucket'],
+it('omits the input of fields that the protocol does not have', () => {
+  expect(shownOptions('influxdb', { influxdbproto: 'udp', mtu: '', token: 'a' })).toEqual({
+    influxdbproto: 'udp',
+    mtu: '',
   });
 });
 
 it('edits resource attributes as JSON text, also outside ASCII', () => {
   const draft = { 'otel-resource-attributes': '{"site":"東京"}' };
-  const { values } = changesOf(draft, {});
+  const values = shownOptions('opentelemetry', draft);
   expect(values).toEqual({ 'otel-resource-attributes': 'eyJzaXRlIjoi5p2x5LqsIn0=' });
   expect(draftOf(values)).toEqual(draft);
 });

@@ -88,25 +88,13 @@ export function draftOf({
   );
 }
 
-/** Discards the input in fields that the selected protocol does not have. Their stored values are kept. */
-export function shownDraft(type: MetricServerType, draft: Draft, stored: Draft): Draft {
+/** Returns the input in the encoding of the API, without the fields that the selected protocol does not have. */
+export function shownOptions(type: MetricServerType, draft: Draft): Readonly<Record<string, string>> {
   const { basic, advanced } = fieldsOf(type, draft);
   const shown = ['server', 'port', 'disable', ...[...basic, ...advanced].map(([option]) => option)];
-  return { ...stored, ...Object.fromEntries(Object.entries(draft).filter(([key]) => shown.includes(key))) };
-}
-
-/** Returns the options that differ from `stored`, and those whose field was emptied. */
-export function changesOf(
-  draft: Draft,
-  stored: Draft,
-): { values: Record<string, string>; removed: string[] } {
-  const changed = Object.entries(draft).filter(([key, text]) => text !== (stored[key as Option] ?? ''));
-  return {
-    values: Object.fromEntries(
-      changed
-        .filter(([, text]) => text !== '')
-        .map(([key, text]) => [key, isJsonOption(key) ? toBase64(text) : text]),
-    ),
-    removed: changed.filter(([, text]) => text === '').map(([key]) => key),
-  };
+  return Object.fromEntries(
+    Object.entries(draft)
+      .filter(([key]) => shown.includes(key))
+      .map(([key, text]) => [key, isJsonOption(key) ? toBase64(text) : text]),
+  );
 }

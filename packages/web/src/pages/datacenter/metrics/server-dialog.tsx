@@ -9,22 +9,23 @@ import {
   metricServerUpdate,
 } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import type { TSchema } from '@ryokan/api/schema/types.ts';
+import { mask } from '@ryokan/api/secrets/secrets.ts';
 import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
 import {
-  changesOf,
   type Draft,
   draftOf,
   fieldsOf,
   isJsonOption,
   newDrafts,
   type OptionField,
-  shownDraft,
+  shownOptions,
   typeNames,
 } from './draft.ts';
 
@@ -43,14 +44,13 @@ export function ServerDialog({
   onClose: () => void;
 }) {
   const t = useT();
-  const stored = server ? draftOf(server.config) : {};
   const [{ id, type, showsAdvanced, removesCredentials }, bind, set] = useFields({
     id: server?.id ?? '',
     type: (server?.config.type ?? 'influxdb') as MetricServerType,
     showsAdvanced: false,
     removesCredentials: false,
   });
-  const [draft, setDraft] = useState<Draft>(server ? stored : newDrafts[type]);
+  const [draft, setDraft] = useState<Draft>(server ? draftOf(server.config) : newDrafts[type]);
   const { basic, advanced } = fieldsOf(type, draft);
   const input = (field: OptionField, required = false) => (
     <OptionInput
@@ -62,17 +62,16 @@ export function ServerDialog({
       onChange={(text) => setDraft({ ...draft, [field[0]]: text })}
     />
   );
-  const { values, removed } = changesOf(shownDraft(type, draft, stored), stored);
   const credential = type === 'influxdb' ? 'token' : 'otel-headers';
-  if (removesCredentials && !(credential in values)) removed.push(credential);
+  // The API does not return the credential, so a mask stands in for it. An empty field keeps it.
+  const form = useEditForm(metricServerUpdate, server && { ...server.config, [credential]: mask });
+  const shown = shownOptions(type, draft);
+  const options = { ...shown, [credential]: shown[credential] || (removesCredentials ? '' : undefined) };
   const request = server
-    ? requestOf(metricServerUpdate, {
-        ...values,
-        delete: removed.join(',') || undefined,
-        id,
-        digest: server.config.digest,
-      })
-    : requestOf(metricServerCreate, { ...values, id, type } as ParamsOf<typeof metricServerCreate>);
+    ? requestOf(metricServerUpdate, { ...form.changesWith(options), id })
+    : requestOf(metricServerCreate, { ...form.valuesWith(options), id, type } as ParamsOf<
+        typeof metricServerCreate
+      >);
   return (
     <FormDialog
       title={server ? t('metrics.editTitle', { name: id }) : t('metrics.add')}

@@ -1,7 +1,9 @@
 /** Tests that opening and saving a target or a matcher does not change it. */
+import { matchers } from '@ryokan/api/methods/cluster/notifications.ts';
 import { expect, test } from 'vitest';
+import { parametersOf, updateOf } from '../../../forms/core/edit-request.ts';
 import { ruleOptions, rulesOf } from './rules.ts';
-import { changeOf, draftOf, optionsOf } from './targets.ts';
+import { draftOf, optionsOf, targetMethods } from './targets.ts';
 
 const severity = { match: { type: 'severity', severities: ['error'] } };
 const field = { match: { type: 'field', field: 'type', values: ['a,b'] } };
@@ -14,12 +16,12 @@ test.each([
   { expression: JSON.stringify({ 'any-of': [] }) },
   { expression: JSON.stringify({ not: { 'one-of': [{ not: severity }, { 'any-of': [severity, field] }] } }) },
 ])('keeps the matcher %j', (stored) => {
-  expect(changeOf(ruleOptions(rulesOf(stored)), stored)).toEqual(stored);
+  expect(updateOf(matchers.update, stored, {}, ruleOptions(rulesOf(stored)))).toEqual({});
 });
 
 test('deletes the flat options when the rules need an expression', () => {
   const stored = { mode: 'all', 'match-severity': ['error'] };
-  expect(changeOf(ruleOptions({ ...rulesOf(stored), kind: 'one-of' }), stored)).toEqual({
+  expect(updateOf(matchers.update, stored, {}, ruleOptions({ ...rulesOf(stored), kind: 'one-of' }))).toEqual({
     expression: JSON.stringify({ 'one-of': [severity] }),
     delete: ['mode', 'match-severity'],
   });
@@ -35,5 +37,5 @@ test('keeps the templates and the secrets of a webhook', () => {
     secret: ['name=url'],
   };
   expect(draftOf(stored).body).toBe('旅館');
-  expect(changeOf(optionsOf('webhook', draftOf(stored)), stored)).toEqual(stored);
+  expect(parametersOf(targetMethods.webhook.create, optionsOf('webhook', draftOf(stored)))).toEqual(stored);
 });

@@ -8,17 +8,16 @@ import { matchers, notificationTargets } from '@ryokan/api/methods/cluster/notif
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf, sendRequests } from '../../../api/request.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { currentLanguage, useT } from '../../../i18n/index.ts';
-import { changedValues } from '../changed-values.ts';
 import { WithStored } from './stored-options.tsx';
 import { defaultMatcher, setSubscribed, subscriptionRequest } from './subscription.ts';
 import { TargetFields } from './target-fields.tsx';
 import {
-  changeOf,
   draftOf,
   isComplete,
   isPreset,
@@ -56,7 +55,6 @@ export function TargetDialog({ target, onClose }: Props) {
 
 function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Options }) {
   const t = useT();
-  // The digest has to be the one that the draft started from.
   const [stored] = useState(loaded);
   const { data: rules = [] } = useCall(matchers.list, {});
   const [{ kind, subscribed, responseUrl }, bind] = useFields({
@@ -77,6 +75,11 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
       (key) => draft[key] === (stored[key] ?? ''),
     );
   const loginUrl = useCall(smtpLoginUrl, { name }, { enabled: canLogIn, staleTime: 0 }).data;
+  const method: Method = isPreset(kind) ? presetCreate : targetMethods[kind][target ? 'update' : 'create'];
+  const form = useEditForm(
+    method,
+    target && { ...optionsOf(target.type, draftOf(stored)), digest: stored.digest },
+  );
   const targetRequests = (): ApiRequest[] => {
     if (isPreset(kind)) {
       const optional = { ...(comment ? { comment } : {}), ...(kind === 'ntfy' && token ? { token } : {}) };
@@ -91,13 +94,13 @@ function Form({ target, stored: loaded, onClose }: Props & { readonly stored: Op
         }),
       ];
     }
-    const method: Method = targetMethods[kind][target ? 'update' : 'create'];
     const options = optionsOf(kind, draft);
-    const changes = target ? changedValues(optionsOf(kind, draftOf(stored)), options) : options;
-
     const login =
       canLogIn && responseUrl ? [requestOf(smtpAuthorize, { name, 'response-url': responseUrl })] : [];
-    return [requestOf(method, { name, ...changeOf(changes, stored) }), ...login];
+    return [
+      requestOf(method, { name, ...(target ? form.changesWith(options) : form.valuesWith(options)) }),
+      ...login,
+    ];
   };
   const subscribes = !isPreset(kind) && subscribed !== undefined;
   const matcher = rules.find((rule) => rule.name === defaultMatcher);

@@ -123,18 +123,6 @@ export function optionsOf(type: TargetType, draft: TargetDraft): Options {
   };
 }
 
-/** Returns the parameters that turn `stored` into `options`. A secret that the API never returns is kept. */
-export function changeOf(options: Options, stored: Options): Options {
-  const isEmpty = (value: unknown) => value === '' || (Array.isArray(value) && value.length === 0);
-  const entries = Object.entries(options);
-  const removed = entries.filter(([key, value]) => isEmpty(value) && stored[key] !== undefined);
-  return {
-    ...Object.fromEntries(entries.filter(([, value]) => !isEmpty(value))),
-    ...(removed.length === 0 ? {} : { delete: removed.map(([key]) => key) }),
-    ...(stored.digest === undefined ? {} : { digest: stored.digest }),
-  };
-}
-
 export function isComplete(kind: TargetKind, draft: TargetDraft, isNew: boolean): boolean {
   const hasRecipient = draft.mailto + draft['mailto-user'] !== '';
   if (draft.name === '') return false;

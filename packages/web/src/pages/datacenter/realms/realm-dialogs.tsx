@@ -1,3 +1,4 @@
+import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
   accessRealm,
   accessRealmCreate,
@@ -11,6 +12,7 @@ import { invalidate, useCall } from '../../../api/query.ts';
 import { requestOf, sendRequests } from '../../../api/request.ts';
 import { run } from '../../../api/run.ts';
 import { api } from '../../../api/session.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
@@ -27,7 +29,6 @@ import {
   previewParams,
   type RealmDraft,
   typeNames,
-  updateParams,
 } from './realm-draft.ts';
 import { RealmFields } from './realm-fields.tsx';
 import { type Preview, SyncPreview } from './sync-preview.tsx';
@@ -125,8 +126,8 @@ export function EditRealmDialog({ realm, onClose }: { realm: string; onClose: ()
 
 function EditForm(props: { before: RealmDraft; digest: string; onClose: () => void }) {
   const t = useT();
-  // Keep the initial values and digest as the baseline, even if the realm is refetched during editing.
-  const [{ before, digest }] = useState(props);
+  const { before, digest } = props;
+  const form = useEditForm(accessRealmUpdate, { ...before.values, digest });
   const [{ draft, check }, bind] = useFields({ draft: before, check: true });
   const canTestConnection = isDirectory(before.type);
   return (
@@ -137,7 +138,8 @@ function EditForm(props: { before: RealmDraft; digest: string; onClose: () => vo
       ready={isComplete(draft)}
       onClose={props.onClose}
       request={requestOf(accessRealmUpdate, {
-        ...updateParams(before, draft, digest),
+        ...form.changesWith(draft.values as Partial<ParamsOf<typeof accessRealmUpdate>>),
+        realm: before.realm,
         'check-connection': canTestConnection ? check : undefined,
       })}
       refresh={[accessRealms, accessRealm]}

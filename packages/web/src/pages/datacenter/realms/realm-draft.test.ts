@@ -1,5 +1,7 @@
+import { accessRealmUpdate } from '@ryokan/api/methods/access/access-realms.ts';
 import { describe, expect, it } from 'vitest';
-import { createParams, draftOf, fieldGroups, isComplete, newDraft, updateParams } from './realm-draft.ts';
+import { updateOf } from '../../../forms/core/edit-request.ts';
+import { createParams, draftOf, fieldGroups, isComplete, newDraft, type Values } from './realm-draft.ts';
 
 describe('realm draft', () => {
   it('leaves the mode and the verification to the server', () => {
@@ -39,19 +41,20 @@ describe('realm draft', () => {
       port: 1,
     };
     const before = draftOf('corp', shown as Parameters<typeof draftOf>[1]);
+    const changes = (values: Values) =>
+      updateOf(accessRealmUpdate, { ...before.values, digest: 'd' }, {}, values);
     const after = {
       ...before,
       values: { ...before.values, comment: 'new', port: '', verify: false, password: 'p' },
     };
-    expect(updateParams(before, after, 'd')).toEqual({
-      realm: 'corp',
+    expect(changes(after.values)).toEqual({
       digest: 'd',
       comment: 'new',
       verify: false,
       password: 'p',
       delete: 'port',
     });
-    expect(updateParams(before, before, 'd')).toEqual({ realm: 'corp', digest: 'd' });
+    expect(changes(before.values)).toEqual({ digest: 'd' });
   });
 
   it('offers only the fields that the realm type supports', () => {

@@ -4,7 +4,6 @@ import type {
   accessRealm,
   accessRealmCreate,
   accessRealmPreview,
-  accessRealmUpdate,
 } from '@ryokan/api/methods/access/access-realms.ts';
 import {
   fixedRealmFields,
@@ -137,26 +136,4 @@ export const createParams = (draft: RealmDraft): ParamsOf<typeof accessRealmCrea
 
 export function previewParams(draft: RealmDraft): ParamsOf<typeof accessRealmPreview> {
   return { ...settings(draft), realm: draft.realm, type: draft.type } as ParamsOf<typeof accessRealmPreview>;
-}
-
-/**
- * Returns the update parameters: the fields that changed, plus a `delete` list of the fields that were
- * cleared.
- */
-export function updateParams(
-  before: RealmDraft,
-  after: RealmDraft,
-  digest: string,
-): ParamsOf<typeof accessRealmUpdate> {
-  const [old, updated] = [settings(before), settings(after)];
-  const changed = Object.entries(updated).filter(
-    ([key, value]) => old[key] !== value && !isFixed(key as RealmField),
-  );
-  const removed = Object.keys(old).filter((key) => !Object.hasOwn(updated, key));
-  return {
-    ...Object.fromEntries(changed),
-    ...(removed.length === 0 ? {} : { delete: removed.join(',') }),
-    realm: after.realm,
-    digest,
-  };
 }

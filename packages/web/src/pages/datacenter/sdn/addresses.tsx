@@ -1,4 +1,5 @@
 /** The addresses that an IPAM has allocated, and the dialogs that reserve, change and release one. */
+
 import { Button } from '@patternfly/react-core';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { sdnIpamStatus, sdnIpCreate, sdnIpDelete, sdnIpUpdate } from '@ryokan/api/methods/sdn/addresses.ts';
@@ -12,8 +13,8 @@ import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { editAndRemoveEntries } from '../../../components/tables/row-entries.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
-import { useFields } from '../../../forms/core/use-fields.ts';
 import { TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
@@ -87,8 +88,8 @@ function AddressDialog(props: {
 }) {
   const t = useT();
   const { zone, vnet, saved } = props;
-  const [{ ip, mac }, bind] = useFields({ ip: saved?.ip ?? '', mac: saved?.mac ?? '' });
-  const params = { zone, vnet, ip: ip.trim(), ...(mac.trim() ? { mac: mac.trim() } : {}) };
+  const form = useEditForm(sdnIpCreate, undefined, { ip: saved?.ip, mac: saved?.mac });
+  const params = { ip: '', ...form.values, zone, vnet };
   return (
     <FormDialog
       title={saved ? t('sdn.edit', { name: saved.ip }) : t('sdn.reserve')}
@@ -98,8 +99,8 @@ function AddressDialog(props: {
       request={saved ? requestOf(sdnIpUpdate, params) : requestOf(sdnIpCreate, params)}
       refresh={refreshSdn}
     >
-      <TextField {...bind('ip')} label={t('column.ip')} required mono />
-      <TextField {...bind('mac')} label={t('column.mac')} disabled={saved !== undefined} mono />
+      <TextField id="ip" {...form.text('ip')} label={t('column.ip')} required mono />
+      <TextField id="mac" {...form.text('mac')} label={t('column.mac')} disabled={saved !== undefined} mono />
     </FormDialog>
   );
 }

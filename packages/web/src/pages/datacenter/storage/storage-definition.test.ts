@@ -1,14 +1,20 @@
+import { storageUpdate } from '@ryokan/api/methods/storage/storage.ts';
 import { describe, expect, it } from 'vitest';
+import { updateOf } from '../../../forms/core/edit-request.ts';
 import {
-  changesOf,
   draftOf,
   formatStorageLocation,
   formOptions,
+  inputOf,
   newDraft,
+  type StorageDraft,
   withoutHiddenChanges,
   withRetentionCount,
   wizardDraft,
 } from './storage-definition.ts';
+
+const changesOf = (type: string, before: StorageDraft, after: StorageDraft) =>
+  updateOf(storageUpdate, inputOf(type, before), {}, inputOf(type, after));
 
 const nfs = { storage: 'nas', type: 'nfs', content: 'images,iso', server: 'nas.example', disable: 1 };
 

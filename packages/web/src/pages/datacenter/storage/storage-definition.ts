@@ -106,27 +106,14 @@ export function contentText(type: string, chosen: readonly string[]): string {
   ].join(',');
 }
 
-/**
- * Returns the update parameters: the values that changed, plus a `delete` list of the options that were
- * cleared.
- */
-export function changesOf(
-  type: string,
-  before: StorageDraft,
-  after: StorageDraft,
-): Readonly<Record<string, unknown>> {
-  const names = new Set([...Object.keys(before.values), ...Object.keys(after.values)]);
-  const differing = [...names].filter((name) => before.values[name] !== after.values[name]);
-  const cleared = differing.filter((name) => after.values[name] === undefined);
-  if (after.enabled && !before.enabled) cleared.push('disable');
-  const content = contentText(type, after.content);
+/** Returns the draft as the input of `useEditForm`. An option without a value is empty, which clears it. */
+export function inputOf(type: string, { content, enabled, values }: StorageDraft): Record<string, string> {
+  const textOf = (value: FieldValue) => String(typeof value === 'boolean' ? Number(value) : (value ?? ''));
+  const options = [...formOptions(type, false), ...Object.keys(values)];
   return {
-    ...(content === contentText(type, before.content) ? {} : { content }),
-    ...(before.enabled && !after.enabled ? { disable: true } : {}),
-    ...Object.fromEntries(
-      differing.filter((name) => !cleared.includes(name)).map((name) => [name, after.values[name]]),
-    ),
-    ...(cleared.length > 0 ? { delete: cleared.join(',') } : {}),
+    ...Object.fromEntries(options.map((option) => [option, textOf(values[option])])),
+    content: contentText(type, content) || 'none',
+    disable: enabled ? '' : '1',
   };
 }
 

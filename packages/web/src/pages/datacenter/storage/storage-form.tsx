@@ -1,4 +1,5 @@
 /** The wizard that adds a storage and the form that edits one. The node tests the storage before it is saved. */
+
 import {
   nodeStorageStatus,
   storageCreate,
@@ -9,6 +10,7 @@ import { storageTypeInfo } from '@ryokan/api/schema/storage-types.ts';
 import { useState } from 'react';
 import { invalidate, useCall } from '../../../api/query.ts';
 import { Facts } from '../../../components/facts.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf } from '../../../forms/core/rules.ts';
 import { DialogSteps } from '../../../forms/dialog-steps.tsx';
 import { TextField } from '../../../forms/fields.tsx';
@@ -18,12 +20,12 @@ import { type Translate, useT } from '../../../i18n/index.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
 import { KeyDialog } from '../access/key-dialog.tsx';
 import {
-  changesOf,
   contentText,
   deduplicates,
   draftOf,
   formatStorageLocation,
   formOptions,
+  inputOf,
   newDraft,
   type StorageDefinition,
   type StorageDraft,
@@ -83,7 +85,7 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
   const before = draftOf(definition);
   const [draft, , setDraft] = useFields(before);
   const shown = withoutHiddenChanges(type, before, draft);
-  const request = { storage, ...changesOf(type, before, shown), ...(digest ? { digest } : {}) };
+  const form = useEditForm(storageUpdate, { ...inputOf(type, before), digest });
   return (
     <FormDialog
       title={t('storage.editTitle', { storage })}
@@ -92,7 +94,7 @@ function EditStorage(props: { definition: StorageDefinition; save: Save; onClose
       returnsSecret={createsKey(shown)}
       checks={contentChecks(type, shown, t)}
       onClose={props.onClose}
-      request={requestOf(storageUpdate, request)}
+      request={requestOf(storageUpdate, { ...form.changesWith(inputOf(type, shown)), storage })}
       preview={before.content.includes('backup') && !shown.content.includes('backup')}
       onSubmit={(send) => props.save(storage, shown, send())}
     >

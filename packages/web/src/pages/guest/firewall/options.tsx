@@ -1,3 +1,4 @@
+import type { Method } from '@ryokan/api/method.ts';
 import { firewallLogLevels } from '@ryokan/api/schema/firewall.ts';
 import { useState } from 'react';
 import { useCall } from '../../../api/query.ts';
@@ -5,7 +6,7 @@ import { requestOf } from '../../../api/request.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { RowButton, ValueRow, ValueTable } from '../../../components/tables/value-table.tsx';
-import { useFields } from '../../../forms/core/use-fields.ts';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { NumberField, SelectField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
 import { type PlainKey, type Translate, useT } from '../../../i18n/index.ts';
@@ -144,26 +145,21 @@ function OptionDialog(props: {
 }) {
   const t = useT();
   const { target, row, onClose } = props;
-  // The digest must belong to the value that the form started with, even if the options are refetched.
-  const [options] = useState(props.options);
-  const stored = optionValue(options, row);
-  const [{ value }, bind] = useFields({ value: stored === undefined ? '' : String(stored) });
-  // The datacenter's `enable` option is a number rather than a boolean.
-  const on = target.level === 'datacenter' ? Number(value) : value === '1';
-  const apiValue = row.kind === 'switch' ? on : row.kind === 'number' ? Number(value) : value;
-  const change = value === '' ? { delete: row.key } : { [row.key]: apiValue };
+  const method: Method = target.calls.options.set;
+  const form = useEditForm(method, props.options);
+  const field = { id: 'value', ...form.text(row.key) };
   return (
     <FormDialog
       title={t(row.label)}
       onClose={onClose}
-      request={requestOf(target.calls.options.set, { ...target.path, digest: options.digest, ...change })}
+      request={requestOf(method, { ...target.path, ...form.changes })}
       onSubmit={(send) => commitFirewallChange(target, send())}
     >
       {row.kind === 'number' ? (
-        <NumberField {...bind('value')} label={t('word.value')} min={1} help={defaultText(t, row)} />
+        <NumberField {...field} label={t('word.value')} min={1} help={defaultText(t, row)} />
       ) : (
         <SelectField
-          {...bind('value')}
+          {...field}
           label={t('word.value')}
           empty={defaultText(t, row)}
           choices={values[row.kind].map((choice) => ({

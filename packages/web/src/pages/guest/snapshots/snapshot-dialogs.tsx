@@ -9,6 +9,7 @@ import { useState } from 'react';
 import { requestOf } from '../../../api/request.ts';
 import type { Guest } from '../../../api/rows.ts';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { AreaField, CheckField, TextField } from '../../../forms/fields.tsx';
@@ -123,23 +124,18 @@ const nameProblems = {
 function EditDialog({ guest, snapshot, onClose }: SnapshotProps) {
   const t = useT();
   const { node, vmid } = guest;
-  const [{ description, expire }, bind] = useFields({ description: snapshot.description ?? '', expire: '' });
+  const { describe } = copyCalls(guest);
+  const form = useEditForm(describe, { description: snapshot.description });
   return (
     <FormDialog
       title={t('snapshot.editTitle', { name: snapshot.name })}
-      ready={expire !== '' || description !== (snapshot.description ?? '')}
+      ready={form.isChanged}
       onClose={onClose}
-      request={requestOf(copyCalls(guest).describe, {
-        node,
-        vmid,
-        snapname: snapshot.name,
-        description,
-        expire: expire || undefined,
-      })}
+      request={requestOf(describe, { ...form.changes, node, vmid, snapname: snapshot.name })}
       refresh={snapshotReads}
     >
-      <AreaField {...bind('description')} label={t('word.description')} />
-      <ExpiryField snapshot={snapshot} {...bind('expire')} />
+      <AreaField id="description" label={t('word.description')} {...form.text('description')} />
+      <ExpiryField snapshot={snapshot} {...form.text('expire')} />
     </FormDialog>
   );
 }

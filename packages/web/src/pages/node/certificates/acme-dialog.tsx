@@ -7,6 +7,7 @@ import { Fragment, useState } from 'react';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { describeError } from '../../../components/feedback/error-notice.tsx';
+import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { useFields } from '../../../forms/core/use-fields.ts';
 import { SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog } from '../../../forms/form-dialog.tsx';
@@ -24,11 +25,8 @@ export function AcmeSettingsDialog(props: {
 }) {
   const t = useT();
   const { node, accounts } = props;
-  // The digest must belong to the values that the form started with.
-  const [{ digest, ...initial }] = useState(() => ({
-    ...acmeSettingsOf(props.config),
-    digest: props.config.digest,
-  }));
+  const form = useEditForm(nodeConfigSet, props.config);
+  const [initial] = useState(() => acmeSettingsOf(props.config));
   const [{ account }, bind] = useFields({ account: initial.account });
   const [rows, setRows] = useState(initial.domains.length > 0 ? initial.domains : [emptyDomain]);
   const pluginList = useCall(acmePluginList, {});
@@ -52,11 +50,7 @@ export function AcmeSettingsDialog(props: {
       title={t('certs.editAcme')}
       ready={!hasTooMany}
       onClose={props.onClose}
-      request={requestOf(nodeConfigSet, {
-        node,
-        ...acmeOptionsOf({ account, domains }),
-        ...(digest ? { digest } : {}),
-      })}
+      request={requestOf(nodeConfigSet, { ...form.changesWith(acmeOptionsOf({ account, domains })), node })}
       refresh={[nodeConfigGet]}
     >
       <SelectField

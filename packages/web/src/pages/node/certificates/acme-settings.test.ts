@@ -14,6 +14,6 @@ test('keeps every domain and its plugin when the options are written back', () =
   expect(acmeOptionsOf(settings)).toEqual({
     acme: 'account=own,domains=a.example.org;b.example.org',
     acmedomain0: 'c.example.org,alias=d.example.org,plugin=cf',
-    delete: 'acmedomain1,acmedomain2,acmedomain3,acmedomain4,acmedomain5',
+    ...{ acmedomain1: '', acmedomain2: '', acmedomain3: '', acmedomain4: '', acmedomain5: '' },
   });
 });

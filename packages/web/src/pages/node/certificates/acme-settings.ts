@@ -43,15 +43,14 @@ export function acmeOptionsOf({
 }: AcmeSettings): Omit<ParamsOf<typeof nodeConfigSet>, 'node'> {
   const numbered = domainsWithPlugin(domains);
   const plain = domains.filter((entry) => !numbered.includes(entry)).map(({ domain }) => domain);
-  const unused = acmeDomainKeys.slice(numbered.length);
   return {
     acme: formatPropertyString(acmeFields, {
       account,
       ...(plain.length > 0 ? { domains: plain.join(';') } : {}),
     }),
+    ...Object.fromEntries(acmeDomainKeys.map((key) => [key, ''])),
     ...Object.fromEntries(
       numbered.map((entry, at) => [`acmedomain${at}`, formatPropertyString(acmeDomainFields, entry)]),
     ),
-    ...(unused.length > 0 ? { delete: unused.join(',') } : {}),
   };
 }

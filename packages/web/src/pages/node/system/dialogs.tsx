@@ -51,17 +51,19 @@ function SettingsDialog(props: {
 
 export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof nodeTime>) {
   const t = useT();
-  const [{ timezone }, bind] = useFields({ timezone: present.timezone });
+  const form = useEditForm(nodeTimeZoneSet, undefined, { timezone: present.timezone });
+  const { timezone = '' } = form.values;
   return (
     <SettingsDialog
       title={t('system.timeZone')}
-      ready={timezone.trim() !== ''}
-      request={requestOf(nodeTimeZoneSet, { node, timezone: timezone.trim() })}
+      ready={timezone !== ''}
+      request={requestOf(nodeTimeZoneSet, { node, timezone })}
       shownBy={nodeTime}
       onClose={onClose}
     >
       <TextField
-        {...bind('timezone', 'system-timezone')}
+        id="system-timezone"
+        {...form.text('timezone')}
         label={t('system.timeZone')}
         help={t('system.timeZoneHelp')}
         suggestions={timeZoneNames()}
@@ -73,21 +75,21 @@ export function TimeZoneDialog({ node, present, onClose }: DialogProps<typeof no
 
 export function TimeSyncDialog({ node, present, onClose }: DialogProps<typeof nodeTimeSync>) {
   const t = useT();
-  const [{ enable, servers }, bind] = useFields({
-    enable: present.active === 1,
-    servers: present.servers.join(' '),
+  const form = useEditForm(nodeTimeSyncSet, {
+    enable: present.active,
+    'ntp-servers': present.servers.join(' '),
   });
   return (
     <SettingsDialog
       title={t('system.timeSync')}
-      request={requestOf(nodeTimeSyncSet, { node, enable, 'ntp-servers': servers })}
+      request={requestOf(nodeTimeSyncSet, { ...form.changes, node })}
       shownBy={nodeTimeSync}
       onClose={onClose}
     >
-      <CheckField {...bind('enable', 'system-sync')} label={t('system.syncEnable')} />
+      <CheckField id="system-sync" {...form.flag('enable')} label={t('system.syncEnable')} />
       <TextField
-        {...bind('servers', 'system-servers')}
-        name="ntp-servers"
+        id="system-servers"
+        {...form.text('ntp-servers')}
         label={t('system.timeServers')}
         help={t('system.timeServersHelp')}
         mono
@@ -108,30 +110,24 @@ const filled = <K extends string>(values: Partial<Record<K, string>>): Partial<R
 
 export function DnsDialog({ node, present, onClose }: DialogProps<typeof nodeDns>) {
   const t = useT();
-  const [values, setValues] = useState(present);
-  const { search, ...servers } = filled(values);
+  // The method replaces all settings, so it gets every value and not only the changed ones.
+  const form = useEditForm(nodeDnsSet, undefined, present);
+  const { search = '' } = form.values;
   return (
     <SettingsDialog
       title={t('tab.dns')}
-      ready={search !== undefined}
-      request={requestOf(nodeDnsSet, { node, search: search ?? '', ...servers })}
+      ready={search !== ''}
+      request={requestOf(nodeDnsSet, { ...form.values, node, search })}
       shownBy={nodeDns}
       onClose={onClose}
     >
-      <TextField
-        id="system-search"
-        label={t('system.searchDomain')}
-        value={values.search ?? ''}
-        onChange={(value) => setValues({ ...values, search: value })}
-        required
-      />
+      <TextField id="system-search" label={t('system.searchDomain')} {...form.text('search')} required />
       {dnsKeys.map((key, index) => (
         <TextField
           key={key}
           id={`system-${key}`}
           label={t('system.dnsServer', { number: index + 1 })}
-          value={values[key] ?? ''}
-          onChange={(value) => setValues({ ...values, [key]: value })}
+          {...form.text(key)}
           mono
         />
       ))}
