@@ -183,6 +183,7 @@ const baseParameters: Readonly<Record<string, Parameters>> = {
   'bulk.suspend': { vms: '200' },
   'lxc.create': { storage: 'mine' },
   'lxc.clone': { full: 1 },
+  'pools.provision': { group: 'mine' },
   'qemu.clone': { full: 1 },
   'qemu.suspend': { todisk: 1 },
 };

@@ -131,6 +131,10 @@ export const extraHandlerGrants: Readonly<
         },
       ]),
   ),
+  'pools.provision': {
+    grants: [{ path: '/pool/p1/member', privs: ['Pool.Allocate'] }],
+    reason: 'the members have nested pools',
+  },
   'backup.jobCreate': { grants: [space], reason: 'a job writes to its storage with all rights' },
   'backup.restoreDifferential': {
     grants: [{ path: '/vms/100', privs: ['VM.Snapshot'] }],
