@@ -7,7 +7,16 @@
 #define signal(number, handler) ((void)(handler))
 #define exit(code) ((void)0)
 #define main guard_main
+#include "../../../packages/guard/fencing.c"
+#include "../../../packages/guard/guests.c"
+#include "../../../packages/guard/heartbeat.c"
 #include "../../../packages/guard/main.c"
+#include "../../../packages/guard/messages.c"
+#include "../../../packages/guard/requests.c"
+#include "../../../packages/guard/resignation.c"
+#include "../../../packages/guard/shutdown.c"
+#include "../../../packages/guard/state.c"
+#include "../../../packages/guard/streams.c"
 
 bool add_group_parent(const char *folder) { return folder; }
 bool kill_guest(unsigned vmid) { return vmid % 7 > 0 || below(2); }

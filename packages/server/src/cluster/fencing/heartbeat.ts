@@ -40,7 +40,7 @@ export interface FrozenGuests {
   readonly lost: readonly number[];
 }
 
-/** Messages to the guard. See packages/guard/main.c. */
+/** Messages to the guard. See packages/guard/messages.c. */
 export interface GuardMessages {
   /**
    * Reports a successful heartbeat. `at` is its send time on the monotonic clock, in ns. It never thaws guests. The
