@@ -1,9 +1,7 @@
 /** Reads, writes and syncs the files of a chunk store. */
 
 import { open, statfs } from 'node:fs/promises';
-import { dirname } from 'node:path';
-import { type Owner, openForSync } from '../../host/files.ts';
-import { callOnThreadPool, ownLibrary } from '../../host/native/ffi.ts';
+import { openForSync } from '../../host/files.ts';
 import { beginWriteBack } from '../../host/native/write-back.ts';
 import { ignoreMissing } from './damage.ts';
 
@@ -28,28 +26,6 @@ export async function isLocalFileSystem(path: string): Promise<boolean> {
 
 /** Syncs a chunk to disk. Returns false if it does not exist. */
 export const syncChunkFile = (path: string): Promise<boolean> => syncFile(path, openForSync);
-
-const stage = ownLibrary((library) =>
-  library.func(
-    'bool stage_chunk(const char *, const char *, const char *, void *, size_t, void *, size_t, uint, uint)',
-  ),
-);
-
-/**
- * Writes `staged` next to `path`, without a sync. Returns false and leaves no file if `path` exists or a step fails. See
- * packages/native-library/stage-chunk.c.
- */
-export async function tryStageChunk(
-  path: string,
-  staged: string,
-  parts: readonly Buffer[],
-  { uid, gid }: Owner,
-): Promise<boolean> {
-  const [head, body] = parts;
-  if (!head || !body || parts.length > 2) return false;
-  const args = [dirname(path), path, staged, head, head.length, body, body.length, uid, gid];
-  return (await callOnThreadPool(await stage(), ...args)) === true;
-}
 
 /** Writes a new file with a single call. `writeFile` would need eight calls for 4 MiB. */
 export async function writeNew(path: string, parts: readonly Buffer[], mustSync: boolean): Promise<void> {

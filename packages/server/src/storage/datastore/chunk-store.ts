@@ -21,7 +21,6 @@ import {
   readWhole,
   syncChunkFile,
   syncFile,
-  tryStageChunk,
   writeNew,
 } from './chunk-files.ts';
 import { isStamped, stamp } from './chunk-stamp.ts';
@@ -134,9 +133,7 @@ export class ChunkStore {
     const size = parts.reduce((sum, part) => sum + part.length, 0);
     await this.guard(size, async () => {
       try {
-        const isLocal = await this.isLocal();
-        if (!isLocal || !(await tryStageChunk(path, staged, parts, datastoreOwner)))
-          await stageChunk(path, staged, parts, isLocal);
+        await stageChunk(path, staged, parts, await this.isLocal());
         await rename(staged, path);
       } catch (error) {
         if (errorCode(error) !== 'EEXIST') await rm(staged).catch(() => {});
