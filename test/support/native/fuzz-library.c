@@ -4,14 +4,10 @@
 #include "../../../packages/native-library/nbd-read.c"
 #include "../../../packages/native-library/tls.h"
 
-#include <openssl/sha.h>
 #include <signal.h>
 #include <unistd.h>
 
 size_t copy_nonzero_blocks(uint8_t *target, const uint8_t *source, size_t length, uint16_t *masks);
-int sha256_instruction_set(void);
-int sha256_lanes(int set, const uint8_t *, const uint8_t *, const uint8_t *, const uint8_t *, const uint8_t *, const uint8_t *,
-                 const uint8_t *, const uint8_t *, size_t length, const uint8_t *suffix, size_t suffix_length, uint8_t *digests);
 SSL *tls_begin(int socket, bool is_server, const unsigned char *key, const char *cipher_suites);
 
 /* Returns in `ends[0]` a socket from which the bytes can be read, followed by the end of the stream. */
@@ -86,25 +82,9 @@ static void compare_blocks(void) {
   free(source), free(target), free(masks);
 }
 
-static void compare_digests(void) {
-  int set = sha256_instruction_set();
-  size_t length = 64 * (1 + below(4)), suffix = below(56);
-  uint8_t *d[8], *tail = random_bytes(suffix), digests[8][32], whole[320];
-  for (int lane = 0; lane < 8; lane++) d[lane] = random_bytes(length);
-  int result = sha256_lanes(set, d[0], d[1], d[2], d[3], d[4], d[5], d[6], d[7], length, tail, suffix, (uint8_t *)digests);
-  CHECK(result == (set ? 0 : -1));
-  for (int lane = 0; lane < 8; lane++) {
-    memcpy(mempcpy(whole, d[lane], length), tail, suffix);
-    CHECK(!set || memcmp(SHA256(whole, length + suffix, NULL), digests[lane], 32) == 0);
-    free(d[lane]);
-  }
-  free(tail);
-}
-
 static void fuzz_once(void) {
   fuzz_nbd();
   if (below(50) > 0) return;
   fuzz_handshake();
   compare_blocks();
-  compare_digests();
 }

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { msg } from '@ryokan/api/text.ts';
 import { makeFolders, writeFileAtomic } from '../host/files.ts';
 import { withPooledBuffer } from '../host/native/buffer-pool.ts';
-import { chunksInFlight } from '../host/native/sha256.ts';
+import { chunksInFlight } from '../host/native/compute.ts';
 import type { DataPaths } from '../host/paths.ts';
 import type { DigestCache } from '../storage/datastore/copy.ts';
 import type { DataKey } from '../storage/datastore/data-key.ts';
@@ -45,7 +45,7 @@ export class StoredDigestCache implements DigestCache {
     for (const { filename } of local.files.filter((file) => file.filename.endsWith('idx'))) {
       const digests = uniqueDigests(await local.index(filename));
       let done = 0;
-      await mapConcurrent(digests.length, await chunksInFlight(), async (number) => {
+      await mapConcurrent(digests.length, chunksInFlight, async (number) => {
         task.signal.throwIfAborted();
         const own = digests[number] as string;
         const there = await withPooledBuffer(async (memory) =>

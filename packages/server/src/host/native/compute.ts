@@ -12,20 +12,20 @@ export const computeThreads = Math.min(maxComputeThreads, Math.ceil(availablePar
 /** Size of a worker's thread pool. The additional threads wait for I/O. */
 export const threadPoolSize = computeThreads + 16;
 
-/** A call with `idle` priority starts only when no other call is waiting. */
-type Priority = 'normal' | 'idle';
+/** How many chunks a pipeline needs in flight to keep the compute threads and its I/O busy. */
+export const chunksInFlight = computeThreads + 6;
 
-const waiting: Record<Priority, (() => void)[]> = { normal: [], idle: [] };
+const waiting: (() => void)[] = [];
 let running = 0;
 
 /** Runs `work`, which keeps one thread busy, as soon as a compute thread is free. */
-export async function compute<T>(work: () => Promise<T>, priority: Priority = 'normal'): Promise<T> {
+export async function compute<T>(work: () => Promise<T>): Promise<T> {
   if (running < computeThreads) running++;
-  else await new Promise<void>((resolve) => waiting[priority].push(resolve));
+  else await new Promise<void>((resolve) => waiting.push(resolve));
   try {
     return await work();
   } finally {
-    const next = waiting.normal.shift() ?? waiting.idle.shift();
+    const next = waiting.shift();
     if (next) next();
     else running--;
   }

@@ -4,7 +4,8 @@
  * chunks, one index per disk or stream, blobs for small files, and a manifest that lists the indexes and
  * blobs.
  */
-import { chunksInFlight, sha256OnThread } from '../../host/native/sha256.ts';
+import { chunksInFlight } from '../../host/native/compute.ts';
+import { sha256OnThread } from '../../host/native/sha256.ts';
 import type { DataKey } from './data-key.ts';
 import { type DynamicIndex, type FixedIndex, zerosDigest } from './index-file.ts';
 import type { ManifestEntry, SnapshotType } from './manifest.ts';
@@ -208,7 +209,7 @@ interface ChunkLocation {
  * finish together after a long time, during which guest writes and aborts wait.
  */
 export const chunkConcurrency = async (backup: ChunkLocation, transfers: number): Promise<number> =>
-  (await backup.isLocal?.()) ? chunksInFlight() : transfers;
+  (await backup.isLocal?.()) ? chunksInFlight : transfers;
 
 export interface AddedChunk {
   readonly digest: Buffer;
