@@ -1,5 +1,5 @@
 #define _GNU_SOURCE
-#include "../native-library/tls.h"
+#include "tls.h"
 
 /* main.c */
 /* Prints the step that failed to stderr, with OpenSSL's reason or else the description of errno. */

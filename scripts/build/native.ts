@@ -17,8 +17,6 @@ export interface NativeProgram {
   readonly linkFlags: readonly string[];
 }
 
-const openssl = ['-lssl', '-lcrypto'];
-
 export const nativePrograms = {
   // Linked statically, so that it does not have to read any file while the rest of the system hangs.
   guard: { file: 'ryokan-guard', sources: ['packages/guard'], linkFlags: ['-static'] },
@@ -26,16 +24,8 @@ export const nativePrograms = {
   init: { file: 'ryokan-init', sources: ['packages/application-init'], linkFlags: ['-static'] },
   // Linked dynamically, so that security updates of the host's crypt(3) apply.
   helper: { file: 'ryokan-helper', sources: ['packages/native-helper'], linkFlags: ['-lcrypt'] },
-  tunnel: {
-    file: 'ryokan-tunnel',
-    sources: ['packages/tunnel', 'packages/native-library/tls.c', 'packages/native-library/tls.h'],
-    linkFlags: openssl,
-  },
-  library: {
-    file: 'libryokan.so',
-    sources: ['packages/native-library'],
-    linkFlags: ['-shared', '-fPIC', ...openssl],
-  },
+  tunnel: { file: 'ryokan-tunnel', sources: ['packages/tunnel'], linkFlags: ['-lssl', '-lcrypto'] },
+  library: { file: 'libryokan.so', sources: ['packages/native-library'], linkFlags: ['-shared', '-fPIC'] },
 } satisfies Record<string, NativeProgram>;
 
 /** Rejects with an `ExecError` that has gcc's messages. */

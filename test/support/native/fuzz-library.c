@@ -2,13 +2,12 @@
 #include "fuzz.h"
 
 #include "../../../packages/native-library/nbd-read.c"
-#include "../../../packages/native-library/tls.h"
+#include "../../../packages/tunnel/tls.h"
 
 #include <signal.h>
 #include <unistd.h>
 
 size_t copy_nonzero_blocks(uint8_t *target, const uint8_t *source, size_t length, uint16_t *masks);
-SSL *tls_begin(int socket, bool is_server, const unsigned char *key, const char *cipher_suites);
 
 /* Returns in `ends[0]` a socket from which the bytes can be read, followed by the end of the stream. */
 static void offer(int ends[2], const void *bytes, size_t length) {
@@ -54,7 +53,7 @@ static void fuzz_handshake(void) {
   if (length == 0) {
     signal(SIGPIPE, SIG_IGN);
     offer(ends, "", 0);
-    CHECK(tls_begin(ends[0], false, key, suite) == NULL);
+    CHECK(tls_open(ends[0], false, key, suite) == NULL);
     CHECK((length = read(ends[1], hello, sizeof hello)) > 100);
     close(ends[0]), close(ends[1]);
   }
@@ -62,7 +61,7 @@ static void fuzz_handshake(void) {
   memcpy(damaged, hello, sizeof hello);
   for (size_t left = below(4); left > 0; left--) damaged[below(length)] = (uint8_t)below(256);
   offer(ends, damaged, length);
-  CHECK(tls_begin(ends[0], below(4) > 0, key, suite) == NULL);
+  CHECK(tls_open(ends[0], below(4) > 0, key, suite) == NULL);
   close(ends[0]), close(ends[1]);
 }
 

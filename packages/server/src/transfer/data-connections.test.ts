@@ -100,18 +100,6 @@ test('accepts no data from a peer without the key, and still waits for the sourc
   expect(received.toString()).toBe('yes');
 });
 
-test('keeps the data intact across a renewal of the key', async () => {
-  const { source, target } = await connectedEnds(1);
-  const [sent, received] = [Buffer.alloc(1), Buffer.alloc(1)];
-  // Each transfer counts as at least one TLS record, and a key protects 16,384 of them.
-  for (let index = 0; index < 17_000; index++) {
-    sent.writeUInt8(index % 251);
-    await Promise.all([source.transfer('send', sent), target.transfer('receive', received)]);
-    if (!received.equals(sent)) expect.fail(`transfer ${index} differs`);
-  }
-  expect(received).toEqual(sent);
-}, 120_000);
-
 test('names the address if the target does not listen', async () => {
   const { address, source, target } = await connectedEnds(1);
   await target.close();

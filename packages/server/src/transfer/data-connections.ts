@@ -4,27 +4,23 @@
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { connect, createServer, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
 import { streamTruncatedError } from '../storage/copy/streams/format.ts';
 import {
   listenOnFreePort,
   noResponseError,
   type StreamAddress,
 } from '../storage/copy/streams/node-stream.ts';
-import { ConcurrencyLimit } from '../util/concurrency-limit.ts';
 import { withTimeLimit } from '../util/timeout.ts';
-import { handshakeTimeoutMs, TlsConnection } from './tls-connection.ts';
+import { connectTls, createTlsServer, handshakeTimeoutMs, TlsConnection } from './tls-connection.ts';
 
 export interface DataAddress extends StreamAddress {
   readonly connections: number;
 }
 
-/** A handshake occupies a thread, even with a peer that lacks the key. */
-const maxHandshakes = 4;
-
 export class DataConnections {
-  /** Includes those whose handshake has not finished. */
-  private readonly opened: Promise<TlsConnection>[] = [];
+  private readonly opened: TlsConnection[] = [];
   private ordered: Promise<readonly TlsConnection[]> | undefined;
   private readonly closed = new AbortController();
   private transfers = 0;
@@ -41,8 +37,7 @@ export class DataConnections {
     const establish = async (self: DataConnections) => {
       const ordered: TlsConnection[] = [];
       for (let number = 0; number < connections; number++) {
-        const connection = await self.adopt(await connectTo(address, self.closed.signal));
-        await connection.handshake('client', address.key);
+        const connection = self.adopt(await connectTo(address, self.closed.signal));
         // The target may finish the handshakes in another order.
         await connection.transfer('send', Buffer.of(number));
         ordered.push(connection);
@@ -58,17 +53,14 @@ export class DataConnections {
     host: string,
   ): Promise<{ connections: DataConnections; address: DataAddress }> {
     const key = randomBytes(32).toString('hex');
-    const server = createServer({ pauseOnConnect: true });
+    const server = createTlsServer(key);
     const port = await listenOnFreePort(server, host);
-    const handshakes = new ConcurrencyLimit(maxHandshakes, Number.POSITIVE_INFINITY);
     const numbered = new Map<number, TlsConnection>();
     const authenticate = async (connection: TlsConnection) => {
       const number = Buffer.alloc(1);
       try {
-        await handshakes.run(() => connection.handshake('server', key));
         await connection.transfer('receive', number);
       } catch {
-        // Anyone can connect to the port, which must not fail the transfer.
         return connection.close();
       }
       if (numbered.set(number.readUInt8(), connection).size === count) server.close().emit('complete');
@@ -79,9 +71,18 @@ export class DataConnections {
         await once(server, 'complete', closed).catch(() => Promise.reject(streamTruncatedError()));
       return Array.from({ length: count }, (_, number) => numbered.get(number) ?? []).flat();
     });
-    server.on('connection', (socket) => void connections.adopt(socket).then(authenticate, () => {}));
+    const sockets = new Set<Socket>();
+    server.on('connection', (socket: Socket) =>
+      sockets.add(socket.on('close', () => sockets.delete(socket))),
+    );
+    server.on('secureConnection', (socket) => void authenticate(connections.adopt(socket)));
+    // Anyone can connect to the port, which must not fail the transfer.
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
     server.on('error', () => {});
-    connections.closed.signal.addEventListener('abort', () => server.close());
+    connections.closed.signal.addEventListener('abort', () => {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    });
     return { connections, address: { host, port, key, connections: count } };
   }
 
@@ -106,32 +107,32 @@ export class DataConnections {
   /** Fails the transfers in progress. */
   async close(): Promise<void> {
     this.closed.abort();
-    // A second caller must also wait until no thread uses its buffers.
-    this.closing ??= Promise.allSettled(
-      this.opened.splice(0).map(async (connection) => (await connection).close()),
-    );
+    // A second caller must also wait until no transfer uses its buffer.
+    this.closing ??= Promise.all(this.opened.map((connection) => connection.close()));
     await this.closing;
   }
 
-  private adopt(socket: Socket): Promise<TlsConnection> {
-    socket.on('error', () => {});
-    if (this.closed.signal.aborted) {
-      socket.destroy();
-      return Promise.reject(streamTruncatedError());
-    }
-    const connection = TlsConnection.from(socket);
+  private adopt(socket: TLSSocket): TlsConnection {
+    const connection = new TlsConnection(socket);
     this.opened.push(connection);
+    if (this.closed.signal.aborted) socket.destroy();
     return connection;
   }
 }
 
-async function connectTo({ host, port }: StreamAddress, closed: AbortSignal): Promise<Socket> {
-  const socket = connect({ host, port });
+async function connectTo(address: StreamAddress, closed: AbortSignal): Promise<TLSSocket> {
+  const socket = connectTls(address);
+  let isConnected = false;
+  socket.once('connect', () => {
+    isConnected = true;
+  });
   try {
-    await once(socket, 'connect', { signal: withTimeLimit(closed, handshakeTimeoutMs) });
+    await once(socket, 'secureConnect', { signal: withTimeLimit(closed, handshakeTimeoutMs) });
     return socket;
   } catch (cause) {
     socket.destroy();
-    throw closed.aborted ? streamTruncatedError() : noResponseError(host, port, cause);
+    if (closed.aborted) throw streamTruncatedError();
+    if (!isConnected) throw noResponseError(address.host, address.port, cause);
+    throw new Error('the TLS handshake with the other node has failed', { cause });
   }
 }

@@ -1,81 +1,65 @@
-/**
- * A TLS connection whose calls block a thread of the pool, so that its data never passes through the main thread.
- * packages/native-library/tls-transfer.c encrypts straight from and into the caller's buffer.
- */
-import { closeSync } from 'node:fs';
-import type { Socket } from 'node:net';
-import { callOnThreadPool, type NativeFunction, ownLibrary } from '../host/native/ffi.ts';
-import { socketCalls } from '../host/native/socket-descriptor.ts';
+/** A TLS 1.3 connection between two nodes that is authenticated by a pre-shared key. */
+import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { streamTruncatedError } from '../storage/copy/streams/format.ts';
-import { cipherSuites } from './connection-settings.ts';
+import type { StreamAddress } from '../storage/copy/streams/node-stream.ts';
+import { ByteReader } from '../util/byte-reader.ts';
 
 /** Long enough for a switch to reboot during the handshake. */
 export const handshakeTimeoutMs = 90_000;
 
-const tls = ownLibrary((library) => ({
-  begin: library.func(
-    'void *tls_begin(int socket, bool isServer, void *key, const char *suites)',
-  ) as NativeFunction,
-  send: library.func('bool tls_send(void *session, void *data, int length)') as NativeFunction,
-  receive: library.func('bool tls_receive(void *session, void *data, int length)') as NativeFunction,
-  end: library.func('void tls_end(void *session)'),
-}));
+const identity = 'tunnel';
+/** An AES-GCM key may protect less data than a large disk has (RFC 8446, section 5.5), and Node.js cannot renew it. */
+const cipher = { ciphers: 'TLS_CHACHA20_POLY1305_SHA256', minVersion: 'TLSv1.3' } as const;
+
+/** The server has no certificate, so only a peer with the hex key can complete a handshake. */
+export const createTlsServer = (key: string): Server =>
+  createServer({
+    ...cipher,
+    handshakeTimeout: handshakeTimeoutMs,
+    noDelay: true,
+    pskCallback: (_socket, name) => (name === identity ? Buffer.from(key, 'hex') : null),
+  });
+
+export const connectTls = ({ host, port, key }: StreamAddress): TLSSocket =>
+  connect({
+    ...cipher,
+    host,
+    port,
+    pskCallback: () => ({ identity, psk: Buffer.from(key, 'hex') }),
+    // No authority is trusted, so a server cannot present a certificate in place of the key.
+    ca: [],
+    checkServerIdentity: () => undefined,
+  }).setNoDelay();
 
 /** Calls run one after the other. After a failure, all later calls fail too. */
 export class TlsConnection {
   private last: Promise<void> = Promise.resolve();
-  private session: unknown;
-  private closing: Promise<void> | undefined;
+  private readonly reader: ByteReader;
 
-  private constructor(
-    private readonly descriptor: number,
-    private readonly interrupt: () => void,
-  ) {}
-
-  /** Takes the socket from Node.js, which would close its descriptor while a thread still uses it. */
-  static async from(socket: Socket): Promise<TlsConnection> {
-    const { takeOver, interrupt } = await socketCalls();
-    const descriptor = takeOver(socket.setNoDelay());
-    if (descriptor === undefined) throw streamTruncatedError();
-    return new TlsConnection(descriptor, () => interrupt(descriptor));
-  }
-
-  /** Rejects unless the peer has the same hex key. */
-  handshake(role: 'client' | 'server', key: string): Promise<void> {
-    return this.enqueue(async ({ begin }) => {
-      const args = [this.descriptor, role === 'server', Buffer.from(key, 'hex'), cipherSuites()];
-      const timer = setTimeout(this.interrupt, handshakeTimeoutMs);
-      this.session = await callOnThreadPool(begin, ...args).finally(() => clearTimeout(timer));
-      if (!this.session) throw new Error('the TLS handshake with the other node has failed');
-    });
+  constructor(private readonly socket: TLSSocket) {
+    // The next call reports the failure.
+    socket.on('error', () => {});
+    this.reader = new ByteReader(socket);
   }
 
   /** Sends or fills `data`. */
   transfer(call: 'send' | 'receive', data: Buffer): Promise<void> {
-    return this.enqueue(async (calls) => {
-      if (!this.session) throw streamTruncatedError();
-      if (data.length > 0 && !(await callOnThreadPool(calls[call], this.session, data, data.length)))
-        throw streamTruncatedError();
-    });
-  }
-
-  /** Fails the calls in progress, and resolves when no thread uses their buffers. */
-  close(): Promise<void> {
-    this.closing ??= (async () => {
-      this.interrupt();
-      await this.last.catch(() => {});
-      if (this.session) (await tls()).end(this.session);
-      closeSync(this.descriptor);
-    })();
-    return this.closing;
-  }
-
-  private enqueue(call: (calls: Awaited<ReturnType<typeof tls>>) => Promise<void>): Promise<void> {
-    this.last = this.last.then(async () => {
-      const calls = await tls();
-      if (this.closing) throw streamTruncatedError();
-      await call(calls);
-    });
+    this.last = this.last
+      .then(() => (call === 'send' ? this.send(data) : this.reader.fillExactly(data)))
+      .catch(() => Promise.reject(streamTruncatedError()));
     return this.last;
+  }
+
+  /** Fails the calls in progress, and resolves when none of them uses its buffer. */
+  async close(): Promise<void> {
+    this.socket.destroy();
+    await this.last.catch(() => {});
+  }
+
+  private send(data: Buffer): Promise<void> {
+    return new Promise((resolve, reject) => {
+      // Node.js reports no error for a write that `destroy` has canceled.
+      this.socket.write(data, (error) => (error || this.socket.destroyed ? reject(error) : resolve()));
+    });
   }
 }

@@ -4,24 +4,17 @@ import { installedPath } from '../install-layout.ts';
 type Library = ReturnType<typeof import('koffi')['load']>;
 
 /** Returns a function that loads a system library on first use, because most processes never need it. */
-export function nativeLibrary<T>(
-  file: string,
-  use: (library: Library) => T,
-  options: { deep?: boolean } = {},
-): () => Promise<T> {
+export function nativeLibrary<T>(file: string, use: (library: Library) => T): () => Promise<T> {
   let loaded: Promise<T> | undefined;
   return () => {
-    loaded ??= import('koffi').then(({ load }) => use(load(file, options)));
+    loaded ??= import('koffi').then(({ load }) => use(load(file)));
     return loaded;
   };
 }
 
-/**
- * Like `nativeLibrary`, for the functions in packages/native-library. Deep binding makes them call the system's OpenSSL,
- * even if the Node.js program exports its own.
- */
+/** Like `nativeLibrary`, for the functions in packages/native-library. */
 export const ownLibrary = <T>(use: (library: Library) => T): (() => Promise<T>) =>
-  nativeLibrary(installedPath('libryokan.so'), use, { deep: true });
+  nativeLibrary(installedPath('libryokan.so'), use);
 
 let koffi: typeof import('koffi') | undefined;
 

@@ -15,14 +15,7 @@ import { withPooledBuffer } from '../../host/native/buffer-pool.ts';
 import { run } from '../../host/process/exec.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { blobParts, decodeBlob, isEncryptedBlob } from './blob.ts';
-import {
-  canOpen,
-  isLocalFileSystem,
-  readWhole,
-  syncChunkFile,
-  syncFile,
-  writeNew,
-} from './chunk-files.ts';
+import { canOpen, isLocalFileSystem, readWhole, syncChunkFile, syncFile, writeNew } from './chunk-files.ts';
 import { isStamped, stamp } from './chunk-stamp.ts';
 import { corruptChunk, damagedFolder, ignoreMissing, missingChunk, vanishedChunk } from './damage.ts';
 import type { DataKey } from './data-key.ts';

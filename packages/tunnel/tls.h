@@ -1,4 +1,4 @@
-/* TLS sessions between nodes. Both the library and ryokan-tunnel contain tls.c. */
+/* TLS sessions between nodes. */
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdbool.h>
