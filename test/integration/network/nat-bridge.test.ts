@@ -220,6 +220,7 @@ describe.sequential('NAT bridge', () => {
     const [program = '', ...args] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0').filter(Boolean);
     process.kill(pid, 'SIGKILL');
     await expect.poll(dnsmasqProcesses).toEqual([]);
+    await lab.inside('node', 'rm', `${lab.dataDir}/run/dnsmasq-vmbr0.conf`);
     await lab.inside(
       'node',
       program,

@@ -144,10 +144,13 @@ export class LabNode {
 
   /** Each cable connects an interface of the node with a port of a switch. */
   private get cables(): { iface: string; port: string; bridge: string }[] {
-    const spares = this.ownNetwork.exists ? spareInterfaces : [];
     return [
       { iface: 'eth0', port: this.name, bridge: 'switch' },
-      ...spares.map((iface) => ({ iface, port: `${this.name}-${iface}`, bridge: `switch-${iface}` })),
+      ...spareInterfaces.map((iface) => ({
+        iface,
+        port: `${this.name}-${iface}`,
+        bridge: `switch-${iface}`,
+      })),
     ];
   }
 

@@ -62,11 +62,6 @@ export class NodeNetwork {
     this.etc = join(folder, `${machine.name}.etc`);
   }
 
-  /** False in a lab of an earlier version, whose nodes use the host's /etc. */
-  get exists(): boolean {
-    return existsSync(this.etc);
-  }
-
   /** Whether the user has changed the configuration, so that only ifupdown2 can bring it up. */
   get isChanged(): boolean {
     const text = readTextIfPresent(join(this.etc, 'network/interfaces'));
@@ -82,7 +77,7 @@ export class NodeNetwork {
   }
 
   async mount(): Promise<void> {
-    if (this.exists) await this.machine.run('sh', ['-ec', mountScript, 'sh', this.etc]);
+    await this.machine.run('sh', ['-ec', mountScript, 'sh', this.etc]);
   }
 
   /** Copies the settings of the ifupdown2 that is unpacked or installed under `root`. */

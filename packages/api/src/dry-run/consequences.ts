@@ -48,7 +48,7 @@ export interface Consequence extends ConsequenceFacts {
 /** The fields of a `dry-run=1` response that a confirmation shows. */
 export interface ConsequenceReport {
   readonly blocked: readonly ErrorBody[];
-  /** Absent if a node of the previous release responds. */
+  /** Absent if a node of the previous release responds, which lacks the flag `consequences`. */
   readonly consequences?: readonly Consequence[];
   /** For each action, the number of further objects, which the caller may not see. */
   readonly unnamed?: Readonly<Partial<Record<ConsequenceAction, number>>>;

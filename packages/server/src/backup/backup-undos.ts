@@ -2,7 +2,6 @@
 
 import type { AnyText } from '@ryokan/api/text.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { dropUnfinished } from '../storage/datastore/snapshots.ts';
 import type { UndoTable } from '../tasks/undo.ts';
 import { snapshotUndo } from './core/new-backup.ts';
 import type { BackupServices } from './core/services.ts';
@@ -24,9 +23,7 @@ export function backupUndos(undos: UndoTable, services: BackupServices): void {
   undos.on(dropGuestUndo, (args, context) =>
     dropGuest(services, Number(args.vmid), toLog(Number(args.vmid)), context),
   );
-  undos.onLocal(snapshotUndo, async ({ storage, root, name }) => {
-    // Undo records written by earlier versions contain the directory instead of the storage ID.
-    if (root !== undefined) return dropUnfinished(String(root), String(name));
+  undos.onLocal(snapshotUndo, async ({ storage, name }) => {
     const { datastore } = await services.storage.driver(String(storage));
     await datastore?.dropUnfinished(String(name));
   });

@@ -1,6 +1,6 @@
 /**
- * Earlier releases told users to install their certificate as `pki/node.pem` and `pki/node.key`, and the deploy
- * hooks of their ACME clients still do. Such a certificate becomes the web certificate, and the two files hold the
+ * Users and the deploy hooks of their ACME clients can install a certificate as `pki/node.pem` and `pki/node.key` at
+ * any time. Such a certificate becomes the web certificate, and the two files hold the
  * node's identity again.
  */
 import { lstatSync } from 'node:fs';

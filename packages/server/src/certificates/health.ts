@@ -48,7 +48,7 @@ function webFindings(parts: Parts, now: number): Finding[] {
   ];
 }
 
-/** An earlier release or a deploy hook may have installed a certificate that an upload would refuse. */
+/** A deploy hook may have installed a certificate that an upload would refuse. */
 function browserFindings({ leaf }: WebCertificate): Finding[] {
   const evidence = browserProblem(leaf);
   if (!evidence) return [];

@@ -107,7 +107,7 @@ export async function applyQuotas(
       for (const name of quotaResources)
         if (!known || limits[name] === applied.limits[name]) limits[name] = plan.limits[name];
       const end = !known || known.end === applied.end ? plan.end : known.end;
-      // An earlier release would give the pool to any user with the name of its owner.
+      // Otherwise the guests of a new user with the same name would be charged to this pool.
       const owner = hasLostAccount(config, member) ? undefined : member.record.user;
       quotas.set(member.pool, { ...known, limits, end, owner });
     }

@@ -8,9 +8,17 @@ import type { Member, Members } from './members-document.ts';
 
 /**
  * The flags that the previous release lacks, each with a comment on what the node can do. When one expires, delete its
- * checks and move it to `retiredFlags`.
+ * checks and the code whose comments name it, and move it to `retiredFlags`.
  */
 export const activeFlags = {
+  /** The node lists the consequences in the response to a dry run. */
+  consequences: '0.5.0',
+  /** The node states its release in its forwarding tokens. */
+  'stated-release': '0.5.0',
+  /** The node does not require the CPU flag topoext of a migration target. */
+  'implied-topoext': '0.5.0',
+  /** The node needs no fields that turn on what every supported node does in a migration or replication. */
+  'implied-transfer-options': '0.5.0',
   /** The node loads the encrypted saved state of a VM. */
   'encrypted-state': '0.5.0',
   /** The node accepts the option `permanent` in removals. */

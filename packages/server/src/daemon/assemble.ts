@@ -68,7 +68,7 @@ export async function assembleDaemon(dataDir: string): Promise<Daemon> {
   const certificate = await ServedCertificate.open(paths.pki, settings.node, {
     isMember: readMembers(store) !== undefined,
   });
-  // In the data of an earlier release, a user's certificate can be adopted only after the identity was published.
+  // At the first start, a user's certificate can be adopted only now that the identity is published.
   await webCertificate.load();
   const audit = await AuditLog.open({ folder: paths.auditLog, store, node: settings.node, log });
   const forwardingTokens = new ForwardingTokens(store, paths, settings.node);

@@ -126,10 +126,9 @@ function snapshotUndos(undos: UndoTable, services: GuestServices): void {
     });
   on('snapshot.abandon', (driver, vmid, name) => abandonSnapshot(services, driver, vmid, name));
   on('snapshot.end-removal', (driver, vmid, name, { parts, reserved }) =>
-    // Undo records written by older versions have no `parts` count.
     recoverSnapshotRemoval(services, driver, vmid, {
       name,
-      parts: typeof parts === 'number' ? parts : -1,
+      parts: Number(parts),
       isReserved: reserved === 1,
     }),
   );

@@ -23,7 +23,7 @@ export interface NodeSettings {
   readonly watchdog?: string | undefined;
   /** Identity of the watchdog that successfully reset this machine in a test. */
   readonly testedWatchdog?: string | undefined;
-  /** Time until the reset in that test, in seconds. Earlier releases did not measure it. */
+  /** Time until the reset in that test, in seconds. Absent if the test could not record it. */
   readonly watchdogSeconds?: number | undefined;
   /** npm packages in the `drivers` directory from which the node loads storage drivers. */
   readonly storageDrivers?: readonly string[];

@@ -41,12 +41,7 @@ import { receiveVm } from './qemu/receive.ts';
 import * as sourceCleanup from './qemu/source-cleanup.ts';
 import type { SourceState } from './qemu/source-state.ts';
 import { migrationStrategies } from './strategies.ts';
-import {
-  finishContainerUndo,
-  recoverMigrationSourceUndo,
-  releaseSourceUndo,
-  settleContainerUndo,
-} from './undo-names.ts';
+import { finishContainerUndo, recoverMigrationSourceUndo, releaseSourceUndo } from './undo-names.ts';
 import { migrationUndos } from './undos.ts';
 
 const task = { signal: new AbortController().signal, user: 'test', undo() {}, log() {}, warn() {} };
@@ -175,7 +170,7 @@ test('keeps the local volume of a container that failed over while its migration
   await registerGuest(store, 'lxc', 'pve3', 100, `unused0: ${volid}\n`, 'test');
   const undos = new UndoTable();
   migrationUndos(undos, { ...services, storage });
-  await undos.run({ name: settleContainerUndo, args: { vmid: 100, running: 1, volids: volid } });
+  await undos.run({ name: releaseSourceUndo, args: { type: 'lxc', vmid: 100, volids: volid } });
   expect((await storage.info(volid)).setAside).toBeDefined();
 });
 

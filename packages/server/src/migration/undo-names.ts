@@ -10,10 +10,7 @@
 export const recoverMigrationSourceUndo = 'migration.settle-departure';
 /** Undo for an incoming migration, with argument `{ vmid }`. */
 export const cleanUpMigrationTargetUndo = 'migration.end-arrival';
-/**
- * Undo for an outgoing container migration, with arguments `{ vmid, running, volids }`. Only earlier
- * releases list the source volumes in `volids`.
- */
+/** Undo for an outgoing container migration, with arguments `{ vmid, running }`. */
 export const settleContainerUndo = 'migration.settle-container';
 /** Undo for a container that this node has taken over but not started yet, with argument `{ vmid }`. */
 export const finishContainerUndo = 'migration.finish-container';

@@ -28,10 +28,8 @@ export function migrationUndos(undos: UndoTable, services: GuestServices): void 
     [settleContainerUndo, settleContainer],
     [finishContainerUndo, finishContainer],
   ] as const)
-    undos.on(name, (args, context) =>
-      withGuestLockForUndo(services, 'lxc', Number(args.vmid), (lock) =>
-        settle(services, lock, args, context),
-      ),
+    undos.on(name, (args) =>
+      withGuestLockForUndo(services, 'lxc', Number(args.vmid), (lock) => settle(services, lock, args)),
     );
   undos.on(
     releaseSourceUndo,

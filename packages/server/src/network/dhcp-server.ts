@@ -51,14 +51,9 @@ export const upstreamDnsServers = (resolvConf = readTextIfPresent('/etc/resolv.c
     .map(([, address = '']) => address)
     .filter((address) => isIP(address) && address.split('%').slice(1).every(interfaceExists));
 
-/** Returns false if the server is not running, or runs with another configuration or that of an earlier release. */
+/** Returns false if the server is not running, or runs with another configuration. */
 export function isDhcpCurrent(server: DhcpServer, config: string): boolean {
-  const pid = dhcpServerPid(server);
-  return (
-    pid !== undefined &&
-    commandLine(pid).includes(`--conf-file=${server.configFile}`) &&
-    readTextIfPresent(server.configFile) === config
-  );
+  return dhcpServerPid(server) !== undefined && readTextIfPresent(server.configFile) === config;
 }
 
 /** Starts or restarts the server unless it already runs with `config`. Resolves once it accepts requests. */

@@ -215,7 +215,7 @@ export interface NatName {
   readonly vmid: number;
   readonly mac: string;
   readonly hostname?: string | undefined;
-  /** Earlier releases published the name that a guest sent by DHCP. That name resolves until the guest is renamed. */
+  /** A second name, which resolves until the guest is renamed. Only upgrade/steps/nat-names.ts assigns it. */
   readonly formerName?: string | undefined;
 }
 

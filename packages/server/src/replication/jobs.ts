@@ -65,7 +65,7 @@ export interface ReplicationState {
   /** IDs of the volumes on the target, without the base prefix of linked clones. */
   readonly volumes: readonly string[];
   /**
-   * Node that owned the guest before a failover or migration. That node still has older versions of the
+   * Node that owned the guest before a failover or migration. That node still has older copies of the
    * guest's volumes.
    */
   readonly formerNode?: string;

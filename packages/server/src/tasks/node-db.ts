@@ -195,6 +195,24 @@ export class NodeDb {
     ).run(JSON.stringify(args), upid, name);
   }
 
+  /** Replaces each undo record with the result of `convert`. A task whose records all stay the same is not touched. */
+  convertUndos(convert: (undo: UndoRecord) => UndoRecord[]): void {
+    this.db.transaction(() => {
+      const rows = this.sql<[], [string, string, string]>(
+        'SELECT upid, name, args FROM undos ORDER BY seq',
+      ).all();
+      for (const task of new Set(rows.map(([upid]) => upid))) {
+        const stored = rows.flatMap(([upid, name, args]) =>
+          upid === task ? { name, args: JSON.parse(args) as UndoRecord['args'] } : [],
+        );
+        const converted = stored.flatMap(convert);
+        if (JSON.stringify(converted) === JSON.stringify(stored)) continue;
+        this.clearUndos(task);
+        for (const undo of converted) this.addUndo(task, undo);
+      }
+    });
+  }
+
   /** Returns the newest undo record of a task, or undefined if none is left. */
   newestUndo(upid: string): NumberedUndo | undefined {
     const row = this.sql<[string], [number, string, string]>(

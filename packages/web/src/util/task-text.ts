@@ -177,7 +177,7 @@ const texts: Readonly<Record<string, Key>> = {
 /** Tasks that exist for both VMs and containers. Their texts take the spelling of the guest, not its VMID. */
 const tasksOfAnyGuest = new Set(['hastart', 'hastop', 'hamigrate', 'resize', 'vncproxy', 'vzdump']);
 
-/** Tasks whose texts follow the spelling of the guest. Boot tests of earlier releases have no VMID. */
+/** Tasks whose texts follow the spelling of the guest. */
 const tasksAfterGuest = new Set(['vzboottest', 'qmrestoredisk', 'vzrestoreconfig', 'vzrestorediff']);
 
 /**

@@ -126,7 +126,7 @@ export const withTrashList = (command: LocalCommand): LocalCommand =>
 /** The trash has the last state of a guest, and a backup only an earlier one. */
 async function restoreNewest(fromBackup: Run, session: Session, parsed: ParsedArguments): Promise<number> {
   const [typed = ''] = namesIn(parsed);
-  // A node of the previous release has no trash.
+  // A node of the previous release lacks the flag `trash`.
   const entries = await listEntries(session).catch((error: unknown) => {
     if (error instanceof ApiError && [404, 501].includes(error.status)) return [];
     throw error;

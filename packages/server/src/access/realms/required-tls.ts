@@ -1,5 +1,5 @@
 /**
- * Records where a directory realm must have verified TLS. A realm of an earlier release or of Proxmox VE has no record,
+ * Records where a directory realm must have verified TLS. A realm can lack the record, as one from Proxmox VE does,
  * and its users may depend on a server without TLS. It uses the best that a server offers until that server has been
  * verified once, and never less afterward.
  */

@@ -1,7 +1,7 @@
 /**
  * Converts the public keys of security keys between two formats. Authenticators provide them as COSE (RFC
  * 9052, and RFC 8230 for RSA). `priv/tfa.cfg` uses the Proxmox VE format, which stores bytes as base64url
- * since version 9 and as arrays of numbers in earlier versions:
+ * since version 9 and as arrays of numbers before that:
  *
  *     { "type_": "ES256",  "key": { "EC_EC2": { "curve": "SECP256R1", "x": "…", "y": "…" } } }
  *     { "type_": "EDDSA",  "key": { "EC_OKP": { "curve": "ED25519", "x": "…" } } }

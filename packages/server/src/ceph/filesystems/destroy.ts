@@ -73,7 +73,7 @@ export function destroyFilesystem(
       );
     task.signal.throwIfAborted();
     assertHeld();
-    // Ceph 18.2.5 and later want a confirmation while a metadata server is unhealthy. Older versions reject it.
+    // Ceph 18.2.5 and later want a confirmation while a metadata server is unhealthy. Older versions of Ceph reject it.
     await cephChange(['fs', 'fail', name]).catch((error: unknown) => {
       if (!String(error).includes('--yes-i-really-mean-it')) throw error;
       return cephChange(['fs', 'fail', name, '--yes-i-really-mean-it']);

@@ -30,7 +30,7 @@ const servedFile = (folder: string): string => join(folder, 'served.pem');
 
 export function readServedCertificate(folder: string): NodeCertificate {
   const text = readTextIfPresent(servedFile(folder));
-  // The file is missing in the data of earlier releases, until the daemon has started.
+  // The file is missing until the daemon has started for the first time.
   if (text === undefined) return readCertificateFiles(folder);
   const start = text.indexOf('-----BEGIN CERTIFICATE-----');
   const cert = text.slice(start);

@@ -44,7 +44,10 @@ interface Claim extends ForwardedCaller {
   readonly url: string;
   readonly nonce: string;
   readonly time: number;
-  /** Shows that an upgraded node is supported before it has had the quorum to publish its flags. Absent from 0.3.0. */
+  /**
+   * Shows that an upgraded node is supported before it has had the quorum to publish its flags. Absent from the previous
+   * release, which lacks the flag `stated-release`.
+   */
   readonly release?: string;
 }
 

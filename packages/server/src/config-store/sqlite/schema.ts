@@ -3,7 +3,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { SqliteDatabase } from '../../host/sqlite.ts';
 
-/** Increment this when older versions can no longer use the file. */
+/** Increment this when a program that knows only the present schema can no longer use the file. */
 export const schemaVersion = 1;
 
 /**

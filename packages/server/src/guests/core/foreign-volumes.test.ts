@@ -225,10 +225,6 @@ it('refuses a disk of another VMID in a new or existing VM template', async () =
   );
 });
 
-it('ignores the size that an earlier release stored with an unused disk', () => {
-  expect(parseConfigFile(`unused0: ${volid},size=1M\n`, '100.conf').properties.unused0).toBe(volid);
-});
-
 it('does not give a VM the cloud-init drive of the VM that had its VMID before', async () => {
   const image = await allocate('vm-9999-cloudinit.raw');
   await registerGuest(services.store, 'qemu', 'pve1', 100, `ide2: ${image},media=cdrom\n`, 'test');

@@ -7,12 +7,10 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
 import { every } from '../../host/every.ts';
-import type { Lease } from '../../network/dhcp-server.ts';
 import {
   type NatName,
   natBridge,
   natBridgeNeedsRepair,
-  natLeases,
   natNamesFile,
   restoreNatBridge,
   withNatLock,
@@ -25,26 +23,18 @@ import { netDevicesOf } from './net-devices.ts';
 
 const checkIntervalMs = 15_000;
 
-/**
- * A guest keeps its place, and with it its name, until it is renamed or leaves the bridge. `formerLeases` are those that
- * were granted before any names were recorded.
- */
+/** A guest keeps its place, and with it its name, until it is renamed or leaves the bridge. */
 export function natNames(
   store: Pick<ConfigStore, 'list'>,
   { node, bridge }: { readonly node: string; readonly bridge: string },
   previous: readonly NatName[],
-  formerLeases: readonly Lease[] = [],
 ): NatName[] {
   const claimOf = ({ vmid, hostname }: NatName) => `${vmid} ${dnsLabel(hostname)}`;
   const places = new Map(previous.map((name, index) => [claimOf(name), index]));
   const placeOf = (name: NatName) => places.get(claimOf(name)) ?? previous.length;
-  const leasedNames = new Map(
-    formerLeases.filter(({ hostname }) => hostname).map(({ mac, hostname }) => [mac, hostname]),
-  );
   const formerNames = new Map(previous.map((name) => [`${claimOf(name)} ${name.mac}`, name.formerName]));
   const withFormerName = (name: NatName): NatName => {
-    const formerName =
-      formerNames.get(`${claimOf(name)} ${name.mac}`) ?? leasedNames.get(name.mac.toUpperCase());
+    const formerName = formerNames.get(`${claimOf(name)} ${name.mac}`);
     return formerName && name.hostname ? { ...name, formerName } : name;
   };
   return store
@@ -78,7 +68,7 @@ export async function watchNatBridge(
     namedBridge = bridge.mac;
     const previous = natNamesFile.read(host);
     const place = { node: settings.node, bridge: bridge.name };
-    const names = natNames(store, place, previous ?? [], previous ? [] : natLeases(host));
+    const names = natNames(store, place, previous ?? []);
     if (isDeepStrictEqual(names, previous)) return false;
     await natNamesFile.write(host, names);
     return true;

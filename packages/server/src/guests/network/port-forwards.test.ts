@@ -91,12 +91,12 @@ test('keeps the first claim to a name on the NAT bridge', async () => {
   expect(natNames(store, place, before).map(({ vmid }) => vmid)).toEqual([101, 100]);
 });
 
-test('records the name of an older lease until the guest is renamed', async () => {
+test('keeps the second name of a guest until the guest is renamed', async () => {
   const { store, put } = await setUp();
   const place = { node: 'pve1', bridge: 'net1' };
-  const lease = { mac: macOf(101), address: '10.77.0.51', hostname: 'nas', expires: 1 };
-  const upgraded = natNames(store, place, [], [lease]);
-  expect(upgraded.map(({ formerName }) => formerName)).toEqual([undefined, 'nas']);
+  const upgraded = natNames(store, place, []).map((name) =>
+    name.vmid === 101 ? { ...name, formerName: 'nas' } : name,
+  );
   expect(natNames(store, place, upgraded)).toEqual(upgraded);
   await put(101, vmText(101).replace('vm101', 'files'));
   expect(natNames(store, place, upgraded)[1]).not.toHaveProperty('formerName');

@@ -57,7 +57,7 @@ function hasIoUring(): boolean {
 }
 
 /**
- * Older releases never resubmit a read that ends early, at the end of an image file. A snapshot then hangs the whole
+ * Older releases of QEMU never resubmit a read that ends early, at the end of an image file. A snapshot then hangs the whole
  * VM (QEMU commit eb3e5de450, "avoid potentially getting stuck after resubmit").
  */
 export function hasIoUringHang({ major, minor, micro }: QemuRelease): boolean {

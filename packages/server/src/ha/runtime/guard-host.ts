@@ -163,7 +163,7 @@ export class LocalGuardHost implements GuardHost {
 
   /**
    * If the cluster has a single network and the guard is already running, records that the single-network
-   * risk is accepted. A cluster on which an earlier release armed HA then stays armed when its guards restart.
+   * risk is accepted. A cluster whose second network was removed then stays armed when its guards restart.
    */
   private async keepAcceptance(): Promise<void> {
     const { store, log } = this.services;

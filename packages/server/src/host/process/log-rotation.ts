@@ -1,7 +1,7 @@
 /**
  * Limits the size of the logs of long-lived processes. A log is copied and truncated instead of renamed, because its
  * writer keeps it open in append mode. Logs are found by folder, which also covers the processes that an earlier
- * daemon or release has started.
+ * daemon has started.
  */
 import { constants, lstatSync, statSync } from 'node:fs';
 import { open, rm, writeFile } from 'node:fs/promises';

@@ -133,7 +133,7 @@ export interface DiskReader {
    * chunk, computed at the source. Calls may be concurrent.
    */
   patch?(offset: number, data: Buffer): Promise<Buffer>;
-  /** Returns undefined unless a snapshot names the changes. `wasZero` describes the chunks of that earlier version. */
+  /** Returns undefined unless a snapshot names the changes. `wasZero` describes the chunks of that earlier copy. */
   changesSince?(version: string, wasZero: (chunk: number) => boolean): Promise<DiskChanges | undefined>;
   close(): Promise<void>;
 }

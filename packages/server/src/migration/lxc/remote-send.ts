@@ -11,7 +11,7 @@ export async function prepareRestartTransfer(
   guest: LockedGuest,
 ): Promise<RemoteTransfer> {
   return {
-    undo: [settleContainerUndo, { vmid: guest.vmid, running: 1, volids: '' }],
+    undo: [settleContainerUndo, { vmid: guest.vmid, running: 1 }],
     async placeVolumes(sending, file) {
       holdRunningShare(services, guest.vmid, { wasRunning: true });
       await guest.shutdown({ timeout: sending.options.restartWithin, forceStop: true, warnIfForced: true });

@@ -64,7 +64,7 @@ export async function sendContainer(migration: OutgoingMigration): Promise<void>
   if (running) holdRunningShare(services, vmid, { wasRunning: true });
   const sources = { copied: volids, replicated: replicas };
   const volumesUndo = new SourceVolumesUndo(task, 'lxc', vmid, departingVolumes(migration, sources));
-  task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0, volids: '' });
+  task.undo(settleContainerUndo, { vmid, running: running ? 1 : 0 });
   const origin = await lockForMigration(services, 'lxc', vmid, task.user);
   const offer: ContainerOffer = {
     source: services.settings.node,

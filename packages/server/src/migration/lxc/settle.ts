@@ -9,22 +9,20 @@ import {
 } from '../../guests/core/guest-store.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
 import { startContainer } from '../../guests/lxc/lifecycle/start.ts';
-import type { UndoArgs, UndoContext } from '../../tasks/undo.ts';
+import type { UndoArgs } from '../../tasks/undo.ts';
 import { waitUntil } from '../../util/wait-until.ts';
-import { releaseLeftVolumes } from '../left-volumes.ts';
 
 /** Timeout for the target node to start the container or hand it back. */
 const startTimeoutMs = 120_000;
 
 /**
  * Recovery on the source node. If this node owns the container, restores its previous run state. Otherwise,
- * releases the volumes left behind. Idempotent.
+ * waits for the target, so that the next undo finds the final owner of the volumes. Idempotent.
  */
 export async function settleContainer(
   services: GuestServices,
   lock: GuestLock,
   args: UndoArgs,
-  context: UndoContext,
 ): Promise<void> {
   const { vmid } = lock;
   const { store, settings } = services;
@@ -40,9 +38,7 @@ export async function settleContainer(
       return false;
     }
   };
-  if ((await waitUntil(settle, { intervalMs: 100, timeoutMs: startTimeoutMs })) === 'restored') return;
-  const hasMoved = owner() !== undefined && !isLocked(services, vmid);
-  if (hasMoved) await releaseLeftVolumes(services, args, context);
+  await waitUntil(settle, { intervalMs: 100, timeoutMs: startTimeoutMs });
 }
 
 /**

@@ -23,7 +23,7 @@ export const containerMigration: MigrationStrategy = {
   remote: {
     boundDevices: () => [],
     hostPaths: (file) => boundMounts(file).map(({ key }) => key),
-    undoForStopped: (vmid) => [settleContainerUndo, { vmid, running: 0, volids: '' }],
+    undoForStopped: (vmid) => [settleContainerUndo, { vmid, running: 0 }],
     prepareRunning: prepareRestartTransfer,
   },
 };

@@ -46,7 +46,7 @@ export interface TunnelPermissions {
   ticketFor(socket: string): string;
 }
 
-/** Protocol version (`api`) and the number of earlier versions that are also supported (`age`). */
+/** Protocol version (`api`) and the number of earlier ones that are also supported (`age`). */
 const version = { api: 2, age: 0, features: [cloudInitFeature, identityFeature] };
 
 export async function listen(path: string): Promise<Server> {

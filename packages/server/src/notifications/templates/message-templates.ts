@@ -83,7 +83,6 @@ function problemOf(name: string, text: string): AnyText | undefined {
   const types = [...eventTypes, 'test'];
   if (!types.includes(/^default\/([\w-]+)-(?:subject\.txt|body\.txt|body\.html)\.hbs$/.exec(name)?.[1] ?? ''))
     return msg`[notification.templateName] the file must be in the folder 'default' and be named TYPE-subject.txt.hbs, TYPE-body.txt.hbs or TYPE-body.html.hbs. The types are: ${types.join(', ')}`;
-  // Earlier releases stored templates in other encodings.
   if (firstBinaryLine(text) !== undefined) return msg`[config.notUtf8] the file must be saved as UTF-8 text`;
   try {
     renderTemplate(text, {});

@@ -38,7 +38,7 @@ import {
 
 /** A failed trial may have cut the node off for a minute, so it is not repeated soon. */
 const retryAfterMs = 30 * 60_000;
-/** An older version is usually a replica that lags behind. If it persists, the configuration was restored. */
+/** A lower version number is usually a replica that lags behind. If it persists, the configuration was restored. */
 const olderVersionDelayMs = 60_000;
 const maxPlanAgeMs = 500;
 

@@ -24,7 +24,7 @@ interface Upgrade {
 /** A request that another node has forwarded must be answered within 30 s. */
 const downloadTimeoutMs = 20_000;
 const maxConcurrentDownloads = 4;
-/** Number of entries to return if the changelog does not list the earlier version. */
+/** Number of entries to return if the changelog does not list the version that was installed. */
 const maxUnboundedEntries = 10;
 
 /** Parses the format of deb-changelog(5). */

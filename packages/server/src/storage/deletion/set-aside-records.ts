@@ -39,8 +39,8 @@ interface StoredRecord extends SetAsideRecord {
   readonly path: string;
   readonly storage: string;
   readonly backend: string;
-  /** Absent in the records of earlier releases. */
-  readonly location?: string;
+  /** The `locationId` of the storage, or empty if it is unknown. */
+  readonly location: string;
   /** Volume name. */
   readonly name: string;
 }
@@ -149,7 +149,7 @@ export class SetAsideRecords {
     return this.trashed;
   }
 
-  /** A record without a location is matched through the storage that wrote it. */
+  /** A record also matches through the storage that wrote it, whose location may have changed since. */
   private atSameLocation(records: readonly StoredRecord[]): StoredRecord[] {
     if (records.length === 0) return [];
     const own = locationId(this.config);

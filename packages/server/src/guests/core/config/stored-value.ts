@@ -14,8 +14,6 @@ const legacyEnvSeparator = '\\0';
 
 export function decodeGuestValue(key: string, text: string): string {
   if (key === 'env') return text.replaceAll(legacyEnvSeparator, '\0');
-  // Earlier releases stored a size with `qm set --unused0`, which makes the value invalid.
-  if (/^unused\d+$/.test(key)) return text.replace(/,size=[^,]*/, '');
   const schema = schemas.get(key);
   if (schema?.type === 'boolean') return normalizeBoolean(text);
   if (schema?.enum) return /^"(.*)"$/.exec(text)?.[1] ?? text;

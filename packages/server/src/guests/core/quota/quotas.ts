@@ -62,7 +62,7 @@ export function applyQuotaChange(quota: PoolQuota, change: QuotaChange): PoolQuo
     if (change[name] !== undefined) limits[resource] = change[name];
     else if (removed.includes(name)) delete limits[resource];
   };
-  // `extra-storage` follows `disk` while they are equal. A disk limit from an earlier release therefore stays alone.
+  // `extra-storage` follows `disk` while they are equal.
   if (limits['extra-storage'] === limits.disk) apply('extra-storage', 'disk');
   for (const resource of quotaResources) apply(resource);
   return {

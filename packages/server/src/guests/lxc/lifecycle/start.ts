@@ -219,7 +219,6 @@ async function runLxc(
   if (code !== 0 || !(pid > 0)) {
     if (hasRun()) return;
     const reason = lxcLogErrors(services.paths, vmid, logStart) || words.trim().split('\n')[0];
-    // Earlier releases passed no arguments, so a command that worked there can fail now.
     const text = /Failed to run .*hook/.test(reason ?? '')
       ? msg`[lxc.hookFailed] start failed: ${reason ?? ''}. lxc.hook.* commands get the arguments 'VMID lxc HOOK', as in Proxmox VE. If the command does not accept them, add the line 'lxc.hook.version: 1' with 'pct edit ${vmid}'`
       : msg`[lxc.startFailed] start failed: ${reason || `lxc-start exited with code ${code}`}`;

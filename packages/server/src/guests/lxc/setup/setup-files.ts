@@ -172,7 +172,7 @@ export class SetupFiles {
     return written !== undefined && written.content !== this.contentDigest(path);
   }
 
-  /** Runs `change`, and saves the previous version of the file if that removed a line that the owner may have written. */
+  /** Runs `change`, and saves the former content of the file if that removed a line that the owner may have written. */
   private keepingChanges(path: string, change: () => void): void {
     const isTracked = this.record.has(path) && this.tree.kind(path, false) === 'file';
     const text = isTracked ? this.contentOf(path) : '';

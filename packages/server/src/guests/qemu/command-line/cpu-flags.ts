@@ -68,7 +68,8 @@ async function supportedCpuFlags(paths: DataPaths, accelerator: Accelerator): Pr
   const stamp = `${cacheVersion} ${mtimeMs} ${size} ${readTextIfPresent('/proc/sys/kernel/osrelease')?.trim() ?? ''}`;
   const cached = flagCache.read(cacheFile) ?? {};
   if (cached.stamp === stamp && cached.flags) return cached.flags;
-  // KVM always offers topoext, but `host` omits it. The previous release requires it of a migration target.
+  // KVM always offers topoext, but `host` omits it. The previous release, which lacks the flag
+  // `implied-topoext`, requires it of a migration target.
   const flags = await flagsOfCpu(accelerator === 'kvm' ? 'host,topoext=on' : 'max', accelerator);
   await flagCache.write(cacheFile, { stamp, flags });
   return flags;

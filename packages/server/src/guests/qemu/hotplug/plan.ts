@@ -89,7 +89,7 @@ async function rollBack(qmp: QmpClient, done: PlanStep[], log: (line: AnyText) =
 
 /**
  * Converts property values to their QOM types. The command line takes everything as strings, but since QEMU
- * 9.2 `device_add` requires the exact type. Older versions accept both.
+ * 9.2 `device_add` requires the exact type. Older versions of QEMU accept both.
  */
 function typedProperties(properties: Record<string, OptionValue>): Record<string, JsonValue | undefined> {
   return Object.fromEntries(Object.entries(properties).map(([name, value]) => [name, typed(name, value)]));

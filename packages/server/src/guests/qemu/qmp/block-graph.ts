@@ -67,7 +67,7 @@ export async function removeNodes(qmp: QmpClient, names: readonly string[]): Pro
   }
 }
 
-/** First QEMU major version that can safely reopen a node that uses an I/O thread. Earlier versions may abort. */
+/** First QEMU major version that can safely reopen a node that uses an I/O thread. Earlier ones may abort. */
 export const minReopenQemuVersion = 9;
 
 export async function canReopen(qmp: QmpClient): Promise<boolean> {

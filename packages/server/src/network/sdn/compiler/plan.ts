@@ -125,7 +125,7 @@ export const mergeParts = (parts: readonly PlanPart[]): NodePlan => ({
 
 /** The name and addresses of one network device. Without an address, the device gets one from the lease range. */
 export interface DhcpReservation {
-  /** The name that the device's lease had in an earlier release. See `NatName`. */
+  /** A second name of the device. See `NatName`. */
   readonly formerName?: string | undefined;
   readonly mac: string;
   readonly ip4?: string | undefined;

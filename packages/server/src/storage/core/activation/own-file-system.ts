@@ -142,7 +142,7 @@ export class OwnFileSystem {
     );
   }
 
-  /** Checks a storage that this node has never used, such as one from another node or from an earlier release. */
+  /** Checks a storage that this node has never used, such as one that was added on another node. */
   private async assertNoMountExpected(places: readonly Place[]): Promise<void> {
     const { dataFolder } = this.node;
     if (dataFolder === undefined) return;

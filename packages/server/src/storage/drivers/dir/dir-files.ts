@@ -173,7 +173,7 @@ export async function openFoldersToGuestUser(root: string, image: string, owner:
   for (let path = dirname(image); path.length >= root.length && path !== sep; path = dirname(path)) {
     const stats = await lstat(path).catch(() => undefined);
     if (!stats?.isDirectory() || stats.uid !== 0 || stats.mode & constants.S_IXOTH) continue;
-    // Earlier releases set the user's own group, which QEMU may lack. The administrator has chosen any other group.
+    // A folder that was opened without a group `kvm` has the user's own group. The administrator has chosen any other.
     if (![0, owner.gid].includes(stats.gid) || stats.gid === guestGroupId(owner)) continue;
     // The group changes last, so that an interrupted change is repeated.
     await chmod(path, (stats.mode & 0o7757) | constants.S_IXGRP)

@@ -134,7 +134,7 @@ export async function provideImage(
       const target = { storage, fileName, decompresses: true };
       return downloadImage(services, client, image, target, task);
     }
-    // The tag has moved back to an earlier version.
+    // The tag has moved back to an earlier image.
     if (volid !== versions[0]) await utimes(await services.storage.path(volid), new Date(), new Date());
     task.log(msg`[oci.upToDate] '${volid}' is the current version of the image`);
     return volid;
