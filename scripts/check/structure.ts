@@ -1,11 +1,13 @@
-/** The checks of the code's structure: import rules, import cycles, places that delete, shared helpers and folder sizes. */
+/** The checks of the code's structure: import rules, import cycles, places that delete, shared helpers, earlier releases and folder sizes. */
 
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { activeFlags } from '@ryokan/server/cluster/features.ts';
 import { filesBelow } from '../build/build.ts';
 import { inProject, projectRoot } from '../checkout.ts';
 import { findCycles } from './cycles.ts';
 import { deletionProblems, deletionsPage } from './deletions.ts';
+import { earlierReleaseProblems } from './earlier-releases.ts';
 import { maxFilesPerFolder, oversizedFolders } from './folder-size.ts';
 import { checkImports, type DeclaredDependencies } from './import-rules.ts';
 import type { SourceFile } from './imports.ts';
@@ -20,6 +22,7 @@ export async function structureProblems(): Promise<string | undefined> {
     ),
     ...deletionProblems(files, readFileSync(inProject(deletionsPage), 'utf8')),
     ...sharedHelperProblems([...files, ...sourceFiles('test')]),
+    ...earlierReleaseProblems(files, Object.keys(activeFlags)),
     ...findCycles(files).map((cycle) => `import cycle: ${cycle.join(' -> ')}`),
     ...oversizedFolders(files.map(({ path }) => path)).map(
       ([folder, count]) =>

@@ -70,7 +70,7 @@ export function assertTargetReadsConfig(type: GuestType, properties: ConfigPrope
   if (keys.length > 0) throw unreadableOptions(target, keys);
 }
 
-/** Throws 'state' if the target node runs the previous release, which would ignore an option of the guest. */
+/** Throws 'state' if the target node lacks the flag that an option of the guest declares, and would ignore the option. */
 export function assertTargetKnowsOptions(
   type: GuestType,
   properties: ConfigProperties,

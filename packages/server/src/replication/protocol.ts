@@ -25,7 +25,7 @@ export interface ReplicaOffer {
   /** All snapshots that the replica should have, oldest first. */
   readonly snapshots: readonly ReplicaSnapshot[];
   /**
-   * True if the target node previously owned the guest and therefore has older versions of the offered
+   * True if the target node previously owned the guest and therefore has older copies of the offered
    * volumes. After a failover they contain writes that the guest has lost, so the target sets them aside.
    */
   readonly hadGuest: boolean;
@@ -40,7 +40,7 @@ export interface ReplicaOffer {
   readonly connections?: number;
   /** True for a container, which is replicated file by file instead of block by block. */
   readonly isContainer?: boolean;
-  /** Set for a container. Only the previous release reads it. */
+  /** Set for a container. Only the previous release, which lacks the flag `implied-transfer-options`, reads it. */
   readonly sendsPlan?: boolean;
 }
 

@@ -64,7 +64,7 @@ export interface VmOffer extends MigrationOffer {
   readonly encrypted: boolean;
   /** Hex key for the connections of a running guest. Absent without encryption. */
   readonly key?: string;
-  /** Set for a running guest. Only the previous release reads it. */
+  /** Set for a running guest. Only the previous release, which lacks the flag `implied-transfer-options`, reads it. */
   readonly hasTunnel?: boolean;
   /** Maximum number of parallel connections for the disks of a stopped guest. */
   readonly connections?: number;

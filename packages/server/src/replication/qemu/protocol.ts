@@ -16,7 +16,7 @@ export interface ReplicaGreeting {
   readonly snapshots: readonly ReplicaSnapshot[];
   /** The port that takes the data of the records. */
   readonly data: DataAddress;
-  /** Only the previous release reads it. */
+  /** Only the previous release, which lacks the flag `implied-transfer-options`, reads it. */
   readonly digestCounts: true;
 }
 
@@ -27,6 +27,6 @@ export interface ReplicaHead {
   readonly modes: readonly SendMode[];
   /** Disk sizes in bytes for the first state that is sent. Defaults to the sizes in the offer. */
   readonly sizes?: readonly number[];
-  /** Makes a target of the previous release send each digest with a count, as this release always does. */
+  /** Makes a target of the previous release, which lacks the flag `implied-transfer-options`, send each digest with a count. */
   readonly digestCounts?: true;
 }

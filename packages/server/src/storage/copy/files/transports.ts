@@ -26,8 +26,9 @@ const remoteShell = [
 ];
 
 /**
- * Makes a receiver of the previous release keep rsync's errors until the sender asks for them. The connection carries
- * neither stderr nor an exit code, so the sender would otherwise succeed although files are missing.
+ * Makes a receiver of the previous release, which lacks the flag `implied-transfer-options`, keep rsync's errors until
+ * the sender asks for them. The connection carries neither stderr nor an exit code, so the sender would otherwise
+ * succeed although files are missing.
  */
 const forwardErrorsOption = '--no-msgs2stderr';
 
