@@ -18,6 +18,9 @@ const ldap = (server: string) => realms(`ldap: corp\n\tserver1 ${server}\n`);
 const inLdap = { ...users(user('ann@corp'), grant('ann@corp')), ...ldap('a') };
 const byGroup = (members: string) => users(user(), `group:ops:${members}::\n`, grant('@ops'));
 const byRole = (privileges: string) => users(user(), `role:Boss:${privileges}:\n`, grant('ann@pve', 'Boss'));
+const token = (expire = 0, privsep = 0) => `token:eve@pve!tk:${expire}:${privsep}::\n`;
+/** eve@pve has no password. */
+const eve = (...lines: string[]) => users(user('eve@pve'), grant('eve@pve'), ...lines);
 
 async function change(before: Documents, after: Documents, author = 'ann@pve', hostAccounts: string[] = []) {
   const writes = (documents: Documents) => Object.entries(documents).map(([path, text]) => ({ path, text }));
@@ -40,6 +43,12 @@ test.each<[string, Documents, Documents]>([
   ['removing her realm', inLdap, realms('')],
   ['changing the server of her realm', inLdap, ldap('b')],
   ['requiring a second factor that she lacks', onlyAnn, realms('pve: pve\n\ttfa type=oath\n')],
+  ['handing over to a token', onlyAnn, eve(token())],
+  ['removing the permission of a user with only a token', eve(token()), users(user('eve@pve'), token())],
+  ['disabling a user with only a token', eve(token()), users(user('eve@pve', 0), grant('eve@pve'), token())],
+  ['removing the only token', eve(token()), eve()],
+  ['an expiry of the only token', eve(token()), eve(token(9_000_000_000))],
+  ['separating the privileges of the only token', eve(token()), eve(token(0, 1))],
 ])('refuses %s unless root can log in', async (_title, before, after) => {
   await expect(change(before, after)).rejects.toThrow('lock out the last administrator');
   await change(before, after, 'ann@pve', ['root']);
@@ -48,6 +57,11 @@ test.each<[string, Documents, Documents]>([
 
 test('accepts a handover to another administrator', async () => {
   await expect(change(onlyAnn, users(user('bob@pve'), grant('bob@pve')))).resolves.toBeUndefined();
+});
+
+test('accepts a handover from a token to another token or to a login', async () => {
+  await expect(change(eve(token()), eve('token:eve@pve!next:0:0::\n'))).resolves.toBeUndefined();
+  await expect(change(eve(token()), onlyAnn)).resolves.toBeUndefined();
 });
 
 test('accepts changes where there was no administrator before', async () => {

@@ -1,4 +1,4 @@
-/** Refuses a change of users, permissions, realms or second factors after which no administrator could log in. */
+/** Refuses a change of users, permissions, realms or second factors after which no administrator could log in or use an API token. */
 import { readFileSync } from 'node:fs';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -63,8 +63,10 @@ export const keepLastAdministrator =
     const isHostAccount = (name: string) => author === `${name}@pam` || canLogInToHost(name);
     const earlierRealms = realms(before);
     const remaining = administeredUntil(after, earlierRealms, isHostAccount);
-    if (remaining === Infinity || remaining >= administeredUntil(before, earlierRealms, isHostAccount))
-      return;
+    if (remaining.login === Infinity) return;
+    const earlier = administeredUntil(before, earlierRealms, isHostAccount);
+    // A token does not replace a login, because its secret may be lost or known only to a program.
+    if (remaining.login >= earlier.login && remaining.loginOrToken >= earlier.loginOrToken) return;
     throw new RyokanError(
       'state',
       msg`[access.lastAdministrator] this change would lock out the last administrator, and root@pam has no password to log in with. First give another user the role Administrator on '/', or set a password for root on the node`,
@@ -74,12 +76,12 @@ export const keepLastAdministrator =
 /** The API cannot disable root@pam, but an edit of user.cfg can. */
 const isRootEnabled = (view: StoreView): boolean => !/^user:root@pam:0:/m.test(view.get(userCfg)?.text ?? '');
 
-/** Returns when the last administrator's account expires, in seconds since the epoch, or 0 if none can log in now. */
+/** Returns when the last administrator's access expires, in seconds since the epoch, or 0 if none has access now. */
 function administeredUntil(
   view: StoreView,
   earlierRealms: readonly RealmConfig[],
   isHostAccount: (name: string) => boolean,
-): number {
+): { readonly login: number; readonly loginOrToken: number } {
   const textOf = (path: string) => view.get(path)?.text ?? '';
   const config = parseUserConfig(textOf(userCfg));
   const [passwords, allRealms] = [parseShadow(textOf(shadowCfg)), realms(view)];
@@ -96,13 +98,19 @@ function administeredUntil(
     const factors = factorsOf(parseTfaConfig(textOf(tfaCfg)), id);
     return factors !== undefined && requiresSecondFactor(factors);
   };
-  let until = 0;
-  for (const [id, { enable, expire }] of config.users) {
+  const extendsAccess = (id: string, end: number, until: number) =>
+    end > until && end * 1000 > Date.now() && isAdministrator(config, id);
+  let [login, token] = [0, 0];
+  for (const [id, { enable, expire, tokens }] of config.users) {
+    if (!enable) continue;
     const end = expire || Infinity;
-    if (id === rootUser || !enable || end * 1000 <= Date.now() || end <= until) continue;
-    if (isAdministrator(config, id) && canLogIn(id)) until = end;
+    if (id !== rootUser && extendsAccess(id, end, login) && canLogIn(id)) login = end;
+    for (const [name, info] of tokens) {
+      const tokenEnd = Math.min(end, info.expire || Infinity);
+      if (extendsAccess(`${id}!${name}`, tokenEnd, token)) token = tokenEnd;
+    }
   }
-  return until;
+  return { login, loginOrToken: Math.max(login, token) };
 }
 
 const isAdministrator = (config: UserConfigView, user: string): boolean =>
