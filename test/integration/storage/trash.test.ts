@@ -206,6 +206,31 @@ test('the state inside a qcow2 disk survives a move, and the dry run of a conver
   await expectData(127, 0);
 });
 
+test('the state inside a moved disk returns after its VM got another VMID, and names the change of storage', async () => {
+  await create(190);
+  await post('qemu/190/snapshot', { snapname: 'old' });
+  await write(190, 2);
+  await post('qemu/190/snapshot/old/rollback');
+  await remove('qemu/190/snapshot/old');
+  const { id } = await newest();
+  await post('qemu/190/move_disk', { disk: 'scsi0', storage: 'pool', format: 'raw', delete: 1 });
+  await remove('qemu/190');
+  await create(190);
+  await write(190, 9);
+  await restore({ vmid: 191 });
+
+  const change = "scsi0 changes from storage 'pool' back to storage 'local'";
+  expect(await lab.admin.call('POST', at('undo'), { id, 'dry-run': 1 })).toMatchObject({
+    blocked: [],
+    consequences: [{ vmid: 191, detail: expect.stringContaining(change) }],
+  });
+  const { stdout, stderr } = await lab.node.cli('undo', id, '--yes');
+  expect(stdout + stderr).toContain(change);
+  expect((await config(191)).scsi0).toMatch(/^local:191\//);
+  await expectData(191, 2);
+  await expectData(190, 9);
+});
+
 test('the reclaim report counts the copies that are the snapshots of a container', async () => {
   const items = async () =>
     (await lab.admin.get<{ items: Params[] }>('/cluster/reclaimable', { 'snapshot-days': 0 })).items.filter(

@@ -30,6 +30,7 @@ import type { TaskContext } from '../../tasks/task.ts';
 import { type UndoArgs, UndoTable, undoRecords } from '../../tasks/undo.ts';
 import { expireEntries } from './cleanup.ts';
 import { restoreState } from './restore-state.ts';
+import { storageChanges } from './state-disks.ts';
 
 useTestbed();
 afterEach(() => vi.restoreAllMocks());
@@ -214,6 +215,22 @@ test('on a shared storage, only the node that has the guest deletes the snapshot
   await moveTo('pve1');
   await expireEntries(services);
   expect([entries(), await snapshots()]).toEqual([[], [['old'], ['old']]]);
+});
+
+test('reports a disk that leaves a shared storage, and none that stays on its storage', async () => {
+  await rollBack();
+  expect(storageChanges(services, newest(), 100)).toEqual([]);
+  const text = `${services.store.get('storage.cfg')?.text}\ndir: nas\n\tpath ${bed.root}/nas\n\tcontent images\n\tshared 1\n`;
+  await services.store.commit([], [{ path: 'storage.cfg', text }]);
+  await updateGuestConfigFile(services, 100, 'test', (file) => ({
+    ...file,
+    properties: { ...file.properties, scsi1: `nas:${second}` },
+  }));
+  expect(storageChanges(services, newest(), 100).map(String)).toEqual([
+    expect.stringMatching(
+      /^scsi1 changes from the shared storage 'nas' back to the local storage 'local'.* HA /,
+    ),
+  ]);
 });
 
 const sources = disks.map((name) => `local:${name}`);

@@ -14,7 +14,6 @@ import { clearStandbyPoint } from '../../guests/core/config/standby-mark.ts';
 import { withoutUnfinishedRestore } from '../../guests/core/config/unfinished-restore.ts';
 import { awaitQuorumUndo } from '../../guests/core/copy/undo-names.ts';
 import { addUnused } from '../../guests/core/copy/volume-switch.ts';
-import type { GuestDriver } from '../../guests/core/driver.ts';
 import {
   assertGuestUnlocked,
   guestOwner,
@@ -22,13 +21,11 @@ import {
   updateGuestConfigFile,
 } from '../../guests/core/guest-store.ts';
 import { withUidOf } from '../../guests/core/identity.ts';
-import { attachedVolumesIn, volumesIn } from '../../guests/core/owned-volumes.ts';
+import { attachedVolumesIn } from '../../guests/core/owned-volumes.ts';
 import { recordVolumeSize, reserveConfig, reserveDiskSpace } from '../../guests/core/quota/reserve.ts';
 import { holdRunningShare } from '../../guests/core/quota/restart.ts';
 import { unsharedVolumes } from '../../guests/core/removal.ts';
 import { keepUnreferencedAsUnused } from '../../guests/core/snapshots/kept-volumes.ts';
-import { hasSnapshot } from '../../guests/core/snapshots/operations.ts';
-import { assertRollbackAffectsNoOther } from '../../guests/core/snapshots/shared-disks.ts';
 import { guestContent } from '../../guests/core/trash/guest.ts';
 import { onHeldDisks, revertHeldUndo } from '../../guests/core/trash/held-state.ts';
 import { inTrashUntil, planDisposal } from '../../guests/core/trash/move-in.ts';
@@ -49,13 +46,14 @@ import {
   noEntry,
   type TrashEntry,
 } from '../../storage/trash/entries.ts';
-import { entryEnd, heldSnapshot } from '../../storage/trash/held.ts';
-import { entriesWith, isReachable, storageOf } from '../../storage/trash/trash.ts';
+import { entryEnd } from '../../storage/trash/held.ts';
+import { isReachable, storageOf } from '../../storage/trash/trash.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { presentVmid } from './access.ts';
 import { deleteDiscarded } from './cleanup.ts';
 import { forgetLeavingGuest, renewContainerFiles, returningGuest, withRecipient } from './identity.ts';
 import { beginRestore, imagesIn, lostImages, moveOut, withImages } from './move-out.ts';
+import { allVolumes, requireHeldDisks, storageChanges, trashedImagesOf } from './state-disks.ts';
 
 /** Throws if the guest of a disk or state has moved to a node that cannot reach the data. */
 export function assertReachesGuest(services: Services, entry: TrashEntry): void {
@@ -144,44 +142,6 @@ export async function restoreState(services: Services, entry: TrashEntry, task: 
   await withLockedGuest(services, vmid, task, (guest) => guest.start());
 }
 
-/** Returns the entries of the guest's former disks in which `entry` holds its state. They return with it. */
-const trashedImagesOf = (services: Services, { held = [] }: TrashEntry, vmid: number): TrashEntry[] =>
-  entriesWith(
-    services,
-    held.map(({ volid }) => volid),
-  ).filter((disk) => disk.kind === 'disk' && !disk.unfinished && presentVmid(services.store, disk) === vmid);
-
-/** Returns the present ID of each image with a snapshot of the entry, by its former ID. Throws if one cannot be used. */
-export async function requireHeldDisks(
-  services: Services,
-  entry: TrashEntry,
-  vmid: number,
-  { acceptsTrashed = false } = {},
-): Promise<Map<string, string>> {
-  const driver = guestDriver(services, vmid);
-  const own = [
-    ...allVolumes(driver, readGuest(services.store, driver.type, services.settings.node, vmid).file),
-    ...(acceptsTrashed ? trashedImagesOf(services, entry, vmid) : []).flatMap(({ volumes }) => volumes),
-  ];
-  const names = new Map<string, string>();
-  for (const held of entry.held ?? []) {
-    const volid = own.find((disk) => withoutBase(disk.volid) === held.volid)?.volid;
-    if (volid === undefined)
-      throw new RyokanError(
-        'state',
-        msg`[trash.heldElsewhere] this state is stored inside '${held.volid}', which guest ${vmid} no longer has. First restore or reassign that disk`,
-      );
-    if (!(await hasSnapshot(services, volid, heldSnapshot(entry))))
-      throw new RyokanError(
-        'state',
-        msg`[trash.heldGone] '${volid}' no longer contains the state of entry ${entry.id}`,
-      );
-    assertRollbackAffectsNoOther(services, vmid, volid);
-    names.set(held.from, volid);
-  }
-  return names;
-}
-
 /**
  * The volumes of the entry take the place of the present ones, with one change of the config. Its snapshots are
  * applied just before, and an interruption in between returns those disks to their present state.
@@ -200,6 +160,7 @@ async function replaceState(
   });
   const heldNames = await requireHeldDisks(services, entry, vmid);
   const overwritten = [...heldNames.values()];
+  const changes = storageChanges(services, entry, vmid);
   const moved = await beginRestore(services, entry.id, vmid, task);
   await guest.shutdown({ forceStop: true });
   await services.beforeRollback?.(vmid);
@@ -289,17 +250,13 @@ async function replaceState(
     author: task.user,
   });
   task.keep();
+  for (const change of changes) task.log(change);
   if (replaced) {
     for (const volume of kept) await renameTrashed(services, volume, volume.from, volume.volid);
     task.log(inTrashUntil(replaced));
   }
   if (copy) await renewContainerFiles(services, vmid, copy.properties, task);
 }
-
-const allVolumes = ({ config }: GuestDriver, { properties, pending, snapshots }: GuestConfigFile) =>
-  [properties, pending.properties, ...Object.values(snapshots)].flatMap((section) =>
-    volumesIn(section, config),
-  );
 
 function nextConfig(
   present: GuestConfigFile,

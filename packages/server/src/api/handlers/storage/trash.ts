@@ -1,7 +1,7 @@
 /** Handlers that list, restore and delete the entries of the trash. */
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { trashDelete, trashList, trashRestore } from '@ryokan/api/methods/storage/trash.ts';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { joinTexts, msg, withTexts } from '@ryokan/api/text.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
 import { guestLabel, guestOwner } from '../../../guests/core/guest-store.ts';
 import { heldConsequences } from '../../../guests/core/trash/held-consequences.ts';
@@ -17,11 +17,11 @@ import {
 } from '../../../procedures/trash/restore-guest.ts';
 import {
   assertReachesGuest,
-  requireHeldDisks,
   requireRecipient,
   restoreDisk,
   restoreState,
 } from '../../../procedures/trash/restore-state.ts';
+import { requireHeldDisks, storageChanges } from '../../../procedures/trash/state-disks.ts';
 import {
   describeEntry,
   disksOf,
@@ -124,8 +124,10 @@ export function trashHandlers(table: HandlerTable, services: Services): void {
       skipInDryRun(`restores entry ${id} of the trash`);
       const vmid =
         entry.kind === 'restore' || entry.kind === 'rollback' ? presentVmid(store, entry) : undefined;
-      const detail = msg`[trash.presentStateKept] a running guest is restarted, and its present state goes to the trash`;
-      if (vmid !== undefined) reportConsequences([{ ...guestConsequence(services, vmid, 'trash'), detail }]);
+      if (vmid === undefined) return;
+      const kept = msg`[trash.presentStateKept] a running guest is restarted, and its present state goes to the trash`;
+      const detail = joinTexts([kept, ...storageChanges(services, entry, vmid)], '; ');
+      reportConsequences([{ ...guestConsequence(services, vmid, 'trash'), detail }]);
     },
     run({ id, vmid }, task) {
       const entry = requireEntry(id);

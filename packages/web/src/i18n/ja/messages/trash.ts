@@ -52,6 +52,9 @@ export const trash = {
     'ごみ箱からの復元が完了する前に {0} {1} が起動されました。ロックを解除して、もう一度復元してください。',
   'trash.stateNotKept': '現在の状態は完全に破棄されます。理由: {0}',
   'trash.stateRestored': 'ごみ箱から復元しました: {0}',
+  'trash.storageChange': '{0} はストレージ「{1}」からストレージ「{2}」に戻ります',
+  'trash.storageChangeToLocal':
+    '{0} は共有ストレージ「{1}」からローカルストレージ「{2}」に戻るため、HA は別のノードからこのディスクを使用できません',
   'trash.templateFirst':
     '「{0}」はリンククローンで、そのテンプレートもごみ箱にあります。先に項目 {1} ({2}) を復元してください。',
   'trash.volumeLeftOut':
