@@ -107,10 +107,9 @@ test('rejects with the error of a query, read or visit, and visits nothing in or
     });
     const outcome = await run().catch((error: unknown) => error);
     const hasFailed = stepsLeft < 0;
-    expect([outcome, checkPrefix() < size], `seed ${seed}`).toEqual([
-      hasFailed ? fault : undefined,
-      hasFailed,
-    ]);
+    expect(outcome, `seed ${seed}`).toBe(hasFailed ? fault : undefined);
+    // A query within the last chunk can fail after that chunk has been visited.
+    expect(checkPrefix() === size || hasFailed, `seed ${seed}`).toBe(true);
     if (hasFailed) failures++;
   }
   expect(failures).toBeGreaterThan(100);
