@@ -161,13 +161,9 @@ async function recordVersion(): Promise<void> {
 /** Brings only the `ryokan` program up to date. This is quick, prints nothing and needs no C compiler. */
 export const buildAdminOnly = (): Promise<void> => buildPart(adminPart, { quiet: true });
 
-/** Brings only the C library and the helper up to date, which the unit tests use. */
-export async function buildForUnitTests(packages: Promise<unknown>): Promise<void> {
-  const parts = (['library', 'helper'] as const).map((name) =>
-    nativePart(name, nativePrograms[name], packages),
-  );
-  await Promise.all(parts.map((part) => buildPart(part, { quiet: true })));
-}
+/** Brings only the helper up to date, which the unit tests use. */
+export const buildForUnitTests = (packages: Promise<unknown>): Promise<void> =>
+  buildPart(nativePart('helper', nativePrograms.helper, packages), { quiet: true });
 
 async function buildPart(
   { name, sources, make }: Part,

@@ -25,7 +25,6 @@ export const nativePrograms = {
   // Linked dynamically, so that security updates of the host's crypt(3) apply.
   helper: { file: 'ryokan-helper', sources: ['packages/native-helper'], linkFlags: ['-lcrypt'] },
   tunnel: { file: 'ryokan-tunnel', sources: ['packages/tunnel'], linkFlags: ['-lssl', '-lcrypto'] },
-  library: { file: 'libryokan.so', sources: ['packages/native-library'], linkFlags: ['-shared', '-fPIC'] },
 } satisfies Record<string, NativeProgram>;
 
 /** Rejects with an `ExecError` that has gcc's messages. */

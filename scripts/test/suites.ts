@@ -118,7 +118,6 @@ export const areas: Readonly<Record<string, readonly string[]>> = {
   migration: [
     'test/integration/migration/',
     'packages/tunnel/',
-    'packages/native-library/',
     ...server('migration', 'placement', 'replication', 'transfer'),
   ],
   network: ['test/integration/network/', ...server('network')],

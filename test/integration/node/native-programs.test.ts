@@ -34,10 +34,8 @@ test.each(Object.values(nativePrograms))(
   },
 );
 
-const inLibrary = (...names: string[]) => names.map((name) => `packages/native-library/${name}.c`);
-
 test.each([
-  { name: 'library', rounds: 15_000, sources: ['packages/tunnel/tls.c', ...inLibrary('zero-blocks')] },
+  { name: 'tunnel', rounds: 300, sources: ['packages/tunnel/tls.c'] },
   { name: 'guard', rounds: 30_000, sources: [] },
   { name: 'helper', rounds: 3000, sources: ['packages/native-helper/namespaces.c'] },
 ])(

@@ -5,10 +5,9 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { chmod, mkdir, mkdtemp, readdir, rename, rm, symlink, truncate, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, readdir, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
-import { errorCode } from '../../../packages/server/src/host/files.ts';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { bootFile } from '../../../packages/server/src/launch/builders/debian-root.ts';
 import { cachedAsset } from '../images/asset-cache.ts';
@@ -180,10 +179,6 @@ export async function bundleInside(name: string): Promise<string> {
     banner: {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },
-  });
-  // The product looks for its C library next to the running bundle.
-  await symlink('../dist/libryokan.so', join(dirname(outfile), 'libryokan.so')).catch((error: unknown) => {
-    if (errorCode(error) !== 'EEXIST') throw error;
   });
   return outfile;
 }

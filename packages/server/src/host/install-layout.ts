@@ -14,7 +14,6 @@ export type InstalledFile =
   | 'ryokan-helper'
   | 'ryokan-init'
   | 'ryokan-tunnel'
-  | 'libryokan.so'
   | 'cli.cjs'
   | 'config-files.js'
   | 'daemon.js'

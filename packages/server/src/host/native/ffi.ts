@@ -1,5 +1,4 @@
 /** Calls functions in system libraries through koffi, on the libuv thread pool. */
-import { installedPath } from '../install-layout.ts';
 
 type Library = ReturnType<typeof import('koffi')['load']>;
 
@@ -11,10 +10,6 @@ export function nativeLibrary<T>(file: string, use: (library: Library) => T): ()
     return loaded;
   };
 }
-
-/** Like `nativeLibrary`, for the functions in packages/native-library. */
-export const ownLibrary = <T>(use: (library: Library) => T): (() => Promise<T>) =>
-  nativeLibrary(installedPath('libryokan.so'), use);
 
 let koffi: typeof import('koffi') | undefined;
 
