@@ -1,21 +1,14 @@
-/** Starts, shuts down and extends the guests of some members or of all, and replaces passwords. */
-import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
+/** Starts, shuts down and extends the guests of some members or of all. */
+import { ParameterError } from '@ryokan/api/errors.ts';
 import { powerState } from '@ryokan/api/guest-actions.ts';
 import { qemuResume, qemuStatusCurrent } from '@ryokan/api/methods/qemu/qemu.ts';
-import { msg } from '@ryokan/api/text.ts';
-import { editAccess, readUserConfig } from '../access/access-documents.ts';
-import { hashPassword } from '../access/auth/password.ts';
-import { splitUserId } from '../access/realms/realm.ts';
-import { savedSshKeys } from '../access/ssh-keys.ts';
-import { forgetToken } from '../access/users.ts';
+import { readUserConfig } from '../access/access-documents.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
 import { powerMethods } from '../guests/power-methods.ts';
-import { authorizeMemberRole, managesPools } from './ceiling.ts';
-import { editQuotas, type Member, type StoredClass, saveMember, savePlan } from './documents.ts';
-import { endsEarlier, newPassword, poolEndingBefore } from './enrollment.ts';
-import { replaceGuestPasswords } from './guest-passwords.ts';
-import { ClassImages } from './images.ts';
-import { accountsOfClass, otherGuests, ownGuests, presentMembers } from './ownership.ts';
+import { managesPools } from './ceiling.ts';
+import { editQuotas, type Member, type StoredClass, savePlan } from './documents.ts';
+import { endsEarlier, poolEndingBefore } from './enrollment.ts';
+import { otherGuests, ownGuests, presentMembers } from './ownership.ts';
 import { assertNoneFailed, type ClassRun, forEachMember, isRunning, separateSteps } from './run.ts';
 
 /** `named` is undefined for the whole class. */
@@ -85,42 +78,3 @@ export async function extendMembers(
   if (!named)
     await savePlan(store, target, { end, applied: { limits: {}, ...plan.applied, end } }, task.user);
 }
-
-export const replacePasswords: ClassAction = async (run, target, named) => {
-  const { services, caller, task } = run;
-  const { store } = services;
-  authorizeMemberRole(store, caller, target.pool, target.plan.role);
-  const members = named ?? presentOf(run, target);
-  const own = accountsOfClass(store, target);
-  const images = new ClassImages(run, target);
-  const replace = async (member: Member) => {
-    if (!own.has(member))
-      throw new RyokanError(
-        'forbidden',
-        msg`[class.foreignAccount] the account does not belong to this class alone. Ask an administrator to change its password`,
-      );
-    const password = newPassword();
-    const hash = await hashPassword(password);
-    await saveMember(store, member, { password, hash }, task.user);
-    const { user } = member.record;
-    // Anyone who knew the old password can have created a token. The new hash ends the sessions.
-    const tokens = await editAccess(store, task.user, (state) => {
-      state.shadow.set(splitUserId(user).name, hash);
-      const names = [...(state.config.users.get(user)?.tokens.keys() ?? [])];
-      for (const name of names) forgetToken(state, user, name);
-      return names;
-    });
-    for (const name of tokens) task.log(msg`[class.tokenRemoved] removed the API token ${`${user}!${name}`}`);
-    if (savedSshKeys(store, user).length > 0)
-      task.warn(
-        msg`[class.keysRemain] ${user} has saved SSH keys, which still open her guests. Ask her to check that all of them are hers`,
-      );
-    await replaceGuestPasswords(run, images, member, password);
-  };
-  const failed = await forEachMember(run, members, replace);
-  if (failed.length < members.length)
-    task.log(
-      msg`[class.passwordRemains] Snapshots and backups still contain the old passwords. Logins and SSH keys inside the guests remain until a reset`,
-    );
-  assertNoneFailed(failed, members.length);
-};

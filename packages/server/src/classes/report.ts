@@ -95,7 +95,7 @@ export function loginsCsv(
   const logins = (named ?? target.members)
     .filter((member) => present.has(member))
     .map((member) => {
-      const { user, password, hash } = member.record;
+      const { user, password, hash, guestsOnly } = member.record;
       const { name = '', number, email } = rows.get(user) ?? {};
       return {
         login: loginOf(member),
@@ -103,7 +103,7 @@ export function loginsCsv(
         number,
         email,
         // The password of an account that has been given other access is not the class's to show.
-        password: hash === undefined || accounts.has(member) ? password : undefined,
+        password: hash === undefined || guestsOnly || accounts.has(member) ? password : undefined,
         address: commandsOf(member).join(', '),
       };
     });

@@ -15,13 +15,15 @@ import * as portRules from '../network/port-rules.ts';
 import * as privateNetworks from '../network/sdn/config/private-network.ts';
 import type { StorageDriver } from '../storage/core/driver.ts';
 import { withVolumeRules } from '../storage/core/volumes.ts';
-import { extendMembers, replacePasswords } from './actions.ts';
+import { extendMembers } from './actions.ts';
 import { delegatePool } from './ceiling.ts';
 import type { ClassRequest } from './change.ts';
 import { requireClass, saveMember } from './documents.ts';
 import { applyGrants } from './grants.ts';
 import type { ClassImages } from './images.ts';
 import { namedMembers } from './ownership.ts';
+import { replacePasswords } from './passwords.ts';
+import { provisionClass } from './provision.ts';
 import { applyClass } from './reconcile.ts';
 import { planRemoval, removeFromClass, requireRemoval, resetMembers } from './removal.ts';
 import { loginsCsv, memberRows } from './report.ts';
@@ -146,10 +148,29 @@ test('a new password removes the tokens of the member and names the guests that 
   const stored = target();
   await replacePasswords(run, stored, namedMembers(store, stored, ['ann']));
   expect([...readTokenSecrets(store).keys()]).toEqual(['bob@pve!ci']);
-  expect(warn.mock.calls.map(([text]) => /^guest (\d+) may still/.exec(String(text))?.[1])).toEqual([
-    '100',
-    '200',
-  ]);
+  expect(
+    warn.mock.calls.map(([text]) => /could not end the old password in guest (\d+)/.exec(String(text))?.[1]),
+  ).toEqual(['100', '200']);
+});
+
+test('a new password names who else has access to a guest, and a guest that has left the pool', async () => {
+  const { store, create, target, runAs, grant } = await setUp();
+  await create();
+  await grant('/vms/100', 'eve@pve', 'PVEVMUser');
+  await editAccess(store, root, ({ config }) => config.pools.get(`${poolid}/bob`)?.vms.delete(101));
+  const run = runAs(sato);
+  const warn = vi.spyOn(run.task, 'warn');
+  await replacePasswords(run, target(), undefined);
+  const warnings = warn.mock.calls.join('\n');
+  expect(warnings).toContain("ann@pve: could not end the access of 'eve@pve' to guest 100");
+  expect(warnings).toContain('bob@pve: could not end the old password in guest 101');
+});
+
+test('a member whose clones keep the login of their template gets no password', async () => {
+  const { services, runAs } = await setUp();
+  await provisionClass(runAs(root), { poolid, group: 'students', templates: '900' });
+  await replacePasswords(runAs(root), requireClass(services, poolid), undefined);
+  expect(requireClass(services, poolid).members.map(({ record }) => record.password)).toEqual([undefined]);
 });
 
 test('neither shows, resets nor deletes an account that has been given other access', async () => {
@@ -158,7 +179,10 @@ test('neither shows, resets nor deletes an account that has been given other acc
   await grant('/', 'ann@pve', 'Administrator');
   const hash = readShadow(store).get('ann') ?? '';
   expect(logins()).not.toContain(hash.slice('hash-'.length));
-  await expect(replacePasswords(runAs(sato), target(), undefined)).rejects.toThrow('1 of 2');
+  await replacePasswords(runAs(sato), target(), undefined);
+  expect(logins()).not.toContain(hash.slice('hash-'.length));
+  // The new password opens only her guests.
+  expect(logins()).toContain(target().members[0]?.record.password);
   await remove({ poolid }, sato);
   expect([...readShadow(store)]).toEqual([['ann', hash]]);
 });

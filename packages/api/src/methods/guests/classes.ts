@@ -184,7 +184,7 @@ export const classReset = action(
 );
 export const classPassword = action(
   'password',
-  'Gives the accounts that a class has created new passwords. Removes their API tokens, sets the password in their guests, and warns about each guest that may keep the old one.',
+  'Gives members new passwords, in their guests and in the accounts that the class has created. Those accounts lose their API tokens, second factors and saved SSH keys. Warns about each access that could not be ended.',
 );
 
 export const classExtend = defineMethod({

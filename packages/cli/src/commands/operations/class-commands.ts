@@ -288,7 +288,7 @@ export const classCommands: readonly LocalCommand[] = [
   action('extend', 'Changes the end date of some members, or of the class.', undefined, ['end']),
   action(
     'password',
-    'Gives the accounts of some members, or of all, new passwords.',
+    'Gives some members, or all, new passwords. Accounts of the class lose their API tokens, second factors and saved SSH keys.',
     'Replace the password of',
   ),
   classCommand('remove', {

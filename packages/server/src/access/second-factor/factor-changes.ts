@@ -202,6 +202,16 @@ export class FactorChanges {
   }
 }
 
+/** Removes all factors of a user, with their locks, and returns them. */
+export function removeAllFactors({ config, tfa }: AccessState, user: string): FactorInfo[] {
+  const removed = listFactors(factorsOf(tfa, user));
+  delete tfa.users[user];
+  // A marker without factors would refuse every login.
+  const entry = requireUser(config, user);
+  if (entry.keys.split('!')[0] === tfaConfigMarker) entry.keys = '';
+  return removed;
+}
+
 const entriesOf = (factors: UserFactors): FactorEntry<unknown>[] =>
   listedKinds.flatMap((kind) => (factors[kind] ?? []) as FactorEntry<unknown>[]);
 

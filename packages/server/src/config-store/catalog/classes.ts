@@ -56,6 +56,8 @@ export const classDocuments = {
       password: text,
       /** Hash of that password. Only members whose account the class creates have it. */
       hash: text,
+      /** Set if `password` was replaced in the guests alone. `hash` is then that of an earlier password. */
+      guestsOnly: flag,
       /** The roles on the member's pool that the class has granted. */
       roles: Type.Array(Type.String()),
       network: text,

@@ -50,7 +50,7 @@ export const classes = {
   'classes.ownNetworks': 'Give each member a private network',
   'classes.password': 'Replace passwords',
   'classes.passwordBody':
-    'The accounts get new passwords, which the exported logins contain. Their API tokens are removed. The task log names any guest that keeps the old password.',
+    'The members get new passwords, which the exported logins contain. Accounts that the class has created lose their API tokens, second factors and saved SSH keys. The task log names what could not be ended.',
   'classes.pool': 'Pool',
   'classes.poolHelp': 'A new pool, such as {{example}}.',
   'classes.port': 'SSH port',

@@ -79,7 +79,7 @@ export function MemberTable({ summary }: { summary: ClassSummary }) {
         onClick: () => void run(t('classes.loginsFailed'), () => saveLogins(member)),
       },
       opens('extend', t('classes.extend')),
-      ...(summary.group === undefined ? [opens('password', t('classes.password'))] : []),
+      opens('password', t('classes.password')),
       opens('reset', t('classes.reset')),
       ...(member ? [] : [opens('former', t('classes.removeFormer'))]),
       opens('remove', t(member ? 'action.remove' : 'classes.removeClass')),

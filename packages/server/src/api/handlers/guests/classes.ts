@@ -21,17 +21,12 @@ import { volumeDelete } from '@ryokan/api/methods/storage/storage.ts';
 import { withTexts } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../../access/access-documents.ts';
 import type { Caller } from '../../../access/caller.ts';
-import {
-  type ClassAction,
-  extendMembers,
-  replacePasswords,
-  shutDownMembers,
-  startMembers,
-} from '../../../classes/actions.ts';
+import { type ClassAction, extendMembers, shutDownMembers, startMembers } from '../../../classes/actions.ts';
 import { authorizeClass, authorizeMemberRole, delegatePool, managesClass } from '../../../classes/ceiling.ts';
 import { type ClassChange, planChange } from '../../../classes/change.ts';
 import { readClass, requireClass } from '../../../classes/documents.ts';
 import { namedMembers, plannedUsers } from '../../../classes/ownership.ts';
+import { replacePasswords } from '../../../classes/passwords.ts';
 import { previewRoster } from '../../../classes/preview.ts';
 import { classRequestOf, provisionClass } from '../../../classes/provision.ts';
 import { applyClass } from '../../../classes/reconcile.ts';

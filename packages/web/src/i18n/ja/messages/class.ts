@@ -11,18 +11,29 @@ export const classes = {
     'プール「{0}」はその日時より前に終了します。終了日時は管理者が pveum quota set で変更できます。',
   'class.exists':
     "クラス '{0}' はすでに存在します。別の名前を選ぶか、「編集」または 'ryokan class apply' でそのクラスを変更してください。",
-  'class.passwordKept': 'ゲスト {0} では、{1} の古いパスワードがまだ使える可能性があります: {2}',
-  'class.passwordSet': 'ゲスト {0} に {1} の新しいパスワードを設定しました',
+  'class.accessEnded': '{0}: {1} を無効にしました',
+  'class.accessKept': '{0}: {1} を無効にできませんでした: {2}',
+  'class.accountLogin': 'アカウントのパスワードとセッション',
+  'class.accountToken': 'API トークン {0}',
+  'class.accountFactor': '二要素認証 ({0}、本人のものは再登録できます)',
+  'class.accountKey': '保存済みの SSH 鍵 {0} (本人のものは再登録できます)',
+  'class.guestPassword': 'ゲスト {0} の古いパスワード',
+  'class.guestKeys': 'ゲスト {0} 内の SSH 鍵',
+  'class.keysInstalled':
+    '保存済みの鍵はすでにゲストにコピーされています。ゲスト内で削除するか、ゲストを初期化してください。',
+  'class.guestPermission': '「{0}」のゲスト {1} へのアクセス権',
+  'class.permissionUnknown':
+    '意図して付与された可能性があります。不要な場合は、ゲストの権限から削除してください。',
+  'class.trashPassword': 'ごみ箱の項目「{0}」({1}) の古いパスワード',
+  'class.trashUnchanged':
+    'ごみ箱の内容は変更できません。項目を削除するか、復元した後にもう一度実行してください。',
   'class.passwordNotManaged': 'クラスからはパスワードを設定できません。ゲスト内で変更してください。',
   'class.passwordAtNextStart':
     '新しいパスワードは、次回の起動時に cloud-init が設定します。VM をシャットダウンしてから起動してください。',
-  'class.tokenRemoved': 'API トークン {0} を削除しました',
-  'class.keysRemain':
-    '{0} には保存済みの SSH 鍵があり、引き続きゲストにログインできます。すべて本人の鍵かどうか、確認を依頼してください。',
   'class.passwordRemains':
     'スナップショットとバックアップには古いパスワードが残っています。ゲスト内のログインセッションと SSH 鍵は、初期化するまで残ります。',
   'class.foreignAccount':
-    'このクラス専用のアカウントではありません。パスワードの変更は管理者に依頼してください。',
+    'このクラス専用のアカウントではないため、アカウントは変更していません。アカウントのパスワードが漏れた場合は、管理者に連絡してください。',
   'class.formerMember': '「{0}」は元メンバーのため、ゲストは削除のみ可能です。',
   'class.formerOrMember': 'メンバーと former のどちらか一方を指定してください。',
   'class.guestProtected': '{0} {1} は保護されています。先に保護を解除してください。',
