@@ -5,6 +5,7 @@ import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { editAccess, readUserConfig } from '../access/access-documents.ts';
 import { hashPassword } from '../access/auth/password.ts';
 import { splitUserId } from '../access/realms/realm.ts';
+import { findRealm } from '../access/realms/realm-config.ts';
 import { removeAllFactors } from '../access/second-factor/factor-changes.ts';
 import { sshKeyFingerprint } from '../access/ssh-keys.ts';
 import { forgetToken } from '../access/users.ts';
@@ -88,6 +89,7 @@ async function* account({
     const obstacle = msg`[class.foreignAccount] the account does not belong to this class alone, so nothing in it was changed. If its password has leaked, ask an administrator`;
     return yield { access: login, obstacle };
   }
+  const requiresFactor = findRealm(services.store, splitUserId(user).realm)?.options.has('tfa');
   const removed = await editAccess(services.store, task.user, (state) => {
     // The new hash ends the sessions.
     state.shadow.set(splitUserId(user).name, accountHash);
@@ -97,7 +99,7 @@ async function* account({
     state.sshKeys.delete(user);
     return [
       ...tokens.map((name) => msg`[class.accountToken] the API token ${`${user}!${name}`}`),
-      ...removeAllFactors(state, user).map(
+      ...(requiresFactor ? [] : removeAllFactors(state, user)).map(
         ({ type }) => msg`[class.accountFactor] a second factor (${type}; the member can add her own again)`,
       ),
       ...keys.map(
@@ -107,6 +109,11 @@ async function* account({
     ];
   });
   for (const access of [login, ...removed]) yield { access };
+  if (requiresFactor)
+    yield {
+      access: msg`[class.accountFactors] the second factors`,
+      obstacle: msg`[class.factorRequired] the realm allows no login without one. Ask the member to remove any that is not hers`,
+    };
 }
 
 const passwordIn = (vmid: number) => msg`[class.guestPassword] the old password in guest ${vmid}`;

@@ -1,8 +1,15 @@
 import { partial } from '@ryokan/api/testing/partial.ts';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { editAccess, readShadow, readTokenSecrets, readUserConfig } from '../access/access-documents.ts';
+import {
+  editAccess,
+  readShadow,
+  readTfaConfig,
+  readTokenSecrets,
+  readUserConfig,
+} from '../access/access-documents.ts';
 import { createToken } from '../access/auth/api-token.ts';
 import * as password from '../access/auth/password.ts';
+import { FactorChanges } from '../access/second-factor/factor-changes.ts';
 import { aclNode } from '../access/user-config.ts';
 import { createUser, removeUser } from '../access/users.ts';
 import { registerGuest, usedVmids } from '../guests/core/guest-store.ts';
@@ -164,6 +171,18 @@ test('a new password names who else has access to a guest, and a guest that has 
   const warnings = warn.mock.calls.join('\n');
   expect(warnings).toContain("ann@pve: could not end the access of 'eve@pve' to guest 100");
   expect(warnings).toContain('bob@pve: could not end the old password in guest 101');
+});
+
+test('a new password keeps the second factors if the realm allows no login without one', async () => {
+  const { store, create, target, runAs } = await setUp();
+  await create();
+  await store.commit([], [{ path: 'domains.cfg', text: 'pve: pve\n\ttfa type=oath\n' }]);
+  await new FactorChanges(store, Date.now).addRecovery('ann@pve', root);
+  const run = runAs(sato);
+  const warn = vi.spyOn(run.task, 'warn');
+  await replacePasswords(run, target(), undefined);
+  expect(Object.keys(readTfaConfig(store).users)).toEqual(['ann@pve']);
+  expect(warn.mock.calls.join('\n')).toContain('ann@pve: could not end the second factors');
 });
 
 test('a member whose clones keep the login of their template gets no password', async () => {

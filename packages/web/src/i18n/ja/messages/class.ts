@@ -16,6 +16,9 @@ export const classes = {
   'class.accountLogin': 'アカウントのパスワードとセッション',
   'class.accountToken': 'API トークン {0}',
   'class.accountFactor': '二要素認証 ({0}、本人のものは再登録できます)',
+  'class.accountFactors': '二要素認証',
+  'class.factorRequired':
+    'このレルムでは二要素認証が必須です。本人のものでない登録を削除するよう、メンバーに依頼してください。',
   'class.accountKey': '保存済みの SSH 鍵 {0} (本人のものは再登録できます)',
   'class.guestPassword': 'ゲスト {0} の古いパスワード',
   'class.guestKeys': 'ゲスト {0} 内の SSH 鍵',
