@@ -1,7 +1,11 @@
 /** Collects many small pieces of data without the memory overhead of one `Buffer` object per piece. */
 export class GrowingBuffer {
-  private storage = Buffer.alloc(0);
-  length = 0;
+  length: number;
+
+  /** `storage` is the initial content, which is not copied. */
+  constructor(private storage: Buffer = Buffer.alloc(0)) {
+    this.length = storage.length;
+  }
 
   append(bytes: ArrayLike<number>): void {
     const needed = this.length + bytes.length;

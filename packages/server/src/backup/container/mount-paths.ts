@@ -7,8 +7,8 @@ import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { containerVolumes } from '../../guests/lxc/volumes/task-mount.ts';
 import { encodeName, parentOf } from '../../util/file-name.ts';
 import type { BackupSource } from '../core/source.ts';
+import { scanEntries } from './browse/scan.ts';
 import { excludeFileName } from './changes/pxar-exclude.ts';
-import { scanEntries } from './container-files.ts';
 
 /** Maximum number of symbolic links in one path, as in the kernel. */
 const maxSymlinks = 40;

@@ -10,19 +10,15 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { allAttributeOptions } from '../../storage/copy/files/tar/options.ts';
-import { FolderDatastore } from '../../storage/datastore/folder-datastore.ts';
-import { StreamWriter } from '../../storage/datastore/stream.ts';
 import { sevenZip } from '../../storage/sources/uploads/seven-zip.ts';
-import { ByteReader } from '../../util/byte-reader.ts';
 import { decodeName, encodeName, parentOf } from '../../util/file-name.ts';
 import { CompressedFile, type Compression, compressionSuffixes } from '../core/compress.ts';
 import { folderArchive } from '../core/files/folder-archive.ts';
 import { contents, createTree } from '../core/files/testing/tree-testbed.ts';
 import type { BackupSource } from '../core/source.ts';
+import { storeTar } from './browse/testing/stored-tar.ts';
 import { containerFiles } from './container-files.ts';
 import { excludeOptions } from './excludes.ts';
-import { Catalog } from './pxar/catalog.ts';
-import { writePxar } from './pxar/writer.ts';
 import { storedFiles } from './stored-files.ts';
 import { tarOptions } from './write-tar.ts';
 
@@ -51,19 +47,7 @@ function describeTree(root: string) {
   };
 }
 
-async function storeAsPxar(tar: string): Promise<Exclude<BackupSource, string>> {
-  const datastore = new FolderDatastore(join(folder, 'store'));
-  const backup = await datastore.begin({ type: 'ct', vmid: 100, time: 1 });
-  const index = await backup.beginIndex('root.pxar');
-  const output = new StreamWriter(index);
-  const catalog = new Catalog({ write: async () => {} });
-  await catalog.begin('root.pxar.didx');
-  await writePxar(new ByteReader(fs.createReadStream(tar)), output, catalog);
-  await output.finish();
-  await index.finish(output.index);
-  await backup.finish();
-  return datastore.open(backup.name);
-}
+const storeAsPxar = (tar: string) => storeTar(join(folder, 'store'), tar, 'pxar');
 
 function extractTar(archive: string): string {
   const out = fs.mkdtempSync(join(folder, 'out'));
@@ -97,6 +81,8 @@ test.each([
   [4, 'zstd'],
   [5, 'lzo'],
   [6, 'gnu'],
+  [7, 'pxar without catalog'],
+  [8, 'tar stream'],
 ] as const)(
   'restores, lists and downloads the tree of seed %i unchanged (%s)',
   async (seed, format) => {
@@ -108,7 +94,9 @@ test.each([
     else {
       fs.writeFileSync(tar, run('tar', [...tarOptions, '.'], root));
       backup =
-        format === 'pxar' ? await storeAsPxar(tar) : await storeAsArchive(fs.readFileSync(tar), format);
+        format === 'pxar' || format === 'pxar without catalog' || format === 'tar stream'
+          ? await storeTar(join(folder, 'store'), tar, format)
+          : await storeAsArchive(fs.readFileSync(tar), format);
       if (typeof backup !== 'string') await fs.promises.writeFile(tar, storedFiles(backup));
       expect(describeTree(extractTar(typeof backup === 'string' ? backup : tar))).toEqual(describeTree(root));
     }

@@ -7,15 +7,26 @@ import { readStream } from '../../storage/datastore/stream.ts';
 import { deferLargeFiles } from './pxar/large-files.ts';
 import { filesAsTar, readPxar } from './pxar/reader.ts';
 
-const readIndex = async (backup: StoredBackup, name: string) => DynamicIndex.decode(await backup.index(name));
+export type BackupStreams = Pick<StoredBackup, 'files' | 'index' | 'chunk' | 'zeros'>;
+
+export const tarStreamFile = 'root.tar.didx';
+
+const readIndex = async (backup: BackupStreams, name: string) =>
+  DynamicIndex.decode(await backup.index(name));
+
+export const openStream = async (backup: BackupStreams, name: string): Promise<StoredStream> =>
+  new StoredStream(backup, await readIndex(backup, name));
+
+export const hasTarStream = ({ files }: BackupStreams): boolean =>
+  files.some(({ filename }) => filename === tarStreamFile);
 
 /** Returns undefined for a backup from an earlier version, which contains a tar archive instead of pxar. */
 export async function openPxar(
-  backup: StoredBackup,
+  backup: BackupStreams,
 ): Promise<[archive: StoredStream, contents?: StoredStream] | undefined> {
   const has = (name: string) => backup.files.some(({ filename }) => filename === name);
-  const stream = async (name: string) => new StoredStream(backup, await readIndex(backup, name));
-  if (has('root.tar.didx')) return undefined;
+  const stream = (name: string) => openStream(backup, name);
+  if (hasTarStream(backup)) return undefined;
   if (has('root.mpxar.didx')) return [await stream('root.mpxar.didx'), await stream('root.ppxar.didx')];
   return [await stream('root.pxar.didx')];
 }
@@ -36,7 +47,7 @@ export async function* storedFiles(
 ): AsyncGenerator<Buffer> {
   const pxar = await openPxar(backup);
   if (!pxar) {
-    const index = await readIndex(backup, 'root.tar.didx');
+    const index = await readIndex(backup, tarStreamFile);
     let doneBytes = 0;
     for await (const chunk of readStream(backup, index)) {
       yield chunk;

@@ -19,7 +19,7 @@ import type { TarMember } from '../../util/tar-stream/tar-reader.ts';
 import type { BackupSource } from '../core/source.ts';
 import type { PlannedVolume } from '../core/strategy.ts';
 import { hostMountsIn } from './backed-up-volumes.ts';
-import { scan } from './container-files.ts';
+import { scan } from './browse/scan.ts';
 import { mountOf } from './mount-paths.ts';
 import { readContainerConfig } from './read-config.ts';
 

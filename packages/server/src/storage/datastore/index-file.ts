@@ -5,6 +5,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { msg } from '@ryokan/api/text.ts';
+import { GrowingBuffer } from '../../util/growing-buffer.ts';
 import { DamageError } from './damage.ts';
 import type { DataKey } from './data-key.ts';
 
@@ -129,57 +130,68 @@ export interface StreamChunk {
 export class DynamicIndex {
   /** Total size of the stream in bytes. */
   size = 0;
-  private readonly chunks: StreamChunk[] = [];
+  /** The entries as they are stored. An object for each of a million chunks would take a second to create. */
+  private readonly entries: GrowingBuffer;
 
-  add(digest: Buffer, length: number): void {
-    this.chunks.push({ digest, length });
-    this.size += length;
+  constructor(entries?: Buffer) {
+    this.entries = new GrowingBuffer(entries);
   }
 
-  [Symbol.iterator](): IterableIterator<StreamChunk> {
-    return this.chunks[Symbol.iterator]();
+  get count(): number {
+    return this.entries.length / dynamicEntrySize;
+  }
+
+  add(digest: Buffer, length: number): void {
+    this.size += length;
+    const entry = Buffer.alloc(dynamicEntrySize);
+    entry.writeBigUInt64LE(BigInt(this.size));
+    digest.copy(entry, 8);
+    this.entries.append(entry);
+  }
+
+  digest(chunk: number): Buffer {
+    return this.entries.bytes.subarray(chunk * dynamicEntrySize + 8, (chunk + 1) * dynamicEntrySize);
+  }
+
+  /** Returns the offset at which a chunk starts. For `count`, that is the size of the stream. */
+  offsetOf(chunk: number): number {
+    return chunk === 0 ? 0 : endOffsetAt(this.entries.bytes, (chunk - 1) * dynamicEntrySize);
+  }
+
+  *[Symbol.iterator](): IterableIterator<StreamChunk> {
+    for (let chunk = 0; chunk < this.count; chunk++)
+      yield { digest: this.digest(chunk), length: this.offsetOf(chunk + 1) - this.offsetOf(chunk) };
   }
 
   *places(): Generator<{ readonly digest: Buffer; readonly offset: number }> {
-    let offset = 0;
-    for (const { digest, length } of this.chunks) {
-      yield { digest, offset };
-      offset += length;
-    }
+    for (let chunk = 0; chunk < this.count; chunk++)
+      yield { digest: this.digest(chunk), offset: this.offsetOf(chunk) };
   }
 
   checksum(): string {
-    return sha256(this.entries()).toString('hex');
+    return sha256(this.entries.bytes).toString('hex');
   }
 
   encode(created: number, uuid = randomBytes(16)): Buffer {
-    const entries = this.entries();
-    return Buffer.concat([headerOf(dynamicMagic, created, uuid, sha256(entries)), entries]);
+    const { bytes } = this.entries;
+    return Buffer.concat([headerOf(dynamicMagic, created, uuid, sha256(bytes)), bytes]);
   }
 
   static decode(file: Buffer): DynamicIndex {
     const body = bodyOf(file, dynamicMagic);
     if (body.length % dynamicEntrySize !== 0) throw corruptIndexError();
-    const index = new DynamicIndex();
+    const index = new DynamicIndex(body);
     for (let position = 0; position < body.length; position += dynamicEntrySize) {
-      const length = Number(body.readBigUInt64LE(position)) - index.size;
-      if (length <= 0) throw corruptIndexError();
-      index.add(body.subarray(position + 8, position + dynamicEntrySize), length);
+      const end = endOffsetAt(body, position);
+      if (end <= index.size) throw corruptIndexError();
+      index.size = end;
     }
     return index;
   }
-
-  private entries(): Buffer {
-    const entries = Buffer.alloc(this.chunks.length * dynamicEntrySize);
-    let end = 0;
-    for (const [number, { digest, length }] of this.chunks.entries()) {
-      end += length;
-      entries.writeBigUInt64LE(BigInt(end), number * dynamicEntrySize);
-      digest.copy(entries, number * dynamicEntrySize + 8);
-    }
-    return entries;
-  }
 }
+
+const endOffsetAt = (entries: Buffer, position: number): number =>
+  entries.readUInt32LE(position) + entries.readUInt32LE(position + 4) * 2 ** 32;
 
 /** Returns the UUID of a fixed or dynamic index file, in hex. */
 export const uuidOf = (file: Buffer): string =>

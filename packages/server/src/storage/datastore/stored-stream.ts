@@ -34,7 +34,8 @@ export interface StreamPiece {
 
 export class StoredStream {
   readonly size: number;
-  private readonly parts: readonly Part[];
+  /** The parts that have been used, by number. */
+  private readonly known = new Map<number, Part>();
   /** The current chunk and those that are read ahead, by digest. */
   private requested = new Map<string, Promise<Buffer>>();
   private current: { readonly number: number; readonly start: number; readonly data: Buffer } | undefined;
@@ -44,15 +45,9 @@ export class StoredStream {
 
   constructor(
     private readonly backup: Pick<StoredBackup, 'chunk' | 'zeros'>,
-    index: DynamicIndex,
+    private readonly index: DynamicIndex,
   ) {
-    let start = 0;
-    this.parts = [...index].map(({ digest, length }) => {
-      const part = { digest: digest.toString('hex'), start, end: start + length };
-      start += length;
-      return part;
-    });
-    this.size = start;
+    this.size = index.size;
   }
 
   /**
@@ -60,7 +55,9 @@ export class StoredStream {
    * when the reader has finished with it. Holes take no time and do not count.
    */
   static reportProgress(streams: readonly StoredStream[], onProgress: (fraction: number) => void): void {
-    const unread = new Set(streams.flatMap((stream) => stream.parts.filter((part) => !stream.isZero(part))));
+    const unread = new Set(
+      streams.flatMap((stream) => stream.parts(0, stream.index.count).filter((part) => !stream.isZero(part))),
+    );
     const totalBytes = [...unread].reduce((sum, { start, end }) => sum + end - start, 0);
     let doneBytes = 0;
     for (const stream of streams)
@@ -90,7 +87,7 @@ export class StoredStream {
     const end = offset + length;
     if (end > this.size) throw new Error('the archive ends too early');
     for (let position = offset, number = this.find(offset); position < end; number++) {
-      const part = this.parts[number] as Part;
+      const part = this.part(number);
       const data = await this.load(number);
       yield data.subarray(position - part.start, Math.min(end, part.end) - part.start);
       position = part.end;
@@ -108,9 +105,7 @@ export class StoredStream {
   ): Promise<void> {
     const end = offset + length;
     if (end > this.size) throw new Error('the archive ends too early');
-    const parts = this.parts
-      .slice(this.find(offset), this.find(end - 1) + 1)
-      .filter((part) => !this.isZero(part));
+    const parts = this.parts(this.find(offset), this.find(end - 1) + 1).filter((part) => !this.isZero(part));
     const largest = parts.reduce((bytes, part) => Math.max(bytes, part.end - part.start), 1);
     const concurrency = Math.max(2, Math.min(maxChunksInFlight, Math.floor(maxVisitedBytes / largest)));
     await mapConcurrent(parts.length, concurrency, (number) =>
@@ -129,7 +124,7 @@ export class StoredStream {
   *chunksIn(offset: number, length: number): Generator<StreamPiece> {
     const end = offset + length;
     for (let position = offset, number = this.find(offset); position < end; number++) {
-      const part = this.parts[number] as Part;
+      const part = this.part(number);
       const stop = Math.min(end, part.end);
       const isWhole = position === part.start && stop === part.end;
       yield { digest: part.digest, offset: position, length: stop - position, isWhole };
@@ -145,7 +140,7 @@ export class StoredStream {
     const end = offset + length;
     const found: { offset: number; length: number }[] = [];
     for (let position = offset, number = this.find(offset); position < end; number++) {
-      const part = this.parts[number] as Part;
+      const part = this.part(number);
       const stop = Math.min(end, part.end);
       const isHole = part.start >= offset && part.end <= end && this.isZero(part);
       const last = found.at(-1);
@@ -156,6 +151,21 @@ export class StoredStream {
     return found;
   }
 
+  private part(number: number): Part {
+    const { index, known } = this;
+    const part = known.get(number) ?? {
+      digest: index.digest(number).toString('hex'),
+      start: index.offsetOf(number),
+      end: index.offsetOf(number + 1),
+    };
+    known.set(number, part);
+    return part;
+  }
+
+  private parts(from: number, to: number): Part[] {
+    return Array.from({ length: Math.min(to, this.index.count) - from }, (_, step) => this.part(from + step));
+  }
+
   private isZero({ digest, start, end }: Part): boolean {
     return holeSizes.has(end - start) && this.backup.zeros(end - start).includes(digest);
   }
@@ -163,7 +173,7 @@ export class StoredStream {
   private async load(number: number): Promise<Buffer> {
     const { current, requested } = this;
     if (current?.number === number) return current.data;
-    if (current) this.onPartDone?.(this.parts[current.number] as Part);
+    if (current) this.onPartDone?.(this.part(current.number));
     this.readAhead = current?.number === number - 1 ? Math.min(maxChunksInFlight - 1, this.readAhead + 2) : 0;
     this.requested = new Map();
     const request = ({ digest }: Part) => {
@@ -171,10 +181,10 @@ export class StoredStream {
       this.requested.set(digest, data);
       return data;
     };
-    const part = this.parts[number] as Part;
+    const part = this.part(number);
     const loading = request(part);
     // An error is reported only if the caller gets to that chunk.
-    for (const next of this.parts.slice(number + 1, number + 1 + this.readAhead))
+    for (const next of this.parts(number + 1, number + 1 + this.readAhead))
       if (next.end - part.end <= maxBytesInFlight) request(next).catch(() => {});
     const data = (await loading).subarray(0, part.end - part.start);
     this.current = { number, start: part.start, data };
@@ -183,10 +193,10 @@ export class StoredStream {
 
   /** Returns the index of the part that contains the given stream position. */
   private find(position: number): number {
-    let [low, high] = [0, this.parts.length];
+    let [low, high] = [0, this.index.count];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.parts[middle] as Part).end <= position) low = middle + 1;
+      if (this.index.offsetOf(middle + 1) <= position) low = middle + 1;
       else high = middle;
     }
     return low;

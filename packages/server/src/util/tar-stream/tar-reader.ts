@@ -45,6 +45,12 @@ export interface TarMember {
   readonly data: (length: number) => AsyncIterable<Buffer>;
 }
 
+export interface LocatedMember extends TarMember {
+  /** The bytes of the archive that belong to the member, including its extended headers and padding. */
+  readonly start: number;
+  readonly end: number;
+}
+
 const truncated = () => new Error('the archive ends too early');
 
 const damagedHeader = () => new Error('a header is damaged');
@@ -56,7 +62,8 @@ const longNameKeywords: Readonly<Record<string, string>> = { L: 'path', K: 'link
  * `verifiesChecksums` is for archives that come from a storage instead of directly from tar. The source of `bytes` must
  * not reuse its buffers.
  */
-export async function* readTar(bytes: ByteReader, verifiesChecksums = false): AsyncGenerator<TarMember> {
+export async function* readTar(bytes: ByteReader, verifiesChecksums = false): AsyncGenerator<LocatedMember> {
+  let start = bytes.position;
   let records = new Map<string, Buffer>();
   for (;;) {
     const block = bytes.readIfBuffered(tarBlockBytes) ?? (await bytes.readExactly(tarBlockBytes, truncated));
@@ -84,8 +91,11 @@ export async function* readTar(bytes: ByteReader, verifiesChecksums = false): As
     const { size, ranges } = gnuSparse ?? (await readLayout(bytes, records, end - bytes.position));
     if (!fits({ size, ranges }, end - bytes.position)) throw damagedHeader();
     const entry = describe(header, type, records, size);
-    yield { entry, ranges, data: (length) => bytes.pieces(Math.min(length, end - bytes.position)) };
-    await bytes.skip(end - bytes.position + tarPaddingBytes(end), truncated);
+    const data = (length: number) => bytes.pieces(Math.min(length, end - bytes.position));
+    const next = end + tarPaddingBytes(end);
+    yield { entry, ranges, data, start, end: next };
+    await bytes.skip(next - bytes.position, truncated);
+    start = next;
     records.clear();
   }
 }

@@ -1,15 +1,15 @@
 /**
- * Writes `catalog.pcat1`, which lists the names, sizes and timestamps of the files in an archive. Proxmox
- * Backup Server uses it to browse the files without reading the archive. Each directory is written after its
+ * Writes `catalog.pcat1`, which lists the names, sizes and timestamps of the files in an archive. File restore
+ * and Proxmox Backup Server use it to browse the files without reading the archive. Each directory is written after its
  * contents.
  */
 import { encodeName } from '../../../util/file-name.ts';
 import { GrowingBuffer } from '../../../util/growing-buffer.ts';
 import type { FileEntry, FileType } from '../../../util/tar-stream/file-entry.ts';
 
-const magic = Buffer.from('91fd60f9c46758d5', 'hex');
+export const catalogMagic = Buffer.from('91fd60f9c46758d5', 'hex');
 
-const letters: Readonly<Record<FileType, string>> = {
+export const catalogLetters: Readonly<Record<FileType, string>> = {
   folder: 'd',
   file: 'f',
   symlink: 'l',
@@ -44,7 +44,7 @@ export class Catalog {
 
   /** Starts the catalog. `archive` is the full archive name, such as `root.pxar.didx`. */
   async begin(archive: string): Promise<void> {
-    await this.write(magic);
+    await this.write(catalogMagic);
     this.enter('');
     this.enter(archive);
   }
@@ -55,7 +55,7 @@ export class Catalog {
 
   add(name: string, { type, size, time }: ListedFile): void {
     this.append(
-      letters[type],
+      catalogLetters[type],
       name,
       type === 'file' ? encodeVarint(size).concat(encodeSignedVarint(time.seconds)) : [],
     );

@@ -29,6 +29,8 @@ export type RecordType = keyof typeof recordTypes;
 
 export const tailMarker = 0xef5eed5b753e1555n;
 export const recordHeader = 16;
+/** Size of an item in the lookup table of a directory. */
+export const itemBytes = 24;
 export const unset = 0xffffffffffffffffn;
 
 export const recordStart = (type: RecordType, length: number): Buffer =>

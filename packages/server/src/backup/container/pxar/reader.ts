@@ -84,17 +84,29 @@ function dataRanges({ stream, offset, length: size }: Payload): DataRange[] {
   });
 }
 
+/** The bytes of a file, or of a directory with its contents. They start with the name, except for the root. */
+export interface PxarItem {
+  /** Path of the directory that contains the item. Absent for the root. */
+  readonly parent?: string;
+  readonly start: number;
+  readonly end: number;
+}
+
 /** `contents` is the payload stream of a split archive. */
-export async function* readPxar(archive: StoredStream, contents?: StoredStream): AsyncGenerator<FoundFile> {
-  const folders: string[] = [];
-  let file: FileBuilder | undefined = new FileBuilder('');
-  for (let place = 0; place < archive.size; ) {
+export async function* readPxar(
+  archive: StoredStream,
+  contents?: StoredStream,
+  { parent, start, end }: PxarItem = { start: 0, end: archive.size },
+): AsyncGenerator<FoundFile> {
+  const folders = parent === undefined ? [] : [parent];
+  let file = parent === undefined ? new FileBuilder('') : undefined;
+  for (let place = start; place < end; ) {
     const head = archive.readIfLoaded(place, recordHeader) ?? (await archive.read(place, recordHeader));
     const type = typeNames.get(head.readBigUInt64LE(0));
     const length = Number(head.readBigUInt64LE(8)) - recordHeader;
     const begin = place + recordHeader;
     place = begin + length;
-    if (type === undefined || length < 0 || place > archive.size) throw new Error('the archive is damaged');
+    if (type === undefined || length < 0 || place > end) throw new Error('the archive is damaged');
     if (type === 'payload') {
       const entry = requireFile(file).entry(length);
       file = undefined;
@@ -135,7 +147,8 @@ export async function* readPxar(archive: StoredStream, contents?: StoredStream):
       yield { entry };
     }
   }
-  throw new Error('the archive ends too early');
+  if (parent === undefined || folders.length > 1) throw new Error('the archive ends too early');
+  if (file && !file.isSocket) yield { entry: file.entry() };
 }
 
 function requireFile(file: FileBuilder | undefined): FileBuilder {

@@ -11,6 +11,7 @@ import { aclRecords } from './acl.ts';
 import type { Catalog } from './catalog.ts';
 import {
   asTree,
+  itemBytes,
   nameHash,
   numbers,
   record,
@@ -39,8 +40,6 @@ interface OpenFolder {
    */
   readonly items: GrowingBuffer;
 }
-
-const itemBytes = 24;
 
 const capabilities = 'security.capability';
 
