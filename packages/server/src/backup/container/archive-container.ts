@@ -3,7 +3,8 @@
  * container's files.
  */
 
-import { realpath, rm } from 'node:fs/promises';
+import { readFile, realpath, rm } from 'node:fs/promises';
+import { join } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -20,6 +21,7 @@ import { RateLimit } from '../../util/rate-limit.ts';
 import type { ArchiveContainerOptions, ArchiveOutput } from './archive-options.ts';
 import { chownToContainerRoot } from './archived-config.ts';
 import { hiddenVolumes, hostMountsIn, volumesToBackUp } from './backed-up-volumes.ts';
+import { namesFile } from './changes/last-archive.ts';
 import { findExcludedVolumes } from './excluded-volumes.ts';
 import { readVolumes } from './read-volumes.ts';
 import { writeTrees } from './write-tar.ts';
@@ -59,12 +61,21 @@ export async function archiveContainer(
         await options.choose(root, chosen);
         await chownToContainerRoot(chosen, owner.ids);
       },
-      async archive(tree) {
-        await options.confirmChoice?.();
-        await writeTrees(owner, output, options, task, { ...tree, chosen });
+      async chosenPaths() {
+        if (!options.choose) return undefined;
+        const names = (await readFile(join(chosen, namesFile), 'latin1')).split('\0').slice(0, -1);
+        return new Set(names.map((name) => name.slice('./'.length)));
       },
-      spool: (root, spool) =>
-        writeTrees(owner, spool, { ...options, limit: new RateLimit(undefined) }, task, { root, chosen }),
+      async archive(root) {
+        await options.confirmChoice?.();
+        await writeTrees(owner, output, options, task, { root, chosen });
+      },
+      spool: (root, spool, listed) =>
+        writeTrees(owner, spool, { ...options, limit: new RateLimit(undefined) }, task, {
+          root,
+          chosen,
+          listed,
+        }),
       output,
     });
   } finally {

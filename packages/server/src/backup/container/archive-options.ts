@@ -4,7 +4,6 @@ import type { RateLimit } from '../../util/rate-limit.ts';
 import type { BackupMode } from '../core/options.ts';
 import type { BackupOrigin } from '../core/origin.ts';
 import type { PauseHooks } from '../core/strategy.ts';
-import type { CopiedTree } from './copied-tree.ts';
 
 /** Destination of the archive: a file or a datastore. */
 export interface ArchiveOutput {
@@ -31,7 +30,7 @@ export interface ArchiveContainerOptions {
   /**
    * Selects the files to archive. The callback scans `root`, creates `folder` and writes the file `names`
    * into it: a list of NUL-terminated paths for tar, with each directory listed before its contents. `root`
-   * holds the container's original files, in the state that is archived, even if tar then reads a copy. The
+   * holds the container's original files, in the state that is archived. The
    * callback must apply `exclude` itself.
    */
   readonly choose?: (root: string, folder: string) => Promise<void>;
@@ -52,15 +51,22 @@ export interface ArchiveContainerOptions {
 export interface TreeSteps {
   /** Runs on the original files while they cannot change. */
   choose(root: string): Promise<void>;
+  /** Returns the paths that `choose` has selected, as Latin-1 strings, or undefined if tar selects the files. */
+  chosenPaths(): Promise<ReadonlySet<string> | undefined>;
   /** Writes the files to `output`. */
-  archive(tree: ReadableTree): Promise<void>;
+  archive(root: string): Promise<void>;
   /** Writes the files to `spool` without a rate limit, and without reading the last backup. */
-  spool(root: string, spool: ArchiveOutput): Promise<void>;
+  spool(root: string, spool: ArchiveOutput, listed?: ListedFiles): Promise<void>;
   readonly output: ArchiveOutput;
 }
 
-/** The mounted volumes or a temporary copy of their files. */
-export interface ReadableTree {
-  readonly root: string;
-  readonly copy?: CopiedTree;
+/** Limits an archive to some of the files. The exclude patterns of an archive still apply. */
+export interface ListedFiles {
+  /** NUL-terminated paths that start with `./`. Directories do not include their contents. */
+  readonly names: AsyncIterable<Buffer>;
+  /**
+   * Set if the files can change while they are read. tar then omits those that it cannot open. This is
+   * called if the archive may have wrong data for a file that did not change.
+   */
+  readonly onUnreliable?: () => void;
 }

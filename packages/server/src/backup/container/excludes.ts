@@ -62,6 +62,6 @@ export const rulesFor = (options: { exclude: readonly string[]; asTree?: boolean
  */
 export async function lostAndFoundPatterns(root: string): Promise<string[]> {
   const folders = new Set(['', ...(await mountedVolumes(root)).map((point) => point.slice(root.length))]);
-  // rsync only treats a backslash as an escape character if the pattern has a wildcard.
+  // The brackets are a wildcard. Without one, a program may take the backslashes literally.
   return [...folders].map((folder) => `${folder.replace(/[\\*?[]/g, '\\$&')}/lost[+]found`);
 }

@@ -4,7 +4,7 @@ import { readTar } from '../../util/tar-stream/tar-reader.ts';
 import { TarPipe } from './tar-pipe.ts';
 
 /** PATH_MAX, minus the terminating NUL and the `./` that starts each name in an archive. */
-const maxPathBytes = 4096 - 3;
+export const maxPathBytes = 4096 - 3;
 
 /** Returns a pipe for a tar stream. Calls `onFound` with the first path that is too long to be restored. */
 export function longPathDetector(onFound: (path: string) => void): TarPipe {

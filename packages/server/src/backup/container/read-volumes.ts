@@ -44,7 +44,7 @@ export async function readVolumes(
     try {
       const root = await mountVolumes(owner, included, task, how);
       await steps.choose(root);
-      await steps.archive({ root });
+      await steps.archive(root);
     } finally {
       await unmountAll(services.paths, vmid);
     }

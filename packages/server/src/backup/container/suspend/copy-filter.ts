@@ -1,8 +1,7 @@
 /**
  * Keeps excluded files out of the temporary copy of a container. The filter may let an excluded file through, but must
- * never omit one that belongs in the backup, so patterns that rsync could interpret differently are not applied.
+ * never omit one that belongs in the backup, so patterns that tar could interpret differently are not applied.
  */
-import { isUtf8 } from 'node:buffer';
 import { type ExcludeRule, isExcluded } from '../changes/pxar-exclude.ts';
 
 /** Rules, and the folder below which they apply. Like all paths here, it is a Latin-1 string, and '' is the root. */
@@ -11,13 +10,11 @@ export interface RuleSet {
   readonly rules: readonly ExcludeRule[];
 }
 
-/** Bounds the command line of rsync, because a container controls its `.pxarexclude` files. */
-const maxOptionBytes = 64 * 1024;
+/** Bounds the time per file, because a container controls its `.pxarexclude` files. */
+const maxRules = 1000;
 
 export class CopyFilter {
-  readonly rsyncOptions: string[] = [];
   private readonly applied: { readonly prefix: string; readonly rule: ExcludeRule }[] = [];
-  private optionBytes = 0;
 
   /** `patterns` are those of the backup, which the `.pxarexclude` files in `own` cannot override. */
   constructor(patterns: readonly ExcludeRule[], own: readonly RuleSet[] = []) {
@@ -43,21 +40,10 @@ export class CopyFilter {
 
   private add({ folder, rules }: RuleSet): void {
     const prefix = prefixOf(folder);
-    const start = `/${[...prefix].map(literal).join('')}`;
     // A `!` rule may include again what the rules before it exclude.
     for (const rule of rules.slice(rules.findLastIndex(({ includes }) => includes) + 1)) {
-      const tokens = rule.tokens.map(rsyncToken);
-      const glob = tokens.join('');
-      if (tokens.includes(undefined) || /^$|^\/|\/$|\*\*\*|\0/.test(glob)) continue;
-      for (const middle of rule.anchor === undefined ? ['', '**/'] : ['']) {
-        const option = Buffer.from(
-          `--exclude=${start}${middle}${glob}${rule.onlyFolders ? '/' : ''}`,
-          'latin1',
-        );
-        this.optionBytes += option.length;
-        if (!isUtf8(option) || this.optionBytes > maxOptionBytes) return;
-        this.rsyncOptions.push(option.toString());
-      }
+      if (this.applied.length >= maxRules) return;
+      if (!rule.tokens.every(isPortable) || /^$|^\/|\/$|\*\*\*|\0/.test(rule.tokens.join(''))) continue;
       this.applied.push({ prefix, rule });
     }
   }
@@ -65,11 +51,5 @@ export class CopyFilter {
 
 const prefixOf = (folder: string): string => folder && `${folder}/`;
 
-/** rsync only treats a backslash as an escape character if the pattern has a wildcard, which the brackets are. */
-const literal = (char: string): string => ('\\*?['.includes(char) ? `[\\${char}]` : char);
-
-function rsyncToken(token: string): string | undefined {
-  if (token === '?' || token.startsWith('*')) return token;
-  if (token.startsWith('[')) return /^\[[!^]?(?:\w(?:-\w)?)+\]$/.test(token) ? token : undefined;
-  return literal(token.slice(-1));
-}
+const isPortable = (token: string): boolean =>
+  !token.startsWith('[') || /^\[[!^]?(?:\w(?:-\w)?)+\]$/.test(token);

@@ -2,7 +2,6 @@
  * Backs up a running container without snapshots. Its files are first captured on the node, so that it is not
  * suspended while the backup waits for a network. Without space for that, only a local disk can receive it.
  */
-import { statfs } from 'node:fs/promises';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -20,10 +19,9 @@ import {
 } from '../../../guests/lxc/volumes/task-mount.ts';
 import type { VolumeOwner } from '../../../guests/lxc/volumes/volumes.ts';
 import { readMounts } from '../../../host/mount-table.ts';
-import { spareInodes } from '../../../storage/core/free-space-reserve.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import type { ArchiveContainerOptions, TreeSteps } from '../archive-options.ts';
-import { withCopiedTree } from '../copied-tree.ts';
+import { CompressedSpool } from './compressed-spool.ts';
 import {
   isOnNetwork,
   makeUsable,
@@ -34,6 +32,7 @@ import {
 } from './scratch-space.ts';
 import { Spool, spoolMemoryBytes } from './spool.ts';
 import { surveyTree } from './survey-tree.ts';
+import { TwoPasses } from './two-passes.ts';
 
 interface LiveContainer {
   readonly owner: VolumeOwner;
@@ -55,7 +54,7 @@ export async function readSuspended(
   try {
     const root = await mountVolumes(owner, volumes, task, mountLiveFileSystems(services, vmid));
     const live = { owner, root, options, steps, task };
-    if (await (options.isShort ? archiveFromSpool(live) : archiveFromCopy(live))) return;
+    if (await (options.isShort ? archiveFromSpool(live) : archiveInTwoPasses(live))) return;
     if (options.targetFolder === undefined || (await isOnNetwork(options.targetFolder)))
       throw new RyokanError(
         'no-space',
@@ -74,67 +73,87 @@ export async function readSuspended(
   }
 }
 
-/** Returns false if there is not enough free space. */
-async function archiveFromCopy(live: LiveContainer): Promise<boolean> {
+/** Returns false, without having written to the destination, if there is not enough free space. */
+async function archiveInTwoPasses(live: LiveContainer): Promise<boolean> {
   const { owner, root, options, steps, task } = live;
-  const { filter, size, inodes } = await surveyTree({ root, ids: owner.ids, signal: task.signal }, options);
-  const copyAndChoose = (lastPass: () => Promise<void>) =>
-    suspended(live, () => lastPass().then(() => steps.choose(root)));
-  const { services } = owner;
-  const copyTo = async (place: string) => {
-    const request = { root, place, filter, size, rate: options.limit.rate };
-    await withCopiedTree(owner, request, task, copyAndChoose, async (copy) => {
-      await unmountAll(services.paths, owner.vmid);
-      await steps.archive({ root: copy.path, copy });
+  const tree = { root, ids: owner.ids, signal: task.signal };
+  const survey = await surveyTree(tree, options);
+  const folders = await foldersFor(live, survey.size);
+  if (!folders) return false;
+  if (survey.hasLongPath) return archiveFromSpool(live);
+  const passes = new TwoPasses(tree, survey, (spool, listed) => steps.spool(root, spool, listed));
+  const [all, changed] = [newSpool(live, folders), newSpool(live, folders)];
+  const copy = new CompressedSpool(all);
+  try {
+    task.log(msg`[backup.copiesFiles] copying the files of the running container to '${folders[0].path}'`);
+    await passes.readRunning(copy, async (bytes) => {
+      await options.limit.throttle(bytes, task.signal);
+      task.progress(Math.min(1, copy.taken / (survey.size || 1)) / 2, `CT ${owner.vmid}`);
     });
+    await copy.finish();
+    await suspended(live, async () => {
+      await steps.choose(root);
+      await passes.readChanges(changed, await steps.chosenPaths());
+    });
+    await options.confirmChoice?.();
+    await writeOut(live, passes.merge(copy.read(), changed.read()), passes.mergedBytes, 0.5);
     return true;
-  };
+  } catch (error) {
+    if (task.signal.aborted || !(all.isFull || changed.isFull)) throw error;
+  } finally {
+    await copy.close();
+    await changed.close();
+  }
+  // The space may still suffice for one version of each file.
+  return changed.isFull && archiveFromSpool(live);
+}
+
+/** Returns the folders in the order in which to fill them, or undefined if together they cannot hold `size` bytes. */
+async function foldersFor(
+  { owner: { services }, options, task }: LiveContainer,
+  size: number,
+): Promise<readonly [ScratchFolder, ...ScratchFolder[]] | undefined> {
   // The usual places get the copy whenever it fits, because compression may make the backup much smaller.
   const shares = ({ path, holdsBackup }: ScratchFolder) =>
     holdsBackup && path !== options.scratch && path !== services.paths.root ? 2 : 1;
-  const fits = async (folder: ScratchFolder) =>
-    (await usableBytes(folder)) >= size * shares(folder) && spareInodes(await statfs(folder.path)) >= inodes;
-  const logTooSmall = ({ path: place }: ScratchFolder) =>
-    task.log(
-      msg`[backup.scratchTooSmall] '${place}' has too little free space for a temporary copy of the files (${readableSize(size)})`,
-    );
-  const tooSmall: ScratchFolder[] = [];
-  for await (const folder of scratchFolders(services, options)) {
-    if (await fits(folder)) return copyTo(folder.path);
-    logTooSmall(folder);
-    tooSmall.push(folder);
-  }
+  const folders = await allScratchFolders(services, options);
   // The trash gives way only if no folder has the space otherwise.
-  let total = spoolMemoryBytes;
-  for (const folder of tooSmall) {
-    await makeUsable(services, folder, size * shares(folder));
-    if (await fits(folder)) return copyTo(folder.path);
-    total += (await usableWithTrash(services, folder)) / shares(folder);
+  for (const folder of folders) {
+    if ((await usableBytes(folder)) >= size * shares(folder))
+      return [folder, ...folders.filter((other) => other !== folder)];
+    task.log(
+      msg`[backup.scratchTooSmall] '${folder.path}' has too little free space for a temporary copy of the files (${readableSize(size)})`,
+    );
   }
-  // Unlike a copy, a spool can span several file systems, and needs only one inode on each.
-  return size <= total && archiveFromSpool(live);
+  let total = spoolMemoryBytes;
+  for (const folder of folders) total += (await usableWithTrash(services, folder)) / shares(folder);
+  const [first, ...others] = folders;
+  return first && size <= total ? [first, ...others] : undefined;
 }
+
+async function allScratchFolders(
+  services: GuestServices,
+  options: ArchiveContainerOptions,
+): Promise<ScratchFolder[]> {
+  const folders: ScratchFolder[] = [];
+  for await (const folder of scratchFolders(services, options)) folders.push(folder);
+  return folders;
+}
+
+const newSpool = ({ owner }: LiveContainer, folders: readonly ScratchFolder[]): Spool =>
+  new Spool(folders, spoolMemoryBytes, (folder, bytes) => makeUsable(owner.services, folder, bytes));
 
 /** Returns false, without having written to the destination, if there is not enough free space. */
 async function archiveFromSpool(live: LiveContainer): Promise<boolean> {
   const { owner, root, options, steps, task } = live;
-  const folders: ScratchFolder[] = [];
-  for await (const folder of scratchFolders(owner.services, options)) folders.push(folder);
+  const folders = await allScratchFolders(owner.services, options);
   // Another round is needed if a part of the last backup turns out to be unreadable.
   for (;;) {
-    const spool = new Spool(folders, spoolMemoryBytes, (folder, bytes) =>
-      makeUsable(owner.services, folder, bytes),
-    );
+    const spool = newSpool(live, folders);
     try {
       await suspended(live, () => steps.choose(root).then(() => steps.spool(root, spool)));
       if ((await options.confirmChoice?.()) === false) continue;
-      await unmountAll(owner.services.paths, owner.vmid);
-      for await (const bytes of spool.read()) {
-        task.signal.throwIfAborted();
-        await options.limit.throttle(bytes.length, task.signal);
-        await steps.output.write(bytes);
-        task.progress(Math.min(0.99, steps.output.taken / spool.taken), `CT ${owner.vmid}`);
-      }
+      await writeOut(live, spool.read(), spool.taken);
       return true;
     } catch (error) {
       if (spool.isFull && !task.signal.aborted) return false;
@@ -142,6 +161,25 @@ async function archiveFromSpool(live: LiveContainer): Promise<boolean> {
     } finally {
       await spool.close();
     }
+  }
+}
+
+/** Sends the captured archive to the destination. `progress` is the fraction of the work that is already done. */
+async function writeOut(
+  { owner, options, steps: { output }, task }: LiveContainer,
+  archive: AsyncIterable<Buffer>,
+  totalBytes: number,
+  progress = 0,
+): Promise<void> {
+  await unmountAll(owner.services.paths, owner.vmid);
+  for await (const bytes of archive) {
+    task.signal.throwIfAborted();
+    await options.limit.throttle(bytes.length, task.signal);
+    await output.write(bytes);
+    task.progress(
+      Math.min(0.99, progress + ((1 - progress) * output.taken) / totalBytes),
+      `CT ${owner.vmid}`,
+    );
   }
 }
 
