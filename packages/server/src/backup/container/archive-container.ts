@@ -55,10 +55,10 @@ export async function archiveContainer(
   task.undo(stagedFileUndo, { path: chosen });
   try {
     await readVolumes(owner, included, options, task, {
-      choose: async (root) => {
+      choose: async (root, isSuspended = false) => {
         await reportExcludedVolumes(owner, root, included, options, task);
         if (!options.choose) return;
-        await options.choose(root, chosen);
+        await options.choose(root, chosen, isSuspended);
         await chownToContainerRoot(chosen, owner.ids);
       },
       async chosenPaths() {

@@ -33,7 +33,7 @@ export interface ArchiveContainerOptions {
    * holds the container's original files, in the state that is archived. The
    * callback must apply `exclude` itself.
    */
-  readonly choose?: (root: string, folder: string) => Promise<void>;
+  readonly choose?: (root: string, folder: string, isSuspended: boolean) => Promise<void>;
   /**
    * Completes `choose` with the steps that need the backup storage, so it must not run while the container is suspended.
    * Returns false if it had to add files to `names`.
@@ -50,7 +50,7 @@ export interface ArchiveContainerOptions {
 
 export interface TreeSteps {
   /** Runs on the original files while they cannot change. */
-  choose(root: string): Promise<void>;
+  choose(root: string, isSuspended?: boolean): Promise<void>;
   /** Returns the paths that `choose` has selected, as Latin-1 strings, or undefined if tar selects the files. */
   chosenPaths(): Promise<ReadonlySet<string> | undefined>;
   /** Writes the files to `output`. */

@@ -70,7 +70,11 @@ export async function storeContainer(
   // Change detection reads the previous archive and its journal, so both must be intact.
   const known = present[0] && present[2] ? usable : undefined;
   const changes = new ContainerChanges(known, options.exclude, files, journal, idMapping);
-  const choose = (root: string, folder: string) => changes.find(root, folder, task.signal);
+  // Reading a file again prolongs a suspension and takes temporary space. So even the smallest unchanged part comes
+  // from the last backup, unless its chunks would have to be downloaded.
+  const isLocal = await last?.isLocal?.();
+  const choose = (root: string, folder: string, isSuspended: boolean) =>
+    changes.find(root, folder, task.signal, isSuspended && isLocal ? 0 : undefined);
   const tar = new TarPipe((bytes) => writePxar(bytes, files, catalog, changes));
   try {
     await archiveContainer(

@@ -4,6 +4,7 @@ import { ParameterError } from '@ryokan/api/errors.ts';
 import { fileRestoreDownload, fileRestoreList } from '@ryokan/api/methods/backup/file-restore.ts';
 import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
+import { TimeSlices } from '../../../backup/core/files/time-slices.ts';
 import { notBackupError, withBackup } from '../../../backup/core/source.ts';
 import type { BackupEntry, PathInBackup } from '../../../backup/core/strategy.ts';
 import { listBackupPath, saveBackupPath } from '../../../backup/restore/backup-files.ts';
@@ -25,7 +26,7 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
   table.on(fileRestoreList, async (params, call) => {
     const place = decoded(params.filepath);
     const entries = await inBackup(params, call, (location) => listBackupPath(paths, location));
-    return entries.map(({ name, type, size, time, warning }) => ({
+    const describe = ({ name, type, size, time, warning }: BackupEntry) => ({
       filepath: encoded(place === '' ? name : `${place}/${name}`),
       text: displayName(name),
       type: entryTypeCodes[type],
@@ -33,7 +34,14 @@ export function fileRestoreHandlers(table: HandlerTable, services: DaemonService
       size,
       ...(time === undefined ? {} : { mtime: time }),
       ...(warning === undefined ? {} : withTexts({ warning })),
-    }));
+    });
+    const slices = new TimeSlices(call.signal);
+    const rows = [];
+    for (const entry of entries) {
+      if (slices.isOver) await slices.next();
+      rows.push(describe(entry));
+    }
+    return rows;
   });
   table.on(fileRestoreDownload, async ({ tar = false, ...params }, call) => {
     const { file, fileName, warning } = await inBackup(params, call, (location) =>

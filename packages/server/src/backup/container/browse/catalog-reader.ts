@@ -2,9 +2,9 @@
 import type { StoredStream } from '../../../storage/datastore/stored-stream.ts';
 import { decodeName, parentOf } from '../../../util/file-name.ts';
 import type { FileType } from '../../../util/tar-stream/file-entry.ts';
+import type { TimeSlices } from '../../core/files/time-slices.ts';
 import { catalogLetters, catalogMagic } from '../pxar/catalog.ts';
 import { type ListedEntry, nameOf } from './backup-tree.ts';
-import type { TimeSlices } from './time-slices.ts';
 
 interface CatalogEntry extends ListedEntry {
   /** Offset of the table of a directory. */

@@ -9,6 +9,7 @@ import { encodeName, parentOf } from '../../../util/file-name.ts';
 import type { FileEntry } from '../../../util/tar-stream/file-entry.ts';
 import { readTar } from '../../../util/tar-stream/tar-reader.ts';
 import type { FoundFile } from '../../core/files/found-file.ts';
+import { TimeSlices } from '../../core/files/time-slices.ts';
 import { configFolder } from '../archived-config.ts';
 import { itemBytes, nameHash, recordHeader, tailMarker } from '../pxar/format.ts';
 import { filesAsTar, type PxarItem, readPxar } from '../pxar/reader.ts';
@@ -24,7 +25,6 @@ import {
 } from './backup-tree.ts';
 import { CatalogReader } from './catalog-reader.ts';
 import { configFiles, visitFiles } from './scan.ts';
-import { TimeSlices } from './time-slices.ts';
 
 const catalogFile = 'catalog.pcat1.didx';
 /** Lookups alternate between the table of a directory and its files. */

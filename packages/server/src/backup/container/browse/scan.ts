@@ -8,12 +8,12 @@ import { sandboxed } from '../../../host/process/sandbox.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { readTar, type TarMember } from '../../../util/tar-stream/tar-reader.ts';
 import { filesUnreadable } from '../../core/files/image-program.ts';
+import { TimeSlices } from '../../core/files/time-slices.ts';
 import type { PathInBackup } from '../../core/strategy.ts';
 import { configFolder } from '../archived-config.ts';
 import { readPxar } from '../pxar/reader.ts';
 import { openPxar, storedFiles } from '../stored-files.ts';
 import { TarPipe } from '../tar-pipe.ts';
-import { TimeSlices } from './time-slices.ts';
 
 const memoryLimitBytes = 2 * 1024 ** 3;
 

@@ -9,12 +9,12 @@ import { KeyedQueue } from '../../../util/keyed-queue.ts';
 import { tarEnd } from '../../../util/tar.ts';
 import { readTar } from '../../../util/tar-stream/tar-reader.ts';
 import type { FoundFile } from '../../core/files/found-file.ts';
+import { TimeSlices } from '../../core/files/time-slices.ts';
 import type { BackupSource } from '../../core/source.ts';
 import { openStream, tarStreamFile } from '../stored-files.ts';
 import { type BackupTree, foundFile, type MemberVisitor, missingLinkTarget, nameOf } from './backup-tree.ts';
 import { readArchiveFile, visitFiles } from './scan.ts';
 import { type ByteRange, checkedBlockBytes, type IndexedEntry, TarIndex } from './tar-index.ts';
-import { TimeSlices } from './time-slices.ts';
 
 const maxCachedBytes = 128 * 1024 ** 2;
 const maxIdleMs = 60 * 60_000;

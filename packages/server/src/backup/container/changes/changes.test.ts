@@ -72,6 +72,7 @@ async function backUp(
   last?: string,
   exclude: readonly string[] = [],
   change?: () => Promise<void>,
+  minPartBytes?: number,
 ): Promise<BackupResult> {
   const root = change ? join(folder, 'copy') : tree;
   if (change) await run('cp', ['--archive', tree, root]);
@@ -91,7 +92,7 @@ async function backUp(
   const changes = new ContainerChanges(known, exclude, files, notes);
   const chosen = join(folder, `chosen${time}`);
   const { signal } = new AbortController();
-  await changes.find(tree, chosen, signal);
+  await changes.find(tree, chosen, signal, minPartBytes);
   await changes.confirm(signal);
   await change?.();
   const tar = join(folder, 'tar');
@@ -122,6 +123,21 @@ async function backUp(
  * changed in the next backup, because a second write might not update its timestamp.
  */
 const waitForSettledTimestamps = () => sleep(1100);
+
+test('reads no unchanged file between scattered changes if parts of any size are reused', async () => {
+  for (let file = 0; file < 60; file++) {
+    await mkdir(join(tree, `${file % 6}/${file % 4}`), { recursive: true });
+    await writeFile(join(tree, `${file % 6}/${file % 4}/${file}`), noise(50_000, file));
+  }
+  await waitForSettledTimestamps();
+  const first = await backUp();
+  for (const path of ['0/0/24', '3/1/9']) await appendFile(join(tree, path), 'more');
+  await rm(join(tree, '5/3/11'));
+  const next = await backUp(first.name, [], undefined, 0);
+  expect(next.read).toEqual(['.', './0', './0/0', './0/0/24', './3', './3/1', './3/1/9', './5', './5/3']);
+  const full = await backUp();
+  expect([next.bytes.equals(full.bytes), next.listed.equals(full.listed)]).toEqual([true, true]);
+});
 
 test('reads only changed files and produces the same archive as a full read', async () => {
   for (const [number, name] of ['bin', 'etc', 'lib', 'lib/deep', 'lib.d', 'srv'].entries()) {

@@ -127,7 +127,7 @@ export class ContainerChanges implements LastArchive {
    * belong to another file, because renaming a directory does not change the timestamps of the files in it.
    * Does not access the backup storage. `confirm` must follow, and both may be repeated.
    */
-  async find(root: string, folder: string, signal: AbortSignal): Promise<void> {
+  async find(root: string, folder: string, signal: AbortSignal, minPartBytes?: number): Promise<void> {
     await this.close();
     this.excluded = 0;
     this.names = join(folder, namesFile);
@@ -143,6 +143,7 @@ export class ContainerChanges implements LastArchive {
       exclude,
       fingerprints,
       signal,
+      minPartBytes,
       onExcluded: () => void this.excluded++,
     };
     this.parts = await findUnchanged(root, this.readLast(), this.names, options);

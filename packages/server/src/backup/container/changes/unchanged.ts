@@ -26,10 +26,10 @@ export interface ListedPart extends UnchangedPart {
 }
 
 /**
- * Minimum size of a reused part. Below this size, rereading the files costs no more than the overhead of
+ * Default for the minimum size of a reused part. Below this size, rereading the files costs no more than the overhead of
  * reusing a part.
  */
-const minPartBytes = 4 * 1024 ** 2;
+const defaultMinPartBytes = 4 * 1024 ** 2;
 const maxConcurrentStats = 64;
 const syncStatBudgetMs = 5;
 const listBytesPerWrite = 256 * 1024;
@@ -42,6 +42,7 @@ export interface SearchOptions {
   readonly signal: AbortSignal;
   /** The exclude patterns of the backup. A `.pxarexclude` file cannot override them. */
   readonly exclude?: readonly ExcludeRule[];
+  readonly minPartBytes?: number | undefined;
   /** Called for each file or directory that a `.pxarexclude` file excludes. */
   readonly onExcluded?: () => void;
 }
@@ -226,6 +227,7 @@ class Search {
   }
 
   private keep(parts: readonly ListedPart[]): void {
+    const { minPartBytes = defaultMinPartBytes } = this.options;
     for (const part of parts) if (part.end - part.start >= minPartBytes) this.parts.push(part);
   }
 

@@ -151,7 +151,7 @@ async function archiveFromSpool(live: LiveContainer): Promise<boolean> {
   for (;;) {
     const spool = newSpool(live, folders);
     try {
-      await suspended(live, () => steps.choose(root).then(() => steps.spool(root, spool)));
+      await suspended(live, () => steps.choose(root, true).then(() => steps.spool(root, spool)));
       if ((await options.confirmChoice?.()) === false) continue;
       await writeOut(live, spool.read(), spool.taken);
       return true;

@@ -8,8 +8,6 @@ export interface SyncPass {
    * directory, and deletes what only the target has in it.
    */
   readonly paths?: Buffer | AsyncIterable<Buffer> | undefined;
-  /** Also handles everything below the directories in `paths`. */
-  readonly isRecursive?: boolean;
   /** Creates no file on the target. */
   readonly isExistingOnly?: boolean;
   /** Compares files by content instead of by size and mtime. */
@@ -24,8 +22,6 @@ export interface SyncPass {
    * memory, and files that have moved to another folder do not need their space twice.
    */
   readonly deletion?: keyof typeof deletionOptions;
-  /** Leaves out ACLs and extended attributes. */
-  readonly skipsAttributes?: boolean;
   /** Changes nothing, and reports each name of a file that would be transferred. */
   readonly isDryRun?: boolean;
 }
@@ -44,13 +40,12 @@ export function passOptions(pass: SyncPass): string[] {
     // Compare times with nanosecond precision, because a file can change twice within a second.
     ...['--archive', '--numeric-ids', '--modify-window=-1'],
     pass.isDryRun ? '--dry-run' : '--hard-links',
-    ...(pass.skipsAttributes ? [] : attributeOptions),
+    ...attributeOptions,
     ...filters,
     ...deletionOptions[deletion],
     ...(paths ? ['--from0', '--files-from=-'] : []),
     // Lets a listed file replace a directory that is not empty.
     ...(paths && deletion !== 'never' ? ['--force'] : []),
-    ...(pass.isRecursive ? ['--recursive'] : []),
     ...(pass.isExistingOnly ? ['--existing'] : []),
     ...(pass.comparesContent ? ['--checksum'] : []),
     ...(inPlace ? ['--inplace'] : []),

@@ -25,7 +25,7 @@ import type { SyncPass } from './rsync-options.ts';
 import type { SyncedEntry } from './rsync-output.ts';
 import { type SyncOptions, syncTree } from './sync-tree.ts';
 import { copyTree } from './tar/copy-tree.ts';
-import { fromFolder, fromSender, type RemoteSender, readCommand, receiveTree, toNode } from './transports.ts';
+import { fromSender, type RemoteSender, readCommand, receiveTree, toNode } from './transports.ts';
 import { sandboxOf } from './tree-place.ts';
 
 const options = { signal: new AbortController().signal, onProgress: () => {} };
@@ -98,7 +98,6 @@ describe.skipIf(process.getuid?.() !== 0).each([
   ['tar', copyWithTar],
   ['rsync to a node', sendToNode],
   ['rsync from a sender', () => pull()],
-  ['rsync from a folder', () => syncTree(sandbox(copy), fromFolder(source), {}, options)],
 ])('a copy with %s', (_program, copyFiles) => {
   test('keeps the extended attributes of Samba and overlayfs', async () => {
     writeFileSync(join(source, 'file'), '');

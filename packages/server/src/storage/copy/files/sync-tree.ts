@@ -28,7 +28,7 @@ export interface SyncOptions extends OutputListeners {
 const partialTransferCodes = [23, 24];
 
 /**
- * `tree` is the end on this node, or the target if both are here. Rejects with CopyError, or with the error of the signal
+ * `tree` is the end on this node. Rejects with CopyError, or with the error of the signal
  * or of the transport, but only after rsync has left the tree. The caller must flush the target.
  */
 export async function syncTree(
@@ -45,12 +45,7 @@ export async function syncTree(
     ...(pass.paths ? (transport.listArgs ?? []) : []),
     ...transport.args,
   ];
-  const sandbox = {
-    ...tree,
-    folder: '/',
-    read: transport.read,
-    allAttributes: !pass.skipsAttributes,
-  };
+  const sandbox = { ...tree, folder: '/', allAttributes: true };
   const transportFailed = new AbortController();
   const { connect } = transport;
   let writeError: string | undefined;

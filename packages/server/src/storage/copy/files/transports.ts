@@ -10,7 +10,6 @@ export interface Transport {
   readonly args: readonly string[];
   /** Further options for a pass that has `paths`. */
   readonly listArgs?: readonly string[];
-  readonly read?: RootSandbox['read'];
   /** Serves the socket of `remoteShell`. `fail` ends the run with the given error. */
   readonly connect?: (channel: Duplex, fail: (error: unknown) => void) => void;
 }
@@ -31,12 +30,6 @@ const remoteShell = [
  * succeed although files are missing.
  */
 const forwardErrorsOption = '--no-msgs2stderr';
-
-/** Reads from a directory on this node. */
-export const fromFolder = (folder: string): Transport => ({
-  args: ['/source/', '/rootfs/'],
-  read: { '/source': folder },
-});
 
 /** Writes to the tree `key` of a node that passes the connection to `receiveTree`. */
 export function toNode(connection: Duplex, key: string): Transport {
