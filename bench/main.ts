@@ -11,6 +11,7 @@ import { backupRestart } from './backup/restart.ts';
 import { vmRestore } from './backup/restore.ts';
 import { s3 } from './backup/s3.ts';
 import { s3Prune, s3PruneSideBySide } from './backup/s3-prune.ts';
+import { manyBackups } from './backup/many-backups.ts';
 import { backupScale } from './backup/scale.ts';
 import { standby } from './backup/standby.ts';
 import { classCreation } from './class.ts';
@@ -67,6 +68,7 @@ const benches: Readonly<Record<string, Bench>> = {
   'differential-restore': differentialRestore,
   standby,
   'backup-scale': backupScale,
+  'many-backups': manyBackups,
   'many-files': manyFiles,
   s3,
   's3-prune': s3Prune,
