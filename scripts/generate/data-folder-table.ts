@@ -55,6 +55,11 @@ const described = [
     ja: 'グラフとヘルスチェックの履歴',
   },
   {
+    names: ['backup-index.db'],
+    en: 'what the node has read from backups. It is rebuilt if it is missing',
+    ja: 'バックアップから読み取った情報。ファイルがなければ再作成されます',
+  },
+  {
     names: ['bitmaps/'],
     en: 'changed blocks of stopped VMs, for the next backup or replication',
     ja: '次回のバックアップやレプリケーションに使う、停止中の仮想マシンの変更ブロックの記録',

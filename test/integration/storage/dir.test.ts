@@ -5,7 +5,7 @@
  * @module-tag safety
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -128,6 +128,8 @@ test('allocates unique names across processes and leaves no volume when one is k
   const path = join(folder, 'processes');
   await mkdir(path);
   const script = join(folder, 'allocate.mjs');
+  // The native modules are loaded at run time.
+  await symlink(join(process.cwd(), 'node_modules'), join(folder, 'node_modules'));
   const driverSourcePath = new URL('../../../packages/server/src/storage/drivers/dir/dir.ts', import.meta.url)
     .pathname;
   await build({

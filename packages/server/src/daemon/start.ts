@@ -70,6 +70,7 @@ import { standbyJobType } from '../standby/job.ts';
 import { rehearsalJobType } from '../standby/rehearsal-reports.ts';
 import { unmountUnusedCephFs } from '../storage/core/activation/unused-mounts.ts';
 import { removeUnusedIndexCaches } from '../storage/datastore/s3/index-cache/cleanup.ts';
+import { requestedUpkeep } from '../storage/datastore/space/upkeep.ts';
 import { watchMultipath } from '../storage/hardware/san/apply.ts';
 import { watchAutoActivation } from '../storage/hardware/san/auto-activation.ts';
 import { withRunRecords } from '../tasks/jobs/history.ts';
@@ -279,6 +280,7 @@ const superviseInterruptedWork = (services: DaemonServices): Stop =>
       interruptedClusterUpdate(services),
       selftestLeftovers(services),
       unfinishedTrashEntries(services),
+      requestedUpkeep(services),
     ],
     () => isShuttingDown(services.paths),
     services.log,

@@ -30,6 +30,7 @@ export async function listKeptVolumes(
     ...(await services.storage.list(storage, { content: 'images', withTrash: true })),
     ...(await services.storage.list(storage, { content: 'rootdir', withTrash: true })),
   ];
+  if (volumes.length === 0) return [];
   const isOrphan = createOrphanFilter(services, storage);
   const reason = msg`[storage.orphanReason] no guest uses it here; it may belong to another host, or be left from an interrupted task or a lost configuration`;
   return volumes.flatMap((volume) => {

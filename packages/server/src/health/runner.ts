@@ -117,7 +117,7 @@ export class CheckRunner {
     await nextTurn();
     try {
       if (mode === 'all' && check.refresh) await check.refresh();
-      state.result = resultWith(check, await check.run(), 1, state.result);
+      state.result = resultWith(check, await check.run({ isUrgent: mode === 'quick' }), 1, state.result);
     } catch (error) {
       if (state.result?.complete !== 0)
         this.log.warn({ check: check.id, reason: messageOf(error) }, 'a health check failed');

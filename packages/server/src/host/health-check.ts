@@ -79,7 +79,12 @@ export interface HealthCheck {
   /** Returns false for an object that the check skips for now, such as a stopped guest. Its findings are not resolved. */
   canCheck?(open: FindingKey): boolean;
   /** Returns no findings only if everything is healthy. Throws if the state cannot be determined. */
-  run(): readonly Finding[] | Promise<readonly Finding[]>;
+  run(context?: RunContext): readonly Finding[] | Promise<readonly Finding[]>;
+}
+
+export interface RunContext {
+  /** True if the caller shows the previous result unless the check ends within a second, as `ryokan doctor` does. */
+  readonly isUrgent: boolean;
 }
 
 export interface FindingDetails {

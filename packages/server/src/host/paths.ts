@@ -7,6 +7,7 @@
  *     node.db                 task index, events, locks and undo records of this node
  *     sessions.db             sessions created on this node
  *     metrics.db              metrics history of the node, its guests and its storages
+ *     backup-index.db         what has been read from the backups; see storage/backup-index/README.md
  *     node.json               node name, listen address and port
  *     nat-bridge.json         NAT bridge to restore at the next start
  *     sdn-*.json              SDN state that this node has applied
@@ -60,6 +61,7 @@ export interface DataPaths {
   readonly sessionsDb: string;
   /** Metrics of the node, its guests and its storages. */
   readonly metricsDb: string;
+  readonly backupIndex: string;
   readonly nodeJson: string;
   /** File that reserves space for the databases in case the disk fills up. See space-reserve.ts. */
   readonly reserve: string;
@@ -91,6 +93,7 @@ export function dataPaths(root: string): DataPaths {
     nodeDb: join(root, 'node.db'),
     sessionsDb: join(root, 'sessions.db'),
     metricsDb: join(root, 'metrics.db'),
+    backupIndex: join(root, 'backup-index.db'),
     nodeJson: join(root, 'node.json'),
     reserve: join(root, 'reserve'),
     initialPassword: join(root, 'initial-admin-password'),

@@ -8,8 +8,8 @@ import { settleOwnership } from '../backup/core/ownership.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { readGuest, requireGuestOwner } from '../guests/core/guest-store.ts';
 import { identityOf } from '../guests/core/identity.ts';
-import { attributeBackups } from './backups.ts';
-import { upcomingPrunes } from './retentions.ts';
+import { attributeBackups, readBackups } from './backups.ts';
+import { upcomingPrunesOn } from './retentions.ts';
 
 interface AdoptionRequest {
   readonly storage: string;
@@ -23,13 +23,17 @@ export async function planAdoption(services: GuestServices, request: AdoptionReq
   const { type, node } = requireGuestOwner(services.store, vmid);
   const guest = identityOf(readGuest(services.store, type, node, vmid).file.properties);
   const volumes = await services.storage.list(storage, { content: 'backup', vmid });
-  const { backups: all } = await attributeBackups(services, storage, volumes, signal);
+  const all = await attributeBackups(
+    services,
+    volumes,
+    await readBackups(services, storage, volumes, signal),
+  );
   if (!all.some(({ isAdoptable }) => isAdoptable))
     throw new RyokanError(
       'state',
       msg`[reclaim.nothingToAdopt] storage '${storage}' has no readable backup that guest ${vmid} can adopt. To list the candidates, run: pvesm reclaimable`,
     );
-  const prunes = upcomingPrunes(services, storage, vmid);
+  const prunes = upcomingPrunesOn(services, storage)(vmid);
   if (prunes.length === 0)
     throw new RyokanError(
       'state',

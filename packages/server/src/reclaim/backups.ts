@@ -6,17 +6,18 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { adoptionOf, backupsInUse } from '../backup/core/guest-state.ts';
 import { ownershipOf } from '../backup/core/ownership.ts';
+import { versionOf } from '../backup/keep/backup-facts.ts';
 import { ownerKey } from '../backup/keep/backup-identity.ts';
-import { BackupOwners } from '../backup/keep/backup-owner.ts';
+import { inspectBackups } from '../backup/keep/inspection.ts';
 import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
 import { backupOf } from '../backup/keep/prune.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestOwner } from '../guests/core/guest-store.ts';
-import { currentIdentity, type GuestIdentity, isSameGuest } from '../guests/core/identity.ts';
+import { currentIdentity, isSameGuest } from '../guests/core/identity.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import type { VolumeCaller } from '../storage/core/volume-access.ts';
-import { mapConcurrent } from '../util/map-concurrent.ts';
-import { upcomingPrunes } from './retentions.ts';
+import { groupBy } from '../util/group-by.ts';
+import { upcomingPrunesOn } from './retentions.ts';
 
 export interface AttributedBackup extends RetentionCandidate {
   readonly used: number;
@@ -29,29 +30,42 @@ export interface AttributedBackup extends RetentionCandidate {
   readonly isOwn: boolean;
 }
 
-const maxConcurrentReads = 4;
-
-/** Takes the backups of one VMID. Returns the readable ones, newest first, and the problem of each other one. */
-export async function attributeBackups(
+/** Returns the guest of each readable backup, the problem of each other one, and the backups that lack a chunk. */
+export async function readBackups(
   services: GuestServices,
   storage: string,
   volumes: readonly Volume[],
   signal: AbortSignal,
 ) {
+  const listed = volumes
+    .filter(({ unreadable }) => unreadable === undefined)
+    .map((volume) => ({ volid: volume.volid, version: versionOf(volume) }));
+  const { identities, problems } = await inspectBackups(services.storage, storage, listed, {
+    signal,
+    skipsChunks: true,
+  });
+  for (const { volid, unreadable } of volumes)
+    if (!identities.get(volid) && !problems.has(volid))
+      problems.set(volid, unreadable ?? msg`[reclaim.notArchive] The file cannot be read as a backup.`);
+  const usable = volumes.filter(({ volid, verified }) => identities.get(volid) && verified !== 'failed');
+  return { identities, problems, incomplete: await latestWithLostChunks(services.storage, storage, usable) };
+}
+
+/** Takes the backups of one VMID, and returns the readable ones, newest first. */
+export async function attributeBackups(
+  services: GuestServices,
+  volumes: readonly Volume[],
+  { identities, incomplete }: Awaited<ReturnType<typeof readBackups>>,
+): Promise<AttributedBackup[]> {
   const { store } = services;
   const vmid = volumes[0]?.vmid ?? 0;
-  const { identities, problems } = await readIdentities(services, volumes, signal);
-  const readable = volumes.filter(({ volid }) => identities.has(volid));
-  const incomplete = await latestWithLostChunks(
-    services.storage,
-    storage,
-    readable.filter(({ verified }) => verified !== 'failed'),
-  );
+  const readable = volumes.filter(({ volid }) => identities.get(volid));
+  const found = readable.flatMap(({ volid }) => identities.get(volid) ?? []);
   const present = currentIdentity(store, vmid);
   const presentType = guestOwner(store, vmid)?.type;
   const adopted = adoptionOf(store, vmid)?.volumes ?? [];
-  const ownership = await ownershipOf(services, vmid);
-  const known = [...(present ? [present] : []), ...identities.values()];
+  const ownership = await ownershipOf(services, vmid, found);
+  const known = [...(present ? [present] : []), ...found];
   const seen = new Set<string>();
   const backups: AttributedBackup[] = [];
   for (const volume of readable.sort((a, b) => (b.ctime ?? 0) - (a.ctime ?? 0))) {
@@ -82,30 +96,7 @@ export async function attributeBackups(
       isOwn: ownership.isOwn(identity, backup.ctime),
     });
   }
-  return { backups, problems };
-}
-
-async function readIdentities(services: GuestServices, volumes: readonly Volume[], signal: AbortSignal) {
-  const owners = new BackupOwners(services, signal);
-  const identities = new Map<string, GuestIdentity>();
-  const problems = new Map<string, AnyText>();
-  await mapConcurrent(volumes.length, maxConcurrentReads, async (index) => {
-    const volume = volumes[index];
-    if (!volume) return;
-    try {
-      const identity = volume.unreadable === undefined ? await owners.identityOf(volume) : undefined;
-      if (identity) identities.set(volume.volid, identity);
-      else
-        problems.set(
-          volume.volid,
-          volume.unreadable ?? msg`[reclaim.notArchive] The file cannot be read as a backup.`,
-        );
-    } catch (error) {
-      signal.throwIfAborted();
-      problems.set(volume.volid, textOf(error));
-    }
-  });
-  return { identities, problems };
+  return backups;
 }
 
 /** `volumes` are the backups on the storage that the caller may remove. */
@@ -122,17 +113,23 @@ export async function uncoveredBackups(
   const unknown: ReclaimableItem[] = [];
   const unchecked: UncheckedItem[] = [];
   const skip = (name: string, reason: AnyText) => unchecked.push({ node, name, ...withTexts({ reason }) });
+  const upcomingPrunes = upcomingPrunesOn(services, storage);
+  const hasServer = services.storage.config(storage).type === 'pbs';
+  const read = await readBackups(services, storage, volumes, caller.signal);
   const check = async (vmid: number | undefined, group: readonly Volume[]) => {
-    const isPruned = vmid !== undefined && upcomingPrunes(services, storage, vmid).length > 0;
+    const isPruned = vmid !== undefined && upcomingPrunes(vmid).length > 0;
     const mayAdopt =
       isPruned &&
       caller.can(`/storage/${storage}`, ['Datastore.Allocate']) &&
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
-    const { backups, problems } = await attributeBackups(services, storage, group, caller.signal);
-    for (const [volid, problem] of problems) skip(volid, problem);
+    const backups = await attributeBackups(services, group, read);
+    for (const { volid } of group) {
+      const problem = read.problems.get(volid);
+      if (problem !== undefined) skip(volid, problem);
+    }
     for (const backup of backups) {
       const { volid, used, ctime, isLast, isAdoptable, isOwn, relation } = backup;
-      const reason = whyUncovered(backup, isPruned, services.storage.config(storage).type === 'pbs');
+      const reason = whyUncovered(backup, isPruned, hasServer);
       if (!reason || backup.protected || namesInUse.has(parseVolumeId(volid).name)) continue;
       const isUnknown = !isOwn && relation !== 'adopted';
       (isUnknown ? unknown : items).push({
@@ -149,10 +146,9 @@ export async function uncoveredBackups(
       });
     }
   };
-  for (const vmid of new Set(volumes.map((volume) => volume.vmid))) {
+  for (const [vmid, group] of groupBy(volumes, (volume) => volume.vmid)) {
     caller.signal.throwIfAborted();
     const name = String(vmid ?? storage);
-    const group = volumes.filter((volume) => volume.vmid === vmid);
     if (group.some(mayBeInUse)) skip(name, damagedRecord);
     else await check(vmid, group).catch((error: unknown) => skip(name, textOf(error)));
   }

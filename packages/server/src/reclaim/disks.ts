@@ -143,6 +143,7 @@ function unusedDisks(
   storage: string,
   volumes: readonly Volume[],
 ): ReclaimableItem[] {
+  if (volumes.length === 0) return [];
   const usersOf = indexVolumeUsers(services, storage);
   return volumes.flatMap(({ volid, vmid, used, ctime }): ReclaimableItem[] => {
     const users = usersOf(volid).filter(({ isSameVolume }) => isSameVolume);

@@ -1,10 +1,13 @@
 /** Removes a listed volume through the ordinary API methods, so that their permission checks and guards apply. */
+
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { lxcConfigGet, lxcConfigSet } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuConfigGet, qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { volumeDelete } from '@ryokan/api/methods/storage/storage.ts';
-import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, tryParseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, textIn } from '@ryokan/api/text.ts';
+import { versionOf } from '../backup/keep/backup-facts.ts';
+import { inspectBackups } from '../backup/keep/inspection.ts';
 import { clusterClient } from '../cluster/rpc/cluster-client.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { requireGuestOwner } from '../guests/core/guest-store.ts';
@@ -28,6 +31,7 @@ export async function assertReclaimable(
   volid: string,
   acceptsUnknown = false,
 ): Promise<void> {
+  await rereadBackups(storages, volid);
   const { items, unknown, unchecked } = await reclaimReport(context, { only: parseVolumeId(volid).storage });
   if (items.some(({ name }) => name === volid)) return;
   const item = unknown?.find(({ name }) => name === volid);
@@ -41,6 +45,18 @@ export async function assertReclaimable(
       'state',
       msg`[reclaim.unknownOrigin] '${volid}' was not removed, because its origin is unknown and it may belong to another host. If you are sure that nothing needs it, repeat the command with --unknown-origin 1`,
     );
+}
+
+/** Corrects the index, on which the report relies, for the backups that have the same VMID as `volid`. */
+async function rereadBackups(storages: GuestServices['storage'], volid: string): Promise<void> {
+  const { storage, name } = parseVolumeId(volid);
+  const parsed = tryParseVolumeName(name);
+  if (parsed?.kind !== 'file' || parsed.content !== 'backup' || parsed.vmid === undefined) return;
+  const volumes = await storages.list(storage, { content: 'backup', vmid: parsed.vmid });
+  const listed = volumes.map((volume) => ({ volid: volume.volid, version: versionOf(volume) }));
+  const options = { rereads: true, skipsChunks: true, signal: new AbortController().signal };
+  const problem = (await inspectBackups(storages, storage, listed, options)).problems.get(volid);
+  if (problem !== undefined) throw notReclaimable(volid, problem);
 }
 
 /** The caller must have called `assertReclaimable`. */

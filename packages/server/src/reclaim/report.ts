@@ -1,4 +1,5 @@
 /** Collects what can be reclaimed on all nodes, and withholds what may be in use. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { taskList } from '@ryokan/api/methods/node/tasks.ts';
 import {
@@ -12,9 +13,10 @@ import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import { inspectState } from '../backup/core/guest-state.ts';
 import type { ClusterClient } from '../cluster/rpc/cluster-client.ts';
+import { withPreloadedGuests } from '../config-store/preloaded.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, salvageGuest } from '../guests/core/guest-store.ts';
+import { guestOwner, guestProperties } from '../guests/core/guest-store.ts';
 import { readStorageConfig } from '../storage/core/config/relative-paths.ts';
 import { backendId, isForNode, isShared } from '../storage/core/config/storage-config.ts';
 import type { StorageConfig } from '../storage/core/driver.ts';
@@ -78,11 +80,12 @@ export async function reclaimReport(
         ),
       ),
     ).values();
+  const guests = withPreloadedGuests(store);
   const obstacles = new Map<number | undefined, UncheckedItem | undefined>();
   const offered = (candidates: readonly ReclaimableItem[]) =>
     candidates
       .filter((item) => {
-        if (!obstacles.has(item.vmid)) obstacles.set(item.vmid, obstacleOf(store, item, activity));
+        if (!obstacles.has(item.vmid)) obstacles.set(item.vmid, obstacleOf(guests, item, activity));
         return !obstacles.get(item.vmid);
       })
       .sort((a, b) => (b.used ?? 0) - (a.used ?? 0));
@@ -178,6 +181,6 @@ function obstacleOf(
     return because(msg`[reclaim.unfinishedRestore] Guest ${vmid} has an unfinished restore.`);
   // Consoles are tasks too, but use no volume.
   const isBusy = tasks.some(({ id, type }) => id === String(vmid) && !type.endsWith('proxy'));
-  if (!isBusy && !salvageGuest(store, owner.type, owner.node, vmid).file.properties.lock) return undefined;
+  if (!isBusy && !guestProperties(store, owner.type, owner.node, vmid).lock) return undefined;
   return because(msg`[reclaim.busyGuest] Guest ${vmid} is locked or has a running task.`);
 }

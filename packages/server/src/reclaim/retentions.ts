@@ -18,18 +18,35 @@ export interface UpcomingPrune {
   readonly atMs: number;
 }
 
-/** Returns the next prune of each job, or that of a manual backup if there is no job. Throws for a damaged guest config. */
-export function upcomingPrunes(
-  { store, storage: storages, settings }: GuestServices,
+/**
+ * Returns a function for the guests of one request. It returns the next prune of each job, or that of a manual backup if
+ * there is no job, and throws for a damaged guest config.
+ */
+export function upcomingPrunesOn(
+  services: GuestServices,
   storage: string,
-  vmid: number,
-): UpcomingPrune[] {
-  const owner = guestOwner(store, vmid);
-  if (!owner) return [];
-  const { tags } = readGuest(store, owner.type, owner.node, vmid).file.properties;
+): (vmid: number) => UpcomingPrune[] {
+  const { store, storage: storages, settings } = services;
+  const users = readUserConfig(store);
+  const isOnAllNodes = isShared(storages.config(storage));
+  let rules: ReturnType<typeof pruneRules> | undefined;
+  return (vmid) => {
+    const owner = guestOwner(store, vmid);
+    if (!owner) return [];
+    const { tags } = readGuest(store, owner.type, owner.node, vmid).file.properties;
+    if (owner.node !== settings.node && !isOnAllNodes) return [];
+    const guest = { vmid, node: owner.node, tags, pool: poolOf(users, vmid) };
+    rules ??= pruneRules(services, storage);
+    const selecting = rules.ofJobs.filter(({ selects }) => selects(guest));
+    // The default job does not keep adopted backups from the other jobs.
+    const ofOthers = selecting.filter(({ id }) => !isDefaultJob(id)).flatMap(({ prunes }) => prunes());
+    const ofJobs = ofOthers.length > 0 ? ofOthers : selecting.flatMap(({ prunes }) => prunes());
+    return (ofJobs.length > 0 ? ofJobs : rules.manual).filter(({ retention }) => !keepsAll(retention));
+  };
+}
+
+function pruneRules({ store, storage: storages, settings }: GuestServices, storage: string) {
   const config = storages.config(storage);
-  if (owner.node !== settings.node && !isShared(config)) return [];
-  const guest = { vmid, node: owner.node, tags, pool: poolOf(readUserConfig(store), vmid) };
   const aliases = storages
     .configs()
     .filter((other) => backendId(other, settings.node) === backendId(config, settings.node))
@@ -40,7 +57,6 @@ export function upcomingPrunes(
     const option = (key: string) => sectionValue(job, key);
     const atMs = isEnabled(job) ? nextRun(job, Date.now()) : undefined;
     if (atMs === undefined || option('test-only') === '1' || option('dumpdir')) return [];
-    if (!selectionOf(selectionIn(job))(guest)) return [];
     return aliases.flatMap((name) => {
       if (name === option('copy-to')) return { atMs, retention: retentionOf(storages, name, undefined) };
       if (name !== (option('storage') ?? defaults.storage)) return [];
@@ -48,13 +64,14 @@ export function upcomingPrunes(
       return { atMs, retention: option('remove') === '0' ? {} : retention };
     });
   };
-  const all = jobs(store, jobSectionType);
-  // The default job does not keep adopted backups from the other jobs.
-  const ofOthers = all.filter(({ id }) => !isDefaultJob(id)).flatMap(prunesOf);
-  const ofJobs = ofOthers.length > 0 ? ofOthers : all.flatMap(prunesOf);
+  const ofJobs = jobs(store, jobSectionType).map((job) => {
+    // An invalid retention throws, which must affect only the guests of that job.
+    let prunes: UpcomingPrune[] | undefined;
+    return { id: job.id, selects: selectionOf(selectionIn(job)), prunes: () => (prunes ??= prunesOf(job)) };
+  });
   const manual = aliases.map((name) => ({
     atMs: Date.now(),
     retention: retentionOf(storages, name, undefined, fallbackRetention),
   }));
-  return (ofJobs.length > 0 ? ofJobs : manual).filter(({ retention }) => !keepsAll(retention));
+  return { ofJobs, manual };
 }

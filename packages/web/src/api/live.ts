@@ -110,7 +110,15 @@ function flush(): void {
 }
 
 /** Types of the tasks that create, remove or test backups. */
-const backupTaskTypes = new Set(['vzdump', 'vzcopy', 'vzverify', 'vzboottest', 'prunebackups', 'imgdel']);
+const backupTaskTypes = new Set([
+  'vzdump',
+  'vzcopy',
+  'vzverify',
+  'vzboottest',
+  'prunebackups',
+  'storageupkeep',
+  'imgdel',
+]);
 
 /** Refetches the reports on which guests are backed up if one of the tasks may have changed them. */
 export function refreshBackupCoverage(tasks: Iterable<Task>): void {

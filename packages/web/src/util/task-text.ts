@@ -102,6 +102,7 @@ const texts: Readonly<Record<string, Key>> = {
   vzunpack: 'task.vzunpack',
   vzverify: 'task.vzverify',
   prunebackups: 'task.prunebackups',
+  storageupkeep: 'task.storageupkeep',
   imgdel: 'task.imgdel',
   imgcopy: 'task.imgcopy',
   imgreclaim: 'task.imgreclaim',

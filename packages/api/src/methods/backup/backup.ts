@@ -178,3 +178,17 @@ export const pruneBackups = defineMethod({
   proxyTo: 'node',
   task: { type: 'prunebackups', id: 'storage' },
 });
+
+export const storageUpkeep = defineMethod({
+  id: 'backup.upkeep',
+  verb: 'POST',
+  path: '/nodes/{node}/storage/{storage}/upkeep',
+  description:
+    'Frees the space of removed deduplicated backups, and checks that the others still have their data. The node also does this on its own.',
+  params: Type.Object({ node: pruneParams.node, storage: pruneParams.storage }),
+  returns: Type.String(),
+  permission: { perm: '/storage/{storage}', privs: ['Datastore.Allocate'] },
+  proxyTo: 'node',
+  task: { type: 'storageupkeep', id: 'storage' },
+  extension: true,
+});

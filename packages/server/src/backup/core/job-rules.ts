@@ -1,11 +1,13 @@
 /** Collects what the backup jobs of the whole cluster would keep of one guest on one storage or in one folder. */
+
 import { join, resolve } from 'node:path';
 import type { Retention } from '@ryokan/api/retention.ts';
+import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
 import { type Section, sectionValue } from '../../config-store/documents/section-document.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
-import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
+import { guestOwner, guestProperties } from '../../guests/core/guest-store.ts';
 import { isOn, locationId } from '../../storage/core/config/storage-config.ts';
 import { isEnabled, jobs } from '../../tasks/jobs/jobs.ts';
 import { backupState } from './guest-state.ts';
@@ -38,21 +40,15 @@ export const keepAll: Retention = { 'keep-all': true };
 
 type Services = Pick<GuestServices, 'store' | 'storage' | 'settings'>;
 
-export function jobRules(services: Services, place: DestinationAddress, vmid: number): JobRules {
+export const jobRules = (services: Services, place: DestinationAddress, vmid: number): JobRules =>
+  jobRulesAt(services, place)(vmid);
+
+/** Like `jobRules`, for many guests. The jobs are evaluated once for all guests that have the same defaults. */
+export function jobRulesAt(services: Services, place: DestinationAddress): (vmid: number) => JobRules {
   const { store, settings } = services;
-  const owner = guestOwner(store, vmid);
-  const guest = owner && {
-    vmid,
-    node: owner.node,
-    pool: poolOf(readUserConfig(store), vmid),
-    tags: salvageGuest(store, owner.type, owner.node, vmid).file.properties.tags,
-  };
-  // /etc/vzdump.conf of another node is unknown, except for the storage that its last backup has recorded.
-  const { defaultStorage: storage } = backupState(store, vmid);
-  const isLocal = (owner?.node ?? settings.node) === settings.node;
-  const defaults = isLocal ? readNodeDefaults().options : storage === undefined ? {} : { storage };
+  const users = readUserConfig(store);
   const { isHere, retentionAt } = locate(services, place);
-  const ruleOf = (job: Section): JobRule => {
+  const ruleOf = (job: Section, defaults: BackupOptions) => {
     const option = (key: string) => sectionValue(job, key);
     const given = ['storage', 'dumpdir'].flatMap((key) => (option(key) ? [[key, option(key)]] : []));
     const { options } = planRun(Object.fromEntries(given), defaults);
@@ -69,14 +65,44 @@ export function jobRules(services: Services, place: DestinationAddress, vmid: nu
         : keepAll,
       writesHere: backsUp && isHere(destination),
       copiesHere: backsUp && copyTo !== undefined && isHere({ kind: 'storage', storage: copyTo }),
-      selectsGuest: guest !== undefined && selectionOf(selection)(guest),
-      isActive: isEnabled(job) && (node === undefined || node === owner?.node),
+      selects: selectionOf(selection),
+      isOn: isEnabled(job),
+      node,
     };
   };
-  return {
-    jobs: jobs(store, jobSectionType).map(ruleOf),
-    ofStorage: readRetention(retentionAt(place)),
-    isHere: (storage) => isHere({ kind: 'storage', storage }),
+  const byDefaults = new Map<string, ReturnType<typeof ruleOf>[]>();
+  const ofStorage = readRetention(retentionAt(place));
+  return (vmid) => {
+    const owner = guestOwner(store, vmid);
+    const isLocal = (owner?.node ?? settings.node) === settings.node;
+    // /etc/vzdump.conf of another node is unknown, except for the storage that its last backup has recorded.
+    const storage = isLocal ? undefined : backupState(store, vmid).defaultStorage;
+    const key = `${isLocal} ${storage}`;
+    if (!byDefaults.has(key)) {
+      const defaults = isLocal ? readNodeDefaults().options : storage === undefined ? {} : { storage };
+      byDefaults.set(
+        key,
+        jobs(store, jobSectionType).map((job) => ruleOf(job, defaults)),
+      );
+    }
+    const guest = owner && {
+      vmid,
+      node: owner.node,
+      pool: poolOf(users, vmid),
+      tags: guestProperties(store, owner.type, owner.node, vmid).tags,
+    };
+    return {
+      jobs: (byDefaults.get(key) ?? []).map((rule) => ({
+        id: rule.id,
+        retention: rule.retention,
+        writesHere: rule.writesHere,
+        copiesHere: rule.copiesHere,
+        selectsGuest: guest !== undefined && rule.selects(guest),
+        isActive: rule.isOn && (rule.node === undefined || rule.node === owner?.node),
+      })),
+      ofStorage,
+      isHere: (storage) => isHere({ kind: 'storage', storage }),
+    };
   };
 }
 

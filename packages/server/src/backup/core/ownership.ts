@@ -27,7 +27,7 @@ import {
   type Lineage,
   updateBackupState,
 } from './guest-state.ts';
-import { jobRules } from './job-rules.ts';
+import { type JobRules, jobRulesAt } from './job-rules.ts';
 
 /** `ctime` is the time of the backup, in seconds since the epoch. */
 export interface Ownership {
@@ -53,16 +53,36 @@ const takeoverAuthor = 'restore-node';
 export const instanceOf = ({ rtime }: GuestIdentity): number => rtime ?? withoutUid;
 
 /** Returns the records that every prune has to respect. */
-export const pruneRecords = (site: Site & Pick<GuestServices, 'storage'>) => ({
-  ...exemptBackups(site.store),
-  jobRulesOf: (storage: string, vmid: number) => jobRules(site, { kind: 'storage', storage }, vmid),
-  adoptionOf: (vmid: number) => adoptionOf(site.store, vmid),
-  ownershipOf: (vmid: number) => ownershipOf(site, vmid),
-});
+export function pruneRecords(site: Site & Pick<GuestServices, 'storage'>) {
+  const rules = new Map<string, (vmid: number) => JobRules>();
+  return {
+    ...exemptBackups(site.store),
+    jobRulesOf(storage: string, vmid: number) {
+      const rulesOf = rules.get(storage) ?? jobRulesAt(site, { kind: 'storage', storage });
+      rules.set(storage, rulesOf);
+      return rulesOf(vmid);
+    },
+    adoptionOf: (vmid: number) => adoptionOf(site.store, vmid),
+    ownershipOf: (vmid: number, identities?: readonly GuestIdentity[]) => ownershipOf(site, vmid, identities),
+  };
+}
 
-export async function ownershipOf(site: Site, vmid: number): Promise<Ownership> {
+/**
+ * `identities` are all that the caller will ask about. If they are those of the present
+ * instance, the history is not searched.
+ */
+export async function ownershipOf(
+  site: Site,
+  vmid: number,
+  identities?: readonly GuestIdentity[],
+): Promise<Ownership> {
   const present = currentIdentity(site.store, vmid);
-  const instances = await ownInstances(site, vmid);
+  const isPresent = (identity: GuestIdentity) =>
+    present !== undefined && isSameGuest(present, identity) && instanceOf(present) === instanceOf(identity);
+  const instances: Instance[] =
+    present && identities?.every(isPresent) && !(await awaitsTakeover(site, vmid))
+      ? [{ guest: present, own: [] }]
+      : await ownInstances(site, vmid);
   const isOwn = (identity: GuestIdentity, ctime: number) =>
     instances.some(({ guest, own }) => {
       if (!isSameGuest(guest, identity)) return false;

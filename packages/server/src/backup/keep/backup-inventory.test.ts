@@ -140,3 +140,25 @@ test.each([
   expect(lastGoodTime(cache.of(100))).toBe(lastGood);
   expect(await findings()).toMatchObject([{ id: 'backup-100', severity }]);
 });
+
+test('reports a new backup to an urgent check without waiting for a slow storage', async () => {
+  const store = new MemoryStore();
+  await registerGuest(store, 'qemu', 'pve1', 100, '', 'test');
+  const text = 'vzdump: job\n\tschedule daily\n\tall 1\n\tstorage local\n';
+  await store.commit([], [{ path: 'jobs.cfg', text }]);
+  const list = vi.fn(async (): Promise<[]> => []);
+  const inventory = new BackupInventory(
+    testServices({ store, storage: { list }, paths: { root: '/data', storage: '/data/storage' } }),
+  );
+  const check = backupsCheck(
+    store,
+    () => [{ vmid: 100, node: 'pve1', template: false, rtime: 0 }],
+    inventory,
+  );
+  expect(await check.run()).toMatchObject([{ id: 'backup-100' }]);
+  await updateBackupState(store, 100, {
+    backup: { time: Math.floor(Date.now() / 1000), volume: 'local:backup/a' },
+  });
+  list.mockReturnValue(new Promise(() => {}));
+  expect(await check.run({ isUrgent: true })).toEqual([]);
+});

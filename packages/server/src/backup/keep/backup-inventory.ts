@@ -12,6 +12,7 @@ import { type GuestIdentity, identityOf } from '../../guests/core/identity.ts';
 import { readStorageConfig } from '../../storage/core/config/relative-paths.ts';
 import { contentOf, isForNode, isOn, isShared } from '../../storage/core/config/storage-config.ts';
 import type { Volume } from '../../storage/core/manager.ts';
+import { groupBy } from '../../util/group-by.ts';
 import { type BackupState, backupState, storedTimes } from '../core/guest-state.ts';
 import { backupStrategies } from '../strategies.ts';
 import { BackupOwners, type OwnedBackup } from './backup-owner.ts';
@@ -43,7 +44,14 @@ interface ListedBackup extends OwnedBackup {
 /** The backups of one storage by VMID. Undefined if the storage could not be listed. */
 type Listing = ReadonlyMap<number | undefined, readonly ListedBackup[]> | undefined;
 
-interface CachedListing {
+interface ListingScope {
+  readonly node: string;
+  readonly storage: string;
+  /** Undefined for all guests. */
+  readonly vmid: number | undefined;
+}
+
+interface ListingRun {
   readonly listing: Promise<Listing>;
   /** The last backups on record when the listing began, as volume IDs and `storedKey`s. It may lack later ones. */
   readonly recorded: ReadonlySet<string | undefined>;
@@ -55,19 +63,22 @@ interface CachedListing {
 interface ListingOptions {
   /** No request waits for the result, so a slow storage gets more time. */
   readonly isBackground?: boolean;
+  /** Uses the previous background listing of a storage that does not respond at once. The records cover later backups. */
+  readonly isUrgent?: boolean;
   /** A finished listing that began before this time on the monotonic clock is not reused. */
   readonly notBeforeMs?: number;
 }
 
+const urgentTimeoutMs = 300;
 const listTimeoutMs = 5000;
 /** Counts from the start of a listing, so that a storage that hangs causes this delay only once. */
 const backgroundTimeoutMs = 60_000;
-/** A listing that took at least this long is reused for `reuseFactor` times as long, to bound the load of polling. */
-const slowListingMs = 1000;
+/** A listing that outlasts `listTimeoutMs` serves the later requests for this many times as long, or none would get it. */
 const reuseFactor = 30;
 
 export class BackupInventory {
-  private readonly listings = new Map<string, CachedListing>();
+  private readonly listings = new Map<string, ListingRun>();
+  private readonly previous = new Map<string, ListingRun>();
 
   constructor(private readonly services: GuestServices) {}
 
@@ -75,22 +86,22 @@ export class BackupInventory {
   async statesOf(
     vmids: readonly number[],
     signal: AbortSignal,
-    { isBackground = false, notBeforeMs = 0 }: ListingOptions = {},
+    options: ListingOptions = {},
   ): Promise<Map<number, CheckedBackupState>> {
     const { store } = this.services;
+    if (vmids.length === 0) return new Map();
+    const only = vmids.length === 1 && !options.isBackground ? vmids[0] : undefined;
     const lastBackups = new Set(
-      [...usedVmids(store)].flatMap((vmid) => {
+      (only === undefined ? [...usedVmids(store)] : [only]).flatMap((vmid) => {
         const state = backupState(store, vmid);
         return [state.backup?.volume, ...storedTimes(state).map((entry) => storedKey(vmid, ...entry))];
       }),
     );
     const places = await Promise.all(
-      this.places().map(async ({ node, storage }) => {
-        const { listing, recorded, startMs } = this.listing(node, storage, lastBackups, notBeforeMs);
-        const remainingMs = isBackground ? startMs + backgroundTimeoutMs - performance.now() : 0;
-        const timeout = sleep(Math.max(listTimeoutMs, remainingMs), undefined, { ref: false });
-        return { storage, recorded, listing: await Promise.race([listing, timeout]) };
-      }),
+      this.places().map(async (place) => ({
+        storage: place.storage,
+        ...(await this.waitForListing({ ...place, vmid: only }, lastBackups, options)),
+      })),
     );
     const disabled = this.backupStorages()
       .filter(({ properties }) => isOn(properties.disable))
@@ -164,31 +175,52 @@ export class BackupInventory {
       );
   }
 
-  private listing(
-    node: string,
-    storage: string,
-    recorded: CachedListing['recorded'],
-    notBeforeMs: number,
-  ): CachedListing {
-    const key = `${node}/${storage}`;
-    const cached = this.listings.get(key);
-    if (cached?.expires === Number.POSITIVE_INFINITY) return cached;
-    if (cached && cached.expires > performance.now() && cached.startMs >= notBeforeMs) return cached;
-    const start = performance.now();
-    const listing = this.list(node, storage).then(groupByVmid, () => undefined);
-    const entry = { listing, recorded, startMs: start, expires: Number.POSITIVE_INFINITY };
-    this.listings.set(key, entry);
-    void listing.then((result) => {
-      const elapsedMs = performance.now() - start;
-      entry.expires = result && elapsedMs >= slowListingMs ? start + elapsedMs * reuseFactor : 0;
-    });
-    return entry;
+  private async waitForListing(
+    scope: ListingScope,
+    recorded: ListingRun['recorded'],
+    { isBackground = false, isUrgent = false, notBeforeMs = 0 }: ListingOptions,
+  ) {
+    const key = JSON.stringify(scope);
+    const run = this.listing(scope, recorded, notBeforeMs);
+    const previous = this.previous.get(key);
+    const fallback = isUrgent && previous && previous.startMs >= notBeforeMs ? previous : undefined;
+    if (isBackground)
+      void run.listing.then((result) => (result ? this.previous.set(key, run) : this.previous.delete(key)));
+    const remainingMs = isBackground ? run.startMs + backgroundTimeoutMs - performance.now() : 0;
+    const timeoutMs = fallback ? urgentTimeoutMs : Math.max(listTimeoutMs, remainingMs);
+    const resultOf = async (used: ListingRun) => ({ recorded: used.recorded, listing: await used.listing });
+    const late = sleep(timeoutMs, undefined, { ref: false }).then(() =>
+      fallback ? resultOf(fallback) : { recorded: run.recorded, listing: undefined },
+    );
+    return Promise.race([resultOf(run), late]);
   }
 
-  private async list(node: string, storage: string): Promise<ListedBackup[]> {
+  /** Joins the listing that is running, so that a storage that hangs does not collect requests. */
+  private listing(scope: ListingScope, recorded: ListingRun['recorded'], notBeforeMs: number): ListingRun {
+    const key = JSON.stringify(scope);
+    const last = this.listings.get(key);
+    if (last?.expires === Number.POSITIVE_INFINITY) return last;
+    if (last && last.expires > performance.now() && last.startMs >= notBeforeMs) return last;
+    const startMs = performance.now();
+    const listing = this.list(scope).then(
+      (backups) => groupBy(backups, ({ vmid }) => vmid),
+      () => undefined,
+    );
+    const run = { listing, recorded, startMs, expires: Number.POSITIVE_INFINITY };
+    this.listings.set(key, run);
+    void listing.then((result) => {
+      const elapsedMs = performance.now() - startMs;
+      run.expires = startMs + elapsedMs * reuseFactor;
+      if (!result || elapsedMs < listTimeoutMs) this.listings.delete(key);
+    });
+    return run;
+  }
+
+  private async list({ node, storage, vmid }: ListingScope): Promise<ListedBackup[]> {
+    const filter = { content: 'backup', ...(vmid === undefined ? {} : { vmid }) } as const;
     const { services } = this;
     if (node === services.settings.node) {
-      const volumes = await services.storage.list(storage, { content: 'backup' });
+      const volumes = await services.storage.list(storage, filter);
       const isCandidate = (volume: Volume) => isUsable(volume, volume.verified);
       const damaged = await latestWithLostChunks(services.storage, storage, volumes.filter(isCandidate));
       return volumes.map((volume) => ({
@@ -199,7 +231,7 @@ export class BackupInventory {
     const rows = await clusterClient(services).getOnce(node, volumeList, {
       node,
       storage,
-      content: 'backup',
+      ...filter,
     });
     return rows.map((row) => ({
       ...row,
@@ -224,7 +256,7 @@ const storedKey = (vmid: number, storage: string, time: number): string => `${vm
 function withNewestBackups(
   vmid: number,
   state: BackupState,
-  places: readonly { storage: string; recorded: CachedListing['recorded']; listing: Listing }[],
+  places: readonly { storage: string; recorded: ListingRun['recorded']; listing: Listing }[],
 ): CheckedBackupState {
   const listedOn = (storage: string, time: number): ListedDestination => {
     const own = places.filter((place) => place.storage === storage);
@@ -249,9 +281,3 @@ const isUsable = (
   backup: { size: number; unreadable?: string | undefined },
   verified: string | undefined,
 ): boolean => backup.size > 0 && backup.unreadable === undefined && verified !== 'failed';
-
-function groupByVmid(backups: readonly ListedBackup[]): Listing {
-  const groups = new Map<number | undefined, ListedBackup[]>();
-  for (const backup of backups) groups.set(backup.vmid, [...(groups.get(backup.vmid) ?? []), backup]);
-  return groups;
-}

@@ -1,13 +1,12 @@
 /** Decides whether a backup belongs to the guest that has its VMID now, or to an earlier one. */
-import { isVmBackup } from '@ryokan/api/schema/volume-id.ts';
+import { isVmBackup, parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { claimedSince, guestOwner } from '../../guests/core/guest-store.ts';
 import { currentIdentity, type GuestIdentity, isSameGuest, uidTime } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/core/manager.ts';
-import { boundedCache } from '../../util/bounded-cache.ts';
-import { readBackupIdentity } from './backup-identity.ts';
+import { BackupFactsReader, type IndexedStorages, versionOf } from './backup-facts.ts';
 
-export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime'> {
+export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime' | 'version'> {
   readonly size?: number;
   /** Set for a backup that only another node can read. */
   readonly remote?: { readonly node: string; readIdentity(): Promise<GuestIdentity> };
@@ -15,12 +14,6 @@ export interface OwnedBackup extends Pick<Volume, 'volid' | 'vmid' | 'ctime'> {
 
 /** A backup's time is moved ahead of that of the previous backup, so it can be a little later than the truth. */
 const timeMarginMs = 60_000;
-const maxCachedIdentities = 5000;
-
-/** Identities that have been read, because reading one from an archive starts a program. */
-const identities = boundedCache<string, { readonly identity: GuestIdentity | undefined }>(
-  maxCachedIdentities,
-);
 
 /** Answers for the backups of one request. It remembers since when each guest has had its VMID. */
 export class BackupOwners {
@@ -28,7 +21,7 @@ export class BackupOwners {
 
   constructor(
     private readonly services: Pick<GuestServices, 'store'> & {
-      readonly storage: Pick<GuestServices['storage'], 'driver' | 'path'>;
+      readonly storage: IndexedStorages;
     },
     private readonly signal: AbortSignal,
   ) {}
@@ -64,13 +57,21 @@ export class BackupOwners {
     return this.isOfEarlierGuest(backup, sinceMs);
   }
 
-  /** Like `readBackupIdentity`, but cached. */
-  async identityOf({ volid, ctime, size, remote }: OwnedBackup): Promise<GuestIdentity | undefined> {
-    const key = JSON.stringify([volid, ctime, size, remote?.node]);
-    if (size !== undefined && identities.has(key)) return identities.get(key)?.identity;
-    const identity = await (remote?.readIdentity() ??
-      readBackupIdentity(this.services.storage, volid, this.signal));
-    identities.set(key, { identity });
+  /** Like `readBackupIdentity`, but uses the index of backups. */
+  async identityOf(backup: OwnedBackup): Promise<GuestIdentity | undefined> {
+    const { volid, ctime, size, remote } = backup;
+    const { storage, name } = parseVolumeId(volid);
+    const storages = this.services.storage;
+    if (!remote) {
+      const reader = new BackupFactsReader(storages, storage, this.signal);
+      return (await reader.of({ volid, version: versionOf(backup) })).identity;
+    }
+    const [index, kind] = [storages.backupIndex?.(storage), `config on ${remote.node}` as const];
+    const version = `${ctime} ${size}`;
+    const known = index?.lookup<GuestIdentity>(kind)(name, version);
+    if (known) return known;
+    const identity = await remote.readIdentity();
+    index?.record(kind, name, version, identity);
     return identity;
   }
 

@@ -25,6 +25,8 @@ export interface UpcomingBackup {
 export interface PruneFilter {
   readonly type?: GuestType | undefined;
   readonly vmid?: number | undefined;
+  /** Limits a preview to the VMIDs that its caller may see, before any config is read. */
+  readonly isVisible?: (vmid: number | undefined) => boolean;
   /** Volume ID of a backup. Only the backups of the same guest are pruned, not those of others with its VMID. */
   readonly sameGuestAs?: string | undefined;
   /** Like `sameGuestAs`, but files that are not archives are pruned too, because they belong to no other guest. */
@@ -41,7 +43,7 @@ export interface PruneFilter {
   readonly upcoming?: ((vmid: number) => readonly UpcomingBackup[]) | undefined;
   readonly jobRulesOf?: (storage: string, vmid: number) => JobRules;
   readonly adoptionOf?: (vmid: number) => Adoption | undefined;
-  readonly ownershipOf?: (vmid: number) => Promise<Ownership>;
+  readonly ownershipOf?: (vmid: number, identities: readonly GuestIdentity[]) => Promise<Ownership>;
   /** Replaces `StoredBackup.hasLostChunk` on a datastore that has no quarantine. */
   readonly knownDamage?:
     | ((storage: string, listed: readonly Volume[], signal: AbortSignal) => Promise<DamageCheck | undefined>)
@@ -50,6 +52,8 @@ export interface PruneFilter {
 
 export interface MarkedBackup extends RetentionCandidate {
   readonly mark: Mark;
+  /** See `VolumeInfo.version`. */
+  readonly version?: string | undefined;
   /** Why the backup cannot be read. */
   readonly unreadable?: string | undefined;
   readonly spreadsDamage?: boolean | undefined;
@@ -67,13 +71,19 @@ export interface MarkedBackup extends RetentionCandidate {
   readonly mayBeInUse?: true;
 }
 
+interface GuestRecords {
+  readonly ownership: Ownership | undefined;
+  readonly rules: JobRules | undefined;
+  readonly adoption: Adoption | undefined;
+}
+
 /** Applies the retention separately to each guest that has used the VMID of these backups, and to each of its sites. */
 export function markPerGuest(
   backups: readonly MarkedBackup[],
   retention: Retention,
-  { sameGuestAs, guest, selects, adoptionOf, cause = { kind: 'request' } }: PruneFilter,
+  { sameGuestAs, guest, selects, cause = { kind: 'request' } }: PruneFilter,
   { identities, origins, copyMarks, problems, incomplete }: Inspection,
-  { ownership, rules = noJobs }: { ownership: Ownership | undefined; rules: JobRules | undefined },
+  { ownership, rules = noJobs, adoption }: GuestRecords,
 ): MarkedBackup[] {
   // The backup of `sameGuestAs` says nothing about the guests of another VMID.
   const model = backups.find(({ volid }) => volid === sameGuestAs);
@@ -85,7 +95,6 @@ export function markPerGuest(
     if (!identity || !target) return sameGuestAs === undefined;
     return ownerKey(identity, known) === ownerKey(target, known);
   };
-  const adoption = adoptionOf?.(backups[0]?.vmid ?? 0);
   const isAdopted = ({ volid }: RetentionCandidate) => adoption?.volumes.includes(volid) === true;
   const ownerOf = (backup: MarkedBackup) =>
     isAdopted(backup) ? adoption?.guest : identities.get(backup.volid);

@@ -8,9 +8,12 @@ import { unlessDamaged } from '../../storage/datastore/damage.ts';
 import type { StoredBackup } from '../../storage/datastore/datastore.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import type { BackupOrigin } from '../core/origin.ts';
-import { withBackup } from '../core/source.ts';
-import { provenanceIn } from './backup-identity.ts';
-import { copyMarkIn } from './copy-mark.ts';
+import {
+  type BackupFacts,
+  BackupFactsReader,
+  type IndexedStorages,
+  type ListedVersion,
+} from './backup-facts.ts';
 
 export type DamageCheck = (backup: StoredBackup) => Promise<boolean>;
 
@@ -31,13 +34,20 @@ export interface Inspection {
  */
 const maxConcurrentReads = { archives: 4, deduplicated: 16 };
 
-/** Nothing here is cached between runs. A backup that has become unreadable must not displace a good one. */
+export interface InspectionOptions {
+  readonly isDamaged?: DamageCheck | undefined;
+  /** Set this before a removal: a backup that has become unreadable must not displace a good one. */
+  readonly rereads?: boolean;
+  /** Leaves `incomplete` empty, for a caller that needs to know it of only a few backups. */
+  readonly skipsChunks?: boolean;
+  readonly signal: AbortSignal;
+}
+
 export async function inspectBackups(
-  storages: Pick<StorageManager, 'driver' | 'path'>,
+  storages: IndexedStorages,
   storage: string,
-  backups: readonly { readonly volid: string; readonly damaged?: boolean | undefined }[],
-  isDamaged: DamageCheck | undefined,
-  signal: AbortSignal,
+  backups: readonly (ListedVersion & { readonly damaged?: boolean | undefined })[],
+  { isDamaged, rereads = false, skipsChunks = false, signal }: InspectionOptions,
 ): Promise<Inspection> {
   const found: Inspection = {
     identities: new Map(),
@@ -46,33 +56,51 @@ export async function inspectBackups(
     problems: new Map(),
     incomplete: new Set(),
   };
+  const reader = new BackupFactsReader(storages, storage, signal, backups.length);
+  const note = (volid: string, { identity, origin, copyMark }: BackupFacts) => {
+    found.identities.set(volid, identity);
+    found.origins.set(volid, origin);
+    found.copyMarks.set(volid, copyMark);
+  };
+  const mustOpen =
+    rereads || isDamaged !== undefined || (!skipsChunks && (await mayLackChunks(storages, storage, backups)));
+  const unread = backups.filter((backup) => {
+    const facts = (isDeduplicated(backup.volid) ? mustOpen : rereads) ? undefined : reader.known(backup);
+    if (facts) note(backup.volid, facts);
+    return !facts;
+  });
   const inspectAll = (part: typeof backups, concurrency: number) =>
     mapConcurrent(part.length, concurrency, async (index) => {
-      const { volid, damaged } = part[index] as (typeof part)[number];
+      const backup = part[index] as (typeof part)[number];
+      const { volid, damaged } = backup;
       signal.throwIfAborted();
       try {
-        await withBackup(storages, volid, async (source) => {
+        const facts = await reader.read(backup, async (source) => {
+          if (typeof source === 'string' || skipsChunks) return;
           // The verification of one backup also proves the damage of all that share its chunks.
-          if (typeof source !== 'string' && source.hasLostChunk)
-            if ((await source.hasLostChunk().catch(unlessDamaged)) !== false) found.incomplete.add(volid);
-          if (typeof source !== 'string' && !damaged && (await isDamaged?.(source)))
+          if (source.hasLostChunk && (await source.hasLostChunk().catch(unlessDamaged)) !== false)
             found.incomplete.add(volid);
-          if (typeof source !== 'string') found.copyMarks.set(volid, await copyMarkIn(source));
-          const provenance = await provenanceIn(source, signal);
-          found.identities.set(volid, provenance?.identity);
-          found.origins.set(volid, provenance?.origin);
+          if (!damaged && (await isDamaged?.(source))) found.incomplete.add(volid);
         });
+        note(volid, facts);
       } catch (error) {
         signal.throwIfAborted();
         found.problems.set(volid, textOf(error));
       }
     });
-  const deduplicated = backups.filter(({ volid }) => isDeduplicated(volid));
-  const archives = backups.filter(({ volid }) => !isDeduplicated(volid));
+  const deduplicated = unread.filter(({ volid }) => isDeduplicated(volid));
+  const archives = unread.filter(({ volid }) => !isDeduplicated(volid));
   await inspectAll(archives, maxConcurrentReads.archives);
   const concurrency = await maxConcurrentBackups(storages, storage, deduplicated);
   await inspectAll(deduplicated, concurrency ?? maxConcurrentReads.deduplicated);
   return found;
+}
+
+/** If the storage is unavailable, the work on each backup reports that. */
+async function mayLackChunks(storages: IndexedStorages, storage: string, backups: readonly ListedVersion[]) {
+  if (!backups.some(({ volid }) => isDeduplicated(volid))) return false;
+  const check = async () => (await (await storages.driver(storage)).datastore?.mayLackChunks?.()) ?? false;
+  return check().catch(() => true);
 }
 
 /** Returns `Datastore.maxConcurrentBackups`. If the storage is unavailable, the work on each backup reports that. */

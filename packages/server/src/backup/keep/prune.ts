@@ -9,21 +9,23 @@ import type { StorageManager, Volume } from '../../storage/core/manager.ts';
 import { discardedText } from '../../storage/datastore/free-space.ts';
 import { isPermissionFailure } from '../../storage/datastore/pbs/api.ts';
 import type { TaskContext } from '../../tasks/task.ts';
+import { groupBy } from '../../util/group-by.ts';
 import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
+import { versionOf } from './backup-facts.ts';
 import { type MarkedBackup, markPerGuest, type PruneFilter, type UpcomingBackup } from './guest-marks.ts';
-import { inspectBackups, maxConcurrentBackups } from './inspection.ts';
+import { type InspectionOptions, inspectBackups, maxConcurrentBackups } from './inspection.ts';
 
 export type { PruneFilter };
 
 /** The operations that retention needs. The folder of `vzdump --dumpdir` provides them too. */
-export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver'>;
+export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver' | 'backupIndex'>;
 
 /**
  * Returns the backups with their retention marks, newest first. A guest with an unreadable backup keeps all of
  * its backups, because the unreadable one might take the place of the last good one. The same holds while newer
- * backups might share the chunks of a damaged one.
+ * backups might share the chunks of a damaged one. The marks rely on the index of backups, so they are only a preview.
  */
 export function markedBackups(
   storages: BackupStorages,
@@ -32,21 +34,16 @@ export function markedBackups(
   filter: PruneFilter = {},
   signal = new AbortController().signal,
 ): Promise<MarkedBackup[]> {
-  return withOperationCache(() => listAndMark(storages, storage, retention, filter, signal));
+  return withOperationCache(() => listAndMark(storages, storage, retention, filter, { signal }));
 }
 
-async function listAndMark(
-  storages: BackupStorages,
-  storage: string,
-  retention: Retention,
-  filter: PruneFilter,
-  signal: AbortSignal,
-): Promise<MarkedBackup[]> {
+/** Applies the retention to a listing, as if all backups of a VMID belonged to one guest and one job. */
+function markListed(listed: readonly Volume[], retention: Retention, filter: PruneFilter) {
   const { type, vmid } = filter;
-  const listed = await storages.list(storage, { content: 'backup', ...(vmid === undefined ? {} : { vmid }) });
   const all = listed.map(
     (volume): ListedBackup => ({
       ...backupOf(volume),
+      version: versionOf(volume),
       unreadable: volume.unreadable,
       spreadsDamage: volume.spreadsDamage,
     }),
@@ -67,20 +64,50 @@ async function listAndMark(
   });
   // Reading a config takes time, so backups are only attributed to guests where something would be removed.
   const expiring = new Set(marked.filter(({ mark }) => mark === 'remove').map((backup) => backup.vmid));
+  return { listed, marked, upcoming, expiring };
+}
+
+async function listAndMark(
+  storages: BackupStorages,
+  storage: string,
+  retention: Retention,
+  filter: PruneFilter,
+  { signal, rereads = false }: Omit<InspectionOptions, 'isDamaged'>,
+): Promise<MarkedBackup[]> {
+  const { vmid, isVisible = () => true } = filter;
+  const list = async (reread?: readonly number[]) => {
+    const all = await storages.list(storage, {
+      content: 'backup',
+      ...(vmid === undefined ? { reread } : { vmid }),
+    });
+    return markListed(
+      all.filter((volume) => isVisible(volume.vmid)),
+      retention,
+      filter,
+    );
+  };
+  const first = await list();
+  // The listing of one guest does not use the index.
+  const reread = rereads && vmid === undefined ? [...first.expiring].flatMap((id) => id ?? []) : [];
+  const { listed, marked, upcoming, expiring } = reread.length > 0 ? await list(reread) : first;
   const isDamaged = expiring.size > 0 ? await filter.knownDamage?.(storage, listed, signal) : undefined;
   const candidates = marked.filter((backup) => expiring.has(backup.vmid) && backup.mark !== 'renamed');
   const toRead = candidates.filter(
     ({ volid, mark }) => !upcoming.has(volid) && (mark !== 'protected' || volid === filter.sameGuestAs),
   );
-  const inspection = await inspectBackups(storages, storage, toRead, isDamaged, signal);
+  const inspection = await inspectBackups(storages, storage, toRead, { isDamaged, rereads, signal });
   for (const [volid, { identity, origin }] of upcoming) {
     inspection.identities.set(volid, identity);
     inspection.origins.set(volid, origin);
   }
   const revised = new Map<string, MarkedBackup>();
-  for (const id of expiring) {
-    const group = candidates.filter((backup) => backup.vmid === id);
-    const ownership = id === undefined ? undefined : await filter.ownershipOf?.(id);
+  for (const [id, group] of groupBy(candidates, (backup) => backup.vmid)) {
+    const adoption = id === undefined ? undefined : filter.adoptionOf?.(id);
+    const identities = [
+      adoption?.guest,
+      ...group.map(({ volid }) => inspection.identities.get(volid)),
+    ].flatMap((identity) => identity ?? []);
+    const ownership = id === undefined ? undefined : await filter.ownershipOf?.(id, identities);
     const rules = id === undefined ? undefined : filter.jobRulesOf?.(storage, id);
     const ofGuest = afterUpcoming(
       filter,
@@ -89,7 +116,7 @@ async function listAndMark(
         .filter((volid) => upcoming.has(volid))
         .reverse(),
     );
-    for (const backup of markPerGuest(group, retention, ofGuest, inspection, { ownership, rules }))
+    for (const backup of markPerGuest(group, retention, ofGuest, inspection, { ownership, rules, adoption }))
       revised.set(backup.volid, backup);
   }
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
@@ -98,6 +125,8 @@ async function listAndMark(
     .map((backup) => revised.get(backup.volid) ?? backup)
     .map((backup): MarkedBackup => {
       if (backup.mark !== 'remove') return backup;
+      // The backups of a guest that has got a new one between the two listings were not read again.
+      if (!first.expiring.has(backup.vmid)) return { ...backup, mark: 'keep' };
       if (inUse.has(parseVolumeId(backup.volid).name)) return { ...backup, mark: 'keep' };
       return filter.mayBeInUse?.(backup) ? { ...backup, mark: 'keep', mayBeInUse: true } : backup;
     });
@@ -146,7 +175,9 @@ export async function pruneBackups(
   filter: PruneFilter,
   task: Pick<TaskContext, 'log' | 'warn' | 'signal'>,
 ): Promise<void> {
-  const marked = await markedBackups(storages, storage, retention, filter, task.signal);
+  const marked = await withOperationCache(() =>
+    listAndMark(storages, storage, retention, filter, { signal: task.signal, rereads: true }),
+  );
   const uncovered = marked.filter(({ isOfOtherGuest }) => isOfOtherGuest).length;
   if (uncovered > 0)
     task.log(

@@ -167,7 +167,7 @@ async function backUpGuests(
     results.push({ vmid: id, problem, duration: 0 });
     fail(`guest ${id}`, problem);
   }
-  await destination.freeSpace?.(task);
+  await destination.freeSpace?.(task, guests);
   const waiting = [...guests];
   const triedAgain = new Set<BackupGuest>();
   for await (const selected of dequeueGuests(services, waiting, settings.lockWait * 60_000, task)) {

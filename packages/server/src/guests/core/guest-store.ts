@@ -106,6 +106,22 @@ export function salvageGuest(
   return { vmid, path, revision, text, ...digestsOf(store, text), ...salvageConfigFile(text) };
 }
 
+/** By document, so that a store which returns the same object again also saves the parsing. */
+const salvagedProperties = new WeakMap<object, ConfigProperties>();
+
+/** Like `salvageGuest`, for a caller that needs only the main section. */
+export function guestProperties(
+  store: ConfigStore,
+  type: GuestType,
+  node: string,
+  vmid: number,
+): ConfigProperties {
+  const { doc } = guestDocument(store, type, node, vmid);
+  const properties = salvagedProperties.get(doc) ?? salvageConfigFile(doc.text).file.properties;
+  salvagedProperties.set(doc, properties);
+  return properties;
+}
+
 /** Reads the config of a local guest, or returns undefined if the guest is not on this node. */
 export function tryReadGuest(
   services: { readonly store: ConfigStore; readonly settings: { readonly node: string } },

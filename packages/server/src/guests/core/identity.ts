@@ -7,7 +7,7 @@ import { type CreationDefault, creationDefaults } from '@ryokan/api/methods/gues
 import type { ConfigStore } from '../../config-store/store.ts';
 import { randomId } from '../../util/random-id.ts';
 import type { ConfigProperties } from './config/config-file.ts';
-import { guestOwner, salvageGuest, usedVmids } from './guest-store.ts';
+import { guestOwner, guestProperties, usedVmids } from './guest-store.ts';
 
 export interface GuestIdentity {
   readonly uid: string | undefined;
@@ -138,12 +138,12 @@ export const withAdoptedUid = (
 /** Returns the identity of the guest that has this VMID on any node, or undefined if there is none. */
 export function currentIdentity(store: ConfigStore, vmid: number): GuestIdentity | undefined {
   const owner = guestOwner(store, vmid);
-  return owner && identityOf(salvageGuest(store, owner.type, owner.node, vmid).file.properties);
+  return owner && identityOf(guestProperties(store, owner.type, owner.node, vmid));
 }
 
 /** Returns the time in ms at which the guest with this VMID got its uid, or 0 if that is unknown. */
 export function uidTime(store: ConfigStore, vmid: number): number {
   const owner = guestOwner(store, vmid);
-  const meta = owner && salvageGuest(store, owner.type, owner.node, vmid).file.properties.meta;
+  const meta = owner && guestProperties(store, owner.type, owner.node, vmid).meta;
   return Number(memberOf(meta, 'rtime')) || 0;
 }

@@ -9,6 +9,7 @@ import type { ConfigStore } from '../../config-store/store.ts';
 import type { Logger } from '../../host/log.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { Coalescer } from '../../util/coalesce.ts';
+import { BackupIndex } from '../backup-index/backup-index.ts';
 import { SpaceWaitReporter } from '../copy/waiting-for-space.ts';
 import type { VolumeDeletionGround } from '../deletion/grounds.ts';
 import { diskKey } from '../images/disk-keys.ts';
@@ -73,6 +74,10 @@ class Manager implements ManagerContext {
       logToTask(line);
       options.logEviction?.(line);
     };
+  }
+
+  backupIndex(storage: string): BackupIndex {
+    return new BackupIndex(this.paths.root, storage);
   }
 
   configs(): StorageConfig[] {

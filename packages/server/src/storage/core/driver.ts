@@ -132,6 +132,15 @@ export interface VolumeInfo {
   readonly immutableUntil?: number;
   /** For a deduplicated backup, why its manifest cannot be read. Its size and attributes are then unknown. */
   readonly unreadable?: string;
+  /** For a backup, a string that changes if its data is replaced. The node reads its config once per version. */
+  readonly version?: string | undefined;
+}
+
+export interface ListFilter {
+  readonly content?: ContentType;
+  readonly vmid?: number;
+  /** VMIDs whose backups are read from the storage, even if the node's index has them. */
+  readonly reread?: readonly number[] | undefined;
 }
 
 /** Data that an interrupted operation has left on a storage, and that is not listed as a volume. */
@@ -346,7 +355,7 @@ export interface StorageDriver {
   isNearlyFull?(): Promise<boolean>;
   /** Throws if the storage would be above its fill limit even with `freedBytes` less. Absent if it has no limit. */
   assertAcceptsVolumes?(freedBytes: number): Promise<void>;
-  list(filter?: { content?: ContentType; vmid?: number }): Promise<VolumeInfo[]>;
+  list(filter?: ListFilter): Promise<VolumeInfo[]>;
   /** Returns the details of a volume. Rejects with RyokanError 'not-found' if it does not exist. */
   info(name: string): Promise<VolumeInfo>;
   /** Creates an image and returns its name. Rejects with 'no-space', 'exists' or 'unsupported'. */

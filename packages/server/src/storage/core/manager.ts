@@ -4,6 +4,7 @@
  */
 
 import type { TaskContext } from '../../tasks/task.ts';
+import type { BackupIndex } from '../backup-index/backup-index.ts';
 import type { VolumeDeletionGround } from '../deletion/grounds.ts';
 import type { SetAsideRecord } from '../deletion/set-aside-records.ts';
 import type {
@@ -11,6 +12,7 @@ import type {
   ContentType,
   ImageSource,
   LinkedCloneOptions,
+  ListFilter,
   QemuBlockSource,
   RenameOptions,
   StorageConfig,
@@ -42,7 +44,7 @@ export interface Volume extends VolumeInfo {
   readonly spreadsDamage?: boolean;
 }
 
-export interface VolumeFilter {
+export interface VolumeFilter extends Pick<ListFilter, 'reread'> {
   readonly content?: ContentType;
   readonly vmid?: number;
   readonly withTrash?: boolean;
@@ -58,6 +60,8 @@ export interface IncomingFile {
 }
 
 export interface StorageManager {
+  /** Returns the storage's part of this node's index of backups. */
+  backupIndex?(storage: string): BackupIndex;
   readonly reservations?: SpaceReservations | undefined;
   /** Returns the storages configured for this node, including disabled ones, in the order of storage.cfg. */
   configs(): StorageConfig[];

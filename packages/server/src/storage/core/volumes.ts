@@ -37,6 +37,7 @@ import type {
   LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
+  ListFilter,
   QemuBlockSource,
   RenameOptions,
   RollbackOptions,
@@ -147,7 +148,7 @@ class CheckedDriver implements StorageDriver {
     return share < 1 && (used > total * share || metadata > share) ? { ...status, nearlyFull: true } : status;
   }
 
-  list(filter?: { content?: ContentType; vmid?: number }): Promise<VolumeInfo[]> {
+  list(filter?: ListFilter): Promise<VolumeInfo[]> {
     return this.driver.list(filter);
   }
 

@@ -53,6 +53,10 @@ export interface Datastore {
    * which there may have been no space. Not implemented if the server runs its own garbage collection.
    */
   collect?(signal?: AbortSignal, isForced?: boolean): Promise<GarbageCollectionResult>;
+  /** Makes the next `collect` scan. Returns false if there is no space to record that. */
+  markCollectionDue?(): Promise<boolean>;
+  /** Returns true if there are so many backups that an operation on one of them should not wait for a scan of all. */
+  isLarge?(): Promise<boolean>;
   /** Marks the backups whose files or chunks no longer exist. Not implemented if a server manages the datastore. */
   findLostData?(options?: LostDataOptions): Promise<LostData | undefined>;
   /** Returns the settings of the storage service that harm backups or keep their space billed. */

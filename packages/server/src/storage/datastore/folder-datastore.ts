@@ -49,6 +49,7 @@ import { assertNoChunkLost, hasLostChunk, mayLackChunks } from './quarantine.ts'
 import {
   changeManifest,
   dropUnfinished,
+  hasMoreSnapshotsThan,
   immutableFor,
   listSnapshots,
   logFile,
@@ -61,6 +62,7 @@ import {
 } from './snapshots.ts';
 
 const statConcurrency = 16;
+const maxBackupsOfSmallStore = 200;
 
 export interface FolderDatastoreOptions extends DatastoreKeys {
   readonly isTarget?: boolean;
@@ -141,6 +143,15 @@ export class FolderDatastore implements Datastore {
 
   collect(signal?: AbortSignal, isForced?: boolean): Promise<GarbageCollectionResult> {
     return collectGarbage(this.place, signal, isForced);
+  }
+
+  markCollectionDue(): Promise<boolean> {
+    return new ChunkStore(this.place).requestGarbageCollection();
+  }
+
+  async isLarge(): Promise<boolean> {
+    await this.assertResponds?.();
+    return hasMoreSnapshotsThan(this.place, maxBackupsOfSmallStore);
   }
 
   async findLostData(options: LostDataOptions = {}): Promise<LostData | undefined> {

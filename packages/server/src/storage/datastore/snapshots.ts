@@ -11,6 +11,7 @@ import { writeFileAtomic } from '../../host/files.ts';
 import { ChunkStore, datastoreOwner } from './chunk-store.ts';
 import { ignoreMissing } from './damage.ts';
 import { activityOf, expiredHeartbeat, heartbeatFile } from './heartbeat.ts';
+import { sha256 } from './index-file.ts';
 import {
   decodeManifest,
   encodeManifest,
@@ -44,6 +45,8 @@ export interface SnapshotInfo {
   readonly immutableUntil?: number;
   /** Why the manifest cannot be read. If set, only the fields derived from the name are reliable. */
   readonly unreadable?: string;
+  /** See `VolumeInfo.version`. */
+  readonly version?: string;
 }
 
 /** Formats a timestamp for a backup name, such as `2026-01-31T23:59:59Z`. */
@@ -146,7 +149,7 @@ export function unreadableSnapshot(name: string, error: unknown): SnapshotInfo |
 
 export function infoFrom(
   manifest: Manifest,
-): Pick<SnapshotInfo, 'size' | 'notes' | 'verified' | 'encrypted' | 'immutableUntil'> {
+): Pick<SnapshotInfo, 'size' | 'notes' | 'verified' | 'encrypted' | 'immutableUntil' | 'version'> {
   const metadata = (manifest.unprotected ?? {}) as {
     notes?: string;
     verify_state?: { state?: 'ok' | 'failed' };
@@ -156,6 +159,7 @@ export function infoFrom(
   const isEncrypted = manifest.files.some((file) => file['crypt-mode'] === 'encrypt');
   return {
     size: manifest.files.reduce((sum, { size }) => sum + size, 0),
+    version: sha256(Buffer.from(JSON.stringify(manifest.files))).toString('base64', 0, 12),
     ...(metadata.notes ? { notes: metadata.notes } : {}),
     ...(metadata.verify_state?.state ? { verified: metadata.verify_state.state } : {}),
     ...(manifest.unprotected?.[lostDataField] === true ? { verified: 'failed' } : {}),
@@ -200,6 +204,19 @@ export async function groupEntries(
     }
   }
   return names.sort();
+}
+
+/** Reads at most `limit` directories of guests, each of which is assumed to hold a backup. */
+export async function hasMoreSnapshotsThan(root: string, limit: number): Promise<boolean> {
+  const groups: string[] = [];
+  for (const type of ['vm', 'ct'])
+    for (const id of await foldersIn(join(root, type))) groups.push(join(root, type, id));
+  let count = groups.length;
+  for (const group of groups) {
+    if (count > limit) break;
+    count += (await foldersIn(group)).length - 1;
+  }
+  return count > limit;
 }
 
 /** Removes a backup and requests garbage collection of its chunks. Needs no free space. */

@@ -9,6 +9,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../host/files.ts';
+import { BackupIndex } from '../backup-index/backup-index.ts';
 import { isOn } from '../core/config/storage-config.ts';
 import type {
   ContentType,
@@ -89,6 +90,7 @@ export function createS3Driver({ storage, properties }: StorageConfig, host: Dri
     prefix: keyPrefix,
     ...keysOf(host),
     queryClient: new S3Client(target, queryRetries),
+    backupIndex: new BackupIndex(host.dataFolder, storage),
     indexCache: host.stateFolder === undefined ? undefined : { folder: indexCacheFolder(host.stateFolder) },
     immutableDays: Number(properties['immutable-days'] ?? 0),
     holderId: shortHash(`${bootId} ${hostname()} ${host.runFolder}`),

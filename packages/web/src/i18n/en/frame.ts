@@ -188,6 +188,7 @@ export const frame = {
   'task.ocipull': '{{id}} – Pull OCI image',
   'task.ok': 'OK',
   'task.openLog': 'Show log',
+  'task.storageupkeep': 'Storage {{id}} – Free space and check backups',
   'task.prunebackups': 'Storage {{id}} – Prune backups',
   'task.classapply': 'Apply class',
   'task.classextend': 'Extend class',

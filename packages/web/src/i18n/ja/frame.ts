@@ -188,6 +188,7 @@ export const frame = {
   'task.ocipull': '{{id}} – OCI イメージの取得',
   'task.ok': 'OK',
   'task.openLog': 'ログを表示',
+  'task.storageupkeep': 'ストレージ {{id}} – 領域の解放とバックアップの確認',
   'task.prunebackups': 'ストレージ {{id}} – 古いバックアップの削除',
   'task.classapply': 'クラスの適用',
   'task.classextend': 'クラスの延長',

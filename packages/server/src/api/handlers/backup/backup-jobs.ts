@@ -145,9 +145,9 @@ function runHandlers(table: HandlerTable, services: DaemonServices): void {
 function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
   const { store, guests, paths } = services;
   const inventory = new BackupInventory(services);
-  const visibleGuests = (call: Call) => {
+  const visibleGuests = (call: Call, only?: number) => {
     const config = readUserConfig(store);
-    return [...guests.all()]
+    return (only === undefined ? [...guests.all()] : [guests.get(only) ?? []].flat())
       .filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']))
       .map((guest) => ({ ...guest, pool: poolOf(config, guest.vmid) }));
   };
@@ -188,9 +188,7 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
   });
   const protections = async (call: Call, only?: number) => {
     // A guest that is being created cannot be backed up. The first copy of an import stays in that state for days.
-    const visible = visibleGuests(call).filter(({ vmid, lock }) =>
-      only === undefined ? lock !== 'create' : vmid === only,
-    );
+    const visible = visibleGuests(call, only).filter(({ lock }) => only !== undefined || lock !== 'create');
     const states = await inventory.statesOf(
       visible.map(({ vmid }) => vmid),
       call.signal,

@@ -1,4 +1,5 @@
 /** Handlers for pruning the backups of a storage, for its preview, and for the guests that its backups belong to. */
+
 import { messageOf } from '@ryokan/api/errors.ts';
 import type { ParamsOf } from '@ryokan/api/method.ts';
 import {
@@ -6,6 +7,7 @@ import {
   type backupRun,
   pruneBackups as pruneMethod,
   prunePreview,
+  storageUpkeep,
 } from '@ryokan/api/methods/backup/backup.ts';
 import type { Retention } from '@ryokan/api/retention.ts';
 import type { BackupOptions } from '@ryokan/api/schema/backup-options.ts';
@@ -28,27 +30,34 @@ import { permittedGuests, selectedGuests } from '../../../backup/take/selection.
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import { guestOwner } from '../../../guests/core/guest-store.ts';
 import { currentIdentity } from '../../../guests/core/identity.ts';
 import type { Services } from '../../../node/services.ts';
 import { mayReadVolume } from '../../../storage/core/volume-access.ts';
-import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import { freeRemovedBackups, runUpkeep } from '../../../storage/datastore/space/upkeep.ts';
 import { jobs } from '../../../tasks/jobs/jobs.ts';
 import { groupBy } from '../../../util/group-by.ts';
 import type { Call, HandlerTable } from '../../handler-table.ts';
 import { authorizePrune, filterOwnBackups } from '../../policy/backup-access.ts';
 
 export function pruneHandlers(table: HandlerTable, services: Services): void {
-  const { storage, store } = services;
+  const { storage } = services;
   table.on(prunePreview, async (params, call) => {
-    const { retention, filter } = planPrune(services, params);
-    const marked = await markedBackups(storage, params.storage, retention, filter, call.signal);
-    const visible = marked.filter(({ vmid: owner }) =>
+    const store = withPreloadedGuests(services.store);
+    const { retention, filter } = planPrune({ ...services, store }, params);
+    const isVisible = (vmid: number | undefined) =>
       mayReadVolume(call, {
         storage: params.storage,
         content: 'backup',
-        ...(owner === undefined ? {} : { vmid: owner }),
-      }),
+        ...(vmid === undefined ? {} : { vmid }),
+      });
+    const visible = await markedBackups(
+      storage,
+      params.storage,
+      retention,
+      { ...filter, isVisible },
+      call.signal,
     );
     return (await filterOwnBackups({ storage, store }, call, visible)).map(
       ({ volid, ctime, mark, type: kind = 'unknown', vmid: owner }) => ({
@@ -82,8 +91,12 @@ export function pruneHandlers(table: HandlerTable, services: Services): void {
       const { retention, filter } = planPrune(services, params);
       const withLog = { ...filter, knownDamage: knownDamage(services, task) };
       await pruneBackups(storage, params.storage, retention, withLog, task);
-      await collectStorageGarbage(storage, params.storage, task, { isForced: true });
+      await freeRemovedBackups(services, params.storage, task);
     },
+  });
+  table.onTask(storageUpkeep, {
+    check: (params) => void storage.config(params.storage),
+    run: (params, task) => runUpkeep(services, params.storage, task),
   });
 }
 

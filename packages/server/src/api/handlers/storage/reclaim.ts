@@ -1,4 +1,5 @@
 /** Handlers that list and remove what can be reclaimed, and adopt backups. */
+
 import {
   adoptBackups,
   adoptionPreview,
@@ -10,6 +11,7 @@ import { msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../../cluster/members-document.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import { planDisposal, reportDisposal } from '../../../guests/core/trash/move-in.ts';
 import type { Services } from '../../../node/services.ts';
 import { adopt, planAdoption } from '../../../reclaim/adoption.ts';
@@ -50,8 +52,9 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
       return { ...disks, ...sizes };
     const backups = await services.storage.list(storage, { content: 'backup' });
     const readable = backups.filter((volume) => mayReadVolume(call, { ...volume, storage }));
-    const own = await filterOwnBackups(services, call, readable);
-    return { ...mergeReports([disks, await uncoveredBackups(services, call, storage, own)]), ...sizes };
+    const view = { ...services, store: withPreloadedGuests(services.store) };
+    const own = await filterOwnBackups(view, call, readable);
+    return { ...mergeReports([disks, await uncoveredBackups(view, call, storage, own)]), ...sizes };
   });
   table.onTask(reclaimVolume, {
     taskId: removalTaskId,

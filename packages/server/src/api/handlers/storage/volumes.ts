@@ -26,6 +26,7 @@ import { backupsInUse, bootTestFinder } from '../../../backup/core/guest-state.t
 import { latestWithLostChunks } from '../../../backup/keep/lost-chunks.ts';
 import { datacenterOption } from '../../../config-store/documents/datacenter-options.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import { copyVolumeThroughWriter } from '../../../guests/core/copy/attached-volume.ts';
 import { assertMayStore, storableBytes, withCharge } from '../../../guests/core/quota/charge.ts';
 import { releaseRemovedVolumes } from '../../../guests/core/quota/release.ts';
@@ -56,7 +57,7 @@ import {
   requestedBytes,
   volumeIdOf,
 } from '../../../storage/core/volume-requests.ts';
-import { collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
+import { freeRemovedBackups } from '../../../storage/datastore/space/upkeep.ts';
 import { assertDiskIdle } from '../../../storage/deletion/disk-activity.ts';
 import {
   assertLeftoverRemovable,
@@ -110,14 +111,16 @@ function contentHandlers(table: HandlerTable, services: Services): void {
       visibility.set(key, known);
       return known;
     };
-    const isOrphan = createOrphanFilter(services, storage);
+    // The filter reads the configs of all guests, which a list of backups does not need.
+    const hasDisks = volumes.some((volume) => volume.content === 'images' || volume.content === 'rootdir');
+    const isOrphan = hasDisks ? createOrphanFilter(services, storage) : () => false;
     const visible = seesAll ? volumes : await filterOwnBackups(services, call, volumes.filter(isVisible));
     const damaged = await latestWithLostChunks(
       manager,
       storage,
       visible.filter(({ verified }) => verified !== 'failed'),
     );
-    const bootTestOf = bootTestFinder(services.store);
+    const bootTestOf = bootTestFinder(withPreloadedGuests(services.store));
     return visible.map((volume) => {
       const shown = { ...showVolume(volume), vtype: volumeType(volume) };
       if (isOrphan(volume)) shown.orphaned = 1;
@@ -269,8 +272,7 @@ function removalHandlers(table: HandlerTable, services: Services): void {
       task.log(msg`[storage.volumeRemoved] removed volume '${volid}'`);
     }
     await releaseRemovedVolumes(services, (charge) => charge.volid === volid);
-    if (isDeduplicated(volid))
-      await collectStorageGarbage(manager, parseVolumeId(volid).storage, task, { isForced: true });
+    if (isDeduplicated(volid)) await freeRemovedBackups(services, parseVolumeId(volid).storage, task);
   };
 
   table.onTask(volumeDelete, {

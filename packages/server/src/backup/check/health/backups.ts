@@ -23,7 +23,7 @@ import { type DefaultJobRemedy, sameDiskFindings } from './same-disk.ts';
 
 const inventoryTimeoutMs = 120_000;
 /** Tasks that remove a backup or find it damaged. They leave the recorded state of the guest as it is. */
-const inventoryTasks = new Set(['imgdel', 'vzverify']);
+const inventoryTasks = new Set(['imgdel', 'vzverify', 'storageupkeep']);
 
 export const backupsCheck = (
   store: ConfigStore,
@@ -60,7 +60,7 @@ export const backupsCheck = (
     async refresh() {
       notBeforeMs = performance.now();
     },
-    async run() {
+    async run(context) {
       const tasks = endedTasks();
       if (tasks.some((upid) => !knownTasks.includes(upid))) notBeforeMs = performance.now();
       knownTasks = tasks;
@@ -83,6 +83,7 @@ export const backupsCheck = (
           ? new Map<number, CheckedBackupState>()
           : await inventory.statesOf(listed, AbortSignal.timeout(inventoryTimeoutMs), {
               isBackground: true,
+              isUrgent: context?.isUrgent === true,
               notBeforeMs,
             });
       return protectionFindings(

@@ -35,10 +35,12 @@ export class BackupSchedule {
     this.entries = jobs(store, jobSectionType).map((job) => {
       const selection = selectionIn(job);
       const isOn = isEnabled(job) && sectionValue(job, 'test-only') !== '1';
+      let willRun: boolean | undefined;
       return {
         job,
         isOn,
-        willRun: isOn && nextRun(job, nowMs) !== undefined,
+        // The request for one guest needs the schedules of only its own jobs.
+        willRun: () => (willRun ??= isOn && nextRun(job, nowMs) !== undefined),
         selects: selectionOf(selection),
         names: selectionOf(selection.node && selection.vmid ? { ...selection, node: undefined } : {}),
       };
@@ -48,14 +50,14 @@ export class BackupSchedule {
   jobsOf(guest: Candidate): GuestJobs {
     const candidate = { ...guest, pool: guest.pool ?? poolOf(this.users, guest.vmid) };
     const selecting = this.entries.filter(({ selects }) => selects(candidate));
-    const own = selecting.filter(({ willRun }) => willRun).map(({ job }) => job);
+    const own = selecting.filter(({ willRun }) => willRun()).map(({ job }) => job);
     const gap = selecting.length > 0 ? 'job-disabled' : 'no-job';
     return {
       jobs: own,
       trackedJobs: own.filter((job) => !sectionValue(job, 'dumpdir')),
       jobGap: selecting.some(({ isOn }) => isOn) ? undefined : gap,
       hasLeftJobNode:
-        own.length === 0 && this.entries.some(({ willRun, names }) => willRun && names(candidate)),
+        own.length === 0 && this.entries.some(({ willRun, names }) => names(candidate) && willRun()),
     };
   }
 

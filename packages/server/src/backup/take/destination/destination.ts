@@ -18,8 +18,11 @@ export interface Destination {
 
   /** Keeps a removable disk from being unmounted until `close`. */
   open?(): Promise<void>;
-  /** Frees the space of removed and failed backups. Runs before the first guest, and after one that did not fit. */
-  freeSpace?(task: TaskContext): Promise<void>;
+  /**
+   * Frees the space of removed and failed backups. Runs before the first guest, and after one that did not fit. With
+   * `guests`, it may do nothing if these fit anyway.
+   */
+  freeSpace?(task: TaskContext, guests?: readonly BackupGuest[]): Promise<void>;
 
   /** Throws if another backup of the guest would exceed a limit. */
   assertBelowLimits?(guest: BackupGuest, signal: AbortSignal): Promise<void>;

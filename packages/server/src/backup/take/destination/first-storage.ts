@@ -1,4 +1,5 @@
 /** Expires the backups that the default job has left on its first storage, as its backups on the new one accumulate. */
+
 import { textOf } from '@ryokan/api/errors.ts';
 import { keepsAll, type Retention } from '@ryokan/api/retention.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -16,6 +17,7 @@ import {
 import { type BackupGuest, jobSectionType } from '../../core/job-selection.ts';
 import { parseRetention } from '../../core/options.ts';
 import { pruneRecords } from '../../core/ownership.ts';
+import { versionOf } from '../../keep/backup-facts.ts';
 import type { MarkedBackup, PruneFilter, UpcomingBackup } from '../../keep/guest-marks.ts';
 import { inspectBackups } from '../../keep/inspection.ts';
 import { knownDamage } from '../../keep/known-damage.ts';
@@ -122,10 +124,14 @@ async function goodBackups(
   const listed = await services.storage.list(storage, { content: 'backup', vmid });
   if (listed.some(({ unreadable, spreadsDamage }) => unreadable || spreadsDamage)) return [];
   const counted = listed
-    .map(backupOf)
+    .map((volume) => ({ ...backupOf(volume), version: versionOf(volume) }))
     .filter((backup) => backup.type === type && !backup.damaged && !backup.protected && !backup.renamed);
   const isDamaged = await knownDamage(services, task)?.(storage, listed, signal);
-  const found = await inspectBackups(services.storage, storage, counted, isDamaged, signal);
+  const found = await inspectBackups(services.storage, storage, counted, {
+    isDamaged,
+    signal,
+    rereads: task !== undefined,
+  });
   const guest = currentIdentity(services.store, vmid);
   return counted.flatMap(({ volid, ctime }) => {
     const [identity, origin] = [found.identities.get(volid), found.origins.get(volid)];

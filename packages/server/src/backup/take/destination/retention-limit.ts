@@ -28,11 +28,12 @@ export async function assertBelowRetentionLimit(
   const present = await markedBackups(storage, id, {}, { type, vmid });
   const owners = new BackupOwners({ storage, store }, signal);
   const counted = [];
-  for (const { volid, ctime, mark } of present)
-    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime }))) counted.push({ volid });
+  for (const { volid, ctime, mark, version } of present)
+    if (mark === 'keep' && !(await owners.isOfOtherGuest({ volid, vmid, ctime, version })))
+      counted.push({ volid, version });
   if (counted.length < maxBackups) return;
   // The backups of other jobs have limits of their own.
-  const { origins } = await inspectBackups(storage, id, counted, undefined, signal);
+  const { origins } = await inspectBackups(storage, id, counted, { signal });
   const ofOthers = [...origins.values()].filter((origin) => origin && origin.job !== settings.origin.job);
   if (counted.length - ofOthers.length < maxBackups) return;
   throw new RyokanError(

@@ -7,13 +7,14 @@ import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { currentIdentity } from '../../../guests/core/identity.ts';
 import { assertMayStore, withCharge } from '../../../guests/core/quota/charge.ts';
-import { guestDiskBytes } from '../../../guests/core/quota/usage.ts';
+import { guestDiskBytes, statedDiskBytes } from '../../../guests/core/quota/usage.ts';
 import { holdMount } from '../../../storage/core/activation/mount-point.ts';
 import { backupFolder } from '../../../storage/core/backup-folder.ts';
 import { prepareBackupKeys } from '../../../storage/core/driver-host.ts';
 import { assertBelowProtectedBackupLimit } from '../../../storage/core/protection-limit.ts';
 import { collectBeforeBackup, collectStorageGarbage } from '../../../storage/datastore/free-space.ts';
 import { checkBackupStorage } from '../../../storage/datastore/integrity/report.ts';
+import { canUpkeepWait, deferUpkeep } from '../../../storage/datastore/space/upkeep.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
 import { firstStorage, isDefaultJob } from '../../core/default-job.ts';
 import { notesFrom } from '../../core/notes.ts';
@@ -64,6 +65,8 @@ export function storageDestination(
     return keepsKey(vmid) ? keys.forArrival(vmid, task) : undefined;
   };
   const quotaRequest = (vmid: number, { user }: TaskContext) => ({ user, storage: id, vmid, isBackup: true });
+  // Nobody waits for a job, and its report is where the user learns of lost data.
+  const isManual = settings.origin.job === undefined;
   let hasPrunedFirstStorage = false;
   let releaseMount: (() => Promise<void>) | undefined;
   return {
@@ -72,7 +75,11 @@ export function storageDestination(
     async open() {
       releaseMount ??= await holdMount(config);
     },
-    freeSpace: (task) => collectBeforeBackup(storages, id, task),
+    async freeSpace(task, guests) {
+      const neededBytes = guests?.reduce((sum, { vmid }) => sum + statedDiskBytes(store, vmid), 0);
+      if (!isManual || neededBytes === undefined || !(await canUpkeepWait(services, id, neededBytes)))
+        await collectBeforeBackup(storages, id, task);
+    },
 
     // Protected backups do not count for the retention. They have a limit of their own.
     assertBelowLimits: (guest, signal) =>
@@ -149,6 +156,7 @@ export function storageDestination(
 
     async finish(task) {
       await storeNodeCopy(services, id, task);
+      if (isManual && (await deferUpkeep(services, id, task))) return;
       await collectStorageGarbage(storages, id, task);
       if (hasPrunedFirstStorage) await collectStorageGarbage(storages, firstStorage, task);
       await checkBackupStorage(storages, id, task);

@@ -62,11 +62,15 @@ export function chargedGuest(store: StoreView, vmid: number): ChargedGuest | und
   return guest;
 }
 
-/** Returns 0 without quotas. */
-export function guestDiskBytes(store: StoreView, vmid: number): number {
-  const guest = hasQuotas(store) ? chargedGuest(store, vmid) : undefined;
+/** Returns the size of a guest's disks according to its config. */
+export function statedDiskBytes(store: StoreView, vmid: number): number {
+  const guest = chargedGuest(store, vmid);
   return guest ? footprintOf(guest.type, guest.file).disk * 1024 ** 3 : 0;
 }
+
+/** Returns 0 without quotas. */
+export const guestDiskBytes = (store: StoreView, vmid: number): number =>
+  hasQuotas(store) ? statedDiskBytes(store, vmid) : 0;
 
 /** Returns null for a record without content. */
 export function recordText(record: UsageRecord): string | null {

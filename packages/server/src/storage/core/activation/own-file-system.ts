@@ -25,7 +25,10 @@ import {
 import { assertStorageMounted, isMountPoint, requiredMountPoint } from './mount-point.ts';
 
 /** Without these folders, only `is_mountpoint` is checked. That suffices for a share that Ryokan mounts itself. */
-export type NodeFolders = Pick<DriverHost, 'stateFolder' | 'dataFolder'>;
+export interface NodeFolders extends Pick<DriverHost, 'stateFolder' | 'dataFolder'> {
+  /** Replaces `dataFolder` as the place of the index of backups, and enables no check. */
+  readonly indexFolder?: string | undefined;
+}
 
 type Place = keyof NonNullable<FileSystemRecord['mounts']>;
 

@@ -14,22 +14,25 @@ export async function list(
   filter: VolumeFilter = {},
 ): Promise<Volume[]> {
   const driver = await manager.driver(storage);
-  const { content, vmid } = filter;
+  const { content, vmid, reread } = filter;
   // Drivers list VM and container disks together. Only the type of the owning guest distinguishes them.
   const driverContent = content === 'rootdir' ? 'images' : content;
   const listing = async () => {
     // Staged volumes may be created and removed during the listing.
     const staged = new StagedVolumes(manager.paths);
     const before = staged.fileNames();
-    const all = await driver.list({ content: driverContent, vmid });
+    const all = await driver.list({ content: driverContent, vmid, ...(reread && { reread }) });
     const hidden = new Set([...before, ...staged.fileNames()]);
     return hidden.size === 0 ? all : all.filter(({ name }) => !hidden.has(fileNameOf(name)));
   };
-  const infos = await manager.listings.run(JSON.stringify([storage, driverContent, vmid]), listing);
+  const infos = await manager.listings.run(JSON.stringify([storage, driverContent, vmid, reread]), listing);
+  if (vmid === undefined && (content ?? 'backup') === 'backup')
+    manager.backupIndex?.(storage).retain(infos, () => manager.configs().map((config) => config.storage));
   // Look up each owner only once, because there may be thousands of volumes.
   const owners = new Map<number, boolean>();
-  for (const { vmid } of infos)
-    if (vmid !== undefined && !owners.has(vmid)) owners.set(vmid, isContainerVmid(manager, vmid));
+  for (const { vmid, content } of infos)
+    if (content === 'images' && vmid !== undefined && !owners.has(vmid))
+      owners.set(vmid, isContainerVmid(manager, vmid));
   const isContainer = (vmid: number) => owners.get(vmid) === true;
   const records = setAsideRecords(manager, storage);
   const failed = failedVerifications(manager, storage).names();

@@ -1,5 +1,6 @@
 /** The options and operations of a bucket that a backup in progress uses. */
 
+import type { BackupIndex } from '../../backup-index/backup-index.ts';
 import type { DatastoreKeys } from '../data-key.ts';
 import type { NewBackup } from '../datastore.ts';
 import type { OpenedManifest } from '../manifest.ts';
@@ -16,6 +17,8 @@ export interface BucketOptions extends DatastoreKeys {
   readonly queryClient?: S3Client;
   /** Without it, garbage collection downloads all indexes. */
   readonly indexCache?: IndexCacheOptions | undefined;
+  /** Without it, each listing downloads all manifests. */
+  readonly backupIndex?: BackupIndex;
   /** Identifies this node to other clusters. See `BucketLockOptions.holderId`. */
   readonly holderId?: string;
   /** Overrides the expiry of the lock in the bucket, for tests. */

@@ -55,9 +55,8 @@ import { ChunkLookup } from './chunk-lookup.ts';
 import { isWriteRefused, maxConcurrentRequests, type ObjectStore } from './client.ts';
 import { collectBucketGarbage } from './garbage-collection.ts';
 import { type BackupFiles, chunkKey, isUnfinished, splitByBackup, startedMarkerFile } from './layout.ts';
-import { ListedInfos } from './listed-infos.ts';
 import { discardedBackup, NewBucketBackup, nameTaken } from './new-backup.ts';
-import type { StoredObject } from './responses.ts';
+import { type StoredObject, versionOf } from './responses.ts';
 import { findBucketRisks } from './settings.ts';
 
 /** Marker file indicating that backups were removed since the last garbage collection. */
@@ -65,6 +64,13 @@ const gcNeededMarkerFile = '.collect';
 
 /** Is not valid Base64. */
 const absent = '-';
+
+/** Returns undefined if the listing cannot prove that a manifest is unchanged and readable. */
+function stateVersion(files: ReadonlyMap<string, StoredObject>): string | undefined {
+  const manifest = files.get(manifestFile);
+  if (!manifest?.etag || manifest.modifiedMs === undefined || manifest.archiveClass) return undefined;
+  return `${versionOf(manifest)} ${files.has(protectedFile)}`;
+}
 
 export class BucketDatastore implements Datastore {
   readonly isTarget = true;
@@ -74,7 +80,6 @@ export class BucketDatastore implements Datastore {
   /** Each check can hold all indexes of a backup in memory. */
   private readonly lostChunkChecks = pLimit(16);
   private readonly lock: BucketLock;
-  private readonly listedInfos = new ListedInfos();
   /** Replaces the marker while a full bucket refuses it. */
   private needsCollection = false;
 
@@ -293,11 +298,18 @@ export class BucketDatastore implements Datastore {
     const places = vmid === undefined ? ['vm/', 'ct/'] : [`vm/${vmid}/`, `ct/${vmid}/`];
     const backups = [...splitByBackup(this.options.prefix, await this.listObjects(places)).backups];
     const found: (SnapshotInfo | undefined)[] = [];
+    const { backupIndex } = this.options;
+    const known = backupIndex?.lookup<SnapshotInfo>('state', backups.length);
     await mapConcurrent(backups.length, maxConcurrentRequests, async (number) => {
       const [name, files] = backups[number] as (typeof backups)[number];
-      found[number] = await this.listedInfos
-        .get(files, () => this.readInfo(name, files, this.queryClient))
-        .catch((error: unknown) => unreadableSnapshot(name, error));
+      const version = stateVersion(files);
+      found[number] = known?.(`backup/${name}`, version);
+      if (found[number]) return;
+      const info = await this.readInfo(name, files, this.queryClient).catch((error: unknown) =>
+        unreadableSnapshot(name, error),
+      );
+      if (info && !info.unreadable) backupIndex?.record('state', `backup/${name}`, version, info);
+      found[number] = info;
     });
     return found.filter((info) => info !== undefined).sort((a, b) => a.time - b.time);
   }

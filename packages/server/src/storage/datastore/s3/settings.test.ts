@@ -1,10 +1,15 @@
 /** Tests what the S3 driver reports about the settings of a bucket, and how often it calls the service. */
+
 import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type OutgoingHttpHeaders } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { MemoryStore } from '../../../config-store/memory-store.ts';
+import { BackupIndex } from '../../backup-index/backup-index.ts';
 import { createS3Driver } from '../../drivers/backup-only.ts';
 import { bucketSettingsCheck } from '../integrity/risks.ts';
 import { parseLifecycle } from './responses.ts';
@@ -173,7 +178,11 @@ test('downloads a manifest for a repeated listing only if it has changed', async
   const bucket = new MemoryObjects();
   const other = siteOn(bucket);
   const [changed, kept] = [await backUp(other, ['one']), await backUp(other, ['two'])];
-  const store = siteOn(bucket, (request) => requests.push(request));
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-index-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const store = siteOn(bucket, (request) => requests.push(request), {
+    backupIndex: new BackupIndex(folder, 's3'),
+  });
   await store.list();
   await other.setNotes(changed, 'new');
   requests = [];

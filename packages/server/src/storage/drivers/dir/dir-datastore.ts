@@ -2,8 +2,10 @@
  * Exposes the deduplicated backups of a directory storage as volumes, such as
  * `backup/vm/100/2026-01-31T23:59:59Z`.
  */
+
 import { isDeduplicated } from '@ryokan/api/schema/volume-id.ts';
-import type { VolumeAttributes, VolumeInfo } from '../../core/driver.ts';
+import type { BackupIndex } from '../../backup-index/backup-index.ts';
+import type { ListFilter, VolumeAttributes, VolumeInfo } from '../../core/driver.ts';
 import { FolderDatastore } from '../../datastore/folder-datastore.ts';
 import {
   changeManifest,
@@ -14,6 +16,7 @@ import {
   snapshotInfo,
 } from '../../datastore/snapshots.ts';
 import { notFound } from './dir-files.ts';
+import { listIndexedSnapshots } from './indexed-snapshots.ts';
 
 const prefix = 'backup/';
 
@@ -23,8 +26,11 @@ export class DirDatastore extends FolderDatastore {
     return name.startsWith(prefix) && isDeduplicated(name);
   }
 
-  async list(vmid?: number): Promise<VolumeInfo[]> {
-    return (await listSnapshots(this.place, vmid)).map(volumeOf);
+  async list({ vmid, reread }: ListFilter, index: BackupIndex): Promise<VolumeInfo[]> {
+    const { place } = this;
+    const listing =
+      vmid === undefined ? listIndexedSnapshots(place, index, new Set(reread)) : listSnapshots(place, vmid);
+    return (await listing).map(volumeOf);
   }
 
   async info(name: string): Promise<VolumeInfo> {
@@ -61,4 +67,5 @@ export const volumeOf = ({ name, type, vmid, time, size, notes, ...info }: Snaps
   ...(info.immutableUntil === undefined ? {} : { immutableUntil: info.immutableUntil }),
   ...(info.encrypted === undefined ? {} : { encrypted: info.encrypted }),
   ...(info.unreadable === undefined ? {} : { unreadable: info.unreadable }),
+  ...(info.version === undefined ? {} : { version: info.version }),
 });

@@ -16,6 +16,8 @@ import {
   tryParseFileName,
 } from '@ryokan/api/schema/volume-id.ts';
 import { errorCode } from '../../../host/files.ts';
+import type { BackupIndex } from '../../backup-index/backup-index.ts';
+import { fileVersion } from '../../backup-index/file-version.ts';
 import type { ContentType, VolumeInfo } from '../../core/driver.ts';
 import { ignoreMissing } from '../../datastore/damage.ts';
 import { type ImageHeader, readImageHeader } from '../../images/image-header.ts';
@@ -53,7 +55,10 @@ const scanConcurrency = 16;
 export class DirList {
   private readonly headers = new Map<string, CachedHeader>();
 
-  constructor(private readonly layout: DirLayout) {}
+  constructor(
+    private readonly layout: DirLayout,
+    private readonly index: BackupIndex,
+  ) {}
 
   async list(filter: { content?: ContentType; vmid?: number }): Promise<VolumeInfo[]> {
     const { content, vmid } = filter;
@@ -61,8 +66,8 @@ export class DirList {
     if (content === undefined || content === 'images') lists.push(await this.images(vmid));
     for (const contentType of fileContents) {
       if (content !== undefined && content !== contentType) continue;
-      const files = await this.files(contentType);
-      lists.push(vmid === undefined ? files : files.filter((file) => file.vmid === vmid));
+      const isAllBackups = contentType === 'backup' && vmid === undefined;
+      lists.push(await (isAllBackups ? this.archives() : this.files(contentType, vmid)));
     }
     return lists.flat();
   }
@@ -105,26 +110,14 @@ export class DirList {
     stats: Stats,
     siblings?: ReadonlySet<string>,
   ): Promise<VolumeInfo> {
-    const info: VolumeInfo = {
-      name: `${name.content}/${name.file}`,
-      content: name.content,
-      format: name.format,
-      size: stats.size,
-      used: stats.blocks * 512,
-      ctime: name.ctime ?? Math.floor(stats.mtimeMs / 1000),
-      ...(name.vmid === undefined ? {} : { vmid: name.vmid }),
-    };
+    const info = fileInfo(name, stats);
     if (name.content !== 'backup') return info;
     const hasSidecar = async (suffix: string) =>
       siblings
         ? siblings.has(name.file + suffix)
         : (await lstat(path + suffix).catch(ignoreMissing)) !== undefined;
     const notes = (await hasSidecar(notesSuffix)) ? await readNotes(path + notesSuffix) : undefined;
-    return {
-      ...info,
-      ...(notes === undefined ? {} : { notes }),
-      ...((await hasSidecar(protectedSuffix)) ? { protected: true } : {}),
-    };
+    return withSidecars(info, notes, await hasSidecar(protectedSuffix));
   }
 
   /** Returns the base of a linked clone, following the backing chain through any snapshot layers. */
@@ -157,18 +150,50 @@ export class DirList {
     }
   }
 
-  private async files(content: FileContent): Promise<VolumeInfo[]> {
-    const folder = this.layout.folder(content);
+  /** Lists all backup archives, and reads only the notes that the index of backups lacks. */
+  private async archives(): Promise<VolumeInfo[]> {
+    const folder = this.layout.folder('backup');
     const entries = await entriesOf(folder);
+    // A few files are inspected in less time than it takes to start a program.
+    const found = entries.length > 100 && (await findFiles(folder, 1).catch(() => undefined));
+    if (!found) return this.files('backup');
+    const names = new Set(entries.map((entry) => entry.name));
+    const files = new Map(found.map((file) => [file.name, file]));
+    const knownNotes = this.index.lookup<string>('state', files.size);
+    const infos = await mapWithConcurrency(entries, async (entry) => {
+      const name = tryParseFileName('backup', entry.name);
+      const [file, sidecar] = [files.get(entry.name), files.get(entry.name + notesSuffix)];
+      if (!name) return undefined;
+      if (!file?.isFile) return this.entryInfo(name, entry, folder, names);
+      const info = fileInfo(name, file.facts);
+      const version = sidecar?.isFile ? fileVersion(sidecar.facts) : undefined;
+      let notes = knownNotes(info.name, version);
+      if (sidecar && notes === undefined) {
+        notes = await readNotes(join(folder, sidecar.name));
+        if (notes !== undefined) this.index.record('state', info.name, version, notes);
+      }
+      return withSidecars(info, notes, names.has(entry.name + protectedSuffix));
+    });
+    return infos.filter((info) => info !== undefined);
+  }
+
+  private async files(content: FileContent, vmid?: number): Promise<VolumeInfo[]> {
+    const folder = this.layout.folder(content);
+    const entries = (await entriesOf(folder)).filter(({ name }) => name.includes(String(vmid ?? '')));
     const names = new Set(entries.map((entry) => entry.name));
     const found = await mapWithConcurrency(entries, async (entry) => {
       const name = tryParseFileName(content, entry.name);
-      if (!name) return undefined;
-      const path = join(folder, entry.name);
-      const stats = await this.statOf(entry, path, `${content}/${entry.name}`);
-      return stats && (await unlessGone(this.file(name, path, stats, names)));
+      return name && name.vmid === (vmid ?? name.vmid)
+        ? this.entryInfo(name, entry, folder, names)
+        : undefined;
     });
     return found.filter((info) => info !== undefined);
+  }
+
+  private async entryInfo(name: FileName, entry: Dirent, folder: string, siblings: ReadonlySet<string>) {
+    const path = join(folder, entry.name);
+    const stats = await this.statOf(entry, path, `${name.content}/${entry.name}`);
+    return stats && unlessGone(this.file(name, path, stats, siblings));
   }
 
   /**
@@ -214,6 +239,23 @@ const isPlain = ({ format }: ImageLocation): boolean => format === 'raw' || form
 
 const byGuest = (a: VolumeInfo, b: VolumeInfo): number =>
   (a.vmid ?? 0) - (b.vmid ?? 0) || (a.name < b.name ? -1 : 1);
+
+const fileInfo = (name: FileName, stats: FileStats): VolumeInfo => ({
+  name: `${name.content}/${name.file}`,
+  content: name.content,
+  format: name.format,
+  size: stats.size,
+  used: stats.blocks * 512,
+  ctime: name.ctime ?? Math.floor(stats.mtimeMs / 1000),
+  ...(name.vmid === undefined ? {} : { vmid: name.vmid }),
+  ...(name.content === 'backup' ? { version: fileVersion(stats) } : {}),
+});
+
+const withSidecars = (info: VolumeInfo, notes: string | undefined, isProtected: boolean): VolumeInfo => ({
+  ...info,
+  ...(notes === undefined ? {} : { notes }),
+  ...(isProtected ? { protected: true } : {}),
+});
 
 function imageInfo(
   image: ImageLocation,

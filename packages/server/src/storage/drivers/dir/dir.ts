@@ -21,6 +21,7 @@ import { errorCode, ignoreNoSpace, type Owner, writeFileAtomic } from '../../../
 import { refusesWrites } from '../../../host/hardware/refuses-writes.ts';
 import { findUser, guestUser } from '../../../host/process/users.ts';
 import type { TaskContext } from '../../../tasks/task.ts';
+import { BackupIndex } from '../../backup-index/backup-index.ts';
 import { lacksFileSystem, type NodeFolders, OwnFileSystem } from '../../core/activation/own-file-system.ts';
 import { backupLogOf } from '../../core/backup-log.ts';
 import { isOn } from '../../core/config/storage-config.ts';
@@ -31,6 +32,7 @@ import type {
   LayeredSnapshots,
   Leftover,
   LinkedCloneOptions,
+  ListFilter,
   QemuBlockSource,
   RenameOptions,
   RollbackOptions,
@@ -97,6 +99,7 @@ class DirDriver implements StorageDriver {
   private readonly layout: DirLayout;
   private readonly fileSystem: OwnFileSystem;
   private readonly contents: DirList;
+  private readonly index: BackupIndex;
   private readonly owner: Owner | undefined;
   private readonly snapshots: DirSnapshots;
   private readonly copies: CopySnapshots;
@@ -116,7 +119,8 @@ class DirDriver implements StorageDriver {
     this.properties = config.properties;
     this.layout = new DirLayout(path, contentDirs);
     this.fileSystem = new OwnFileSystem(config, this.layout, options.node);
-    this.contents = new DirList(this.layout);
+    this.index = new BackupIndex(options.node?.indexFolder ?? options.node?.dataFolder, config.storage);
+    this.contents = new DirList(this.layout, this.index);
     this.datastore = new DirDatastore(this.layout.folder('backup'), {
       isTarget: isOn(config.properties.deduplicate),
       ...options.backupKeys,
@@ -192,12 +196,12 @@ class DirDriver implements StorageDriver {
     return refusesWrites(this.layout.root);
   }
 
-  async list(filter: { content?: ContentType; vmid?: number } = {}): Promise<VolumeInfo[]> {
+  async list(filter: ListFilter = {}): Promise<VolumeInfo[]> {
     const files = await this.contents.list(filter);
     // The file system may have been unmounted since the activation. Its volumes are then unknown, not absent.
     await this.fileSystem.assertPresent(filter.content);
     if (filter.content !== undefined && filter.content !== 'backup') return files;
-    return [...files, ...(await this.datastore.list(filter.vmid))];
+    return [...files, ...(await this.datastore.list(filter, this.index))];
   }
 
   async info(name: string): Promise<VolumeInfo> {

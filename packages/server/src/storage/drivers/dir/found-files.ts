@@ -15,8 +15,9 @@ export type FileStats = Pick<Stats, 'ino' | 'size' | 'blocks' | 'ctimeMs' | 'mti
 export interface FoundFile {
   /** Path relative to the searched directory. */
   readonly name: string;
-  /** True for a regular file, false for a symlink. */
+  /** True for a regular file. */
   readonly isFile: boolean;
+  readonly isFolder: boolean;
   readonly facts: FileStats;
 }
 
@@ -24,8 +25,11 @@ export interface FoundFile {
  * Returns the files and symlinks that are exactly `depth` levels below `folder`, or an empty list if `folder`
  * does not exist.
  */
-export async function findFiles(folder: string, depth: number): Promise<FoundFile[]> {
-  const level = String(depth);
+export const findFiles = (folder: string, depth: number): Promise<FoundFile[]> =>
+  findMatching(folder, ['-mindepth', String(depth), '-maxdepth', String(depth), '-type', 'f,l']);
+
+/** Like `findFiles`, for any expression of find(1). */
+export async function findMatching(folder: string, wanted: readonly string[]): Promise<FoundFile[]> {
   const decoder = new StringDecoder('utf8');
   const found: FoundFile[] = [];
   let rest = '';
@@ -34,7 +38,6 @@ export async function findFiles(folder: string, depth: number): Promise<FoundFil
     rest = lines.pop() ?? '';
     for (const line of lines) found.push(parseFindLine(line));
   };
-  const wanted = ['-mindepth', level, '-maxdepth', level, '(', '-type', 'f', '-o', '-type', 'l', ')'];
   const shown = ['-printf', '%y %i %s %b %C@ %T@ %P\\0'];
   try {
     await run('find', ['-H', folder, '-ignore_readdir_race', ...wanted, ...shown], { onData });
@@ -58,7 +61,7 @@ function parseFindLine(text: string): FoundFile {
     ctimeMs: milliseconds(changed, changedNs),
     mtimeMs: milliseconds(written, writtenNs),
   };
-  return { name, isFile: type === 'f', facts };
+  return { name, isFile: type === 'f', isFolder: type === 'd', facts };
 }
 
 /**

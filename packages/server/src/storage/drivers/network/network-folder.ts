@@ -68,7 +68,9 @@ class NetworkFolder implements StorageDriver {
       ? { ...config.properties, path: mount.point, is_mountpoint: 'yes', shared: '1' }
       : config.properties;
     const folder = { ...config, type: 'dir', properties };
-    const node = mount ? {} : { stateFolder: host.stateFolder, dataFolder: host.dataFolder };
+    const node = mount
+      ? { indexFolder: host.dataFolder }
+      : { stateFolder: host.stateFolder, dataFolder: host.dataFolder };
     this.names = createDirDriver(folder, {
       backupKeys: keysOf(host),
       node,

@@ -37,10 +37,11 @@ beforeAll(async () => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    // This native module is not loaded when listing a regular directory.
-    external: ['koffi'],
+    // Native modules cannot be bundled.
+    external: ['koffi', '@photostructure/sqlite'],
     logLevel: 'error',
   });
+  await symlink(join(process.cwd(), 'node_modules'), join(folder, 'node_modules'));
   vi.stubEnv('RYOKAN_NETWORK_STORAGE', outfile);
 });
 afterEach(() => files?.end());

@@ -405,6 +405,8 @@ export const backup = {
   'backup.someFailed': 'ジョブエラー: {0} をバックアップできませんでした。理由はログにあります。',
   'backup.spaceFreed': 'ストレージ「{1}」で {0} を解放しました',
   'backup.spaceNotFreed': 'ストレージ「{0}」で、削除したバックアップの領域を解放できませんでした: {1}',
+  'backup.upkeepDeferred':
+    'まもなく別のタスクがストレージ「{0}」の未使用の領域を解放し、バックアップを確認します。',
   'backup.spaceWaits': 'ストレージ「{0}」の領域は、実行中のバックアップの完了後に解放されます: {1}',
   'backup.startsAgain': 'ゲストを再び起動しています',
   'backup.startsAgainEarly': 'ゲストを再び起動します。バックアップは続行します',
