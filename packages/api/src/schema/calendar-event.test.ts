@@ -1,5 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { calendarEventProblem, nextEvent, parseCalendarEvent } from './calendar-event.ts';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { type CalendarEvent, calendarEventProblem, nextEvent, parseCalendarEvent } from './calendar-event.ts';
 
 /** Parses a timestamp. Without an offset, it uses the time zone that the test sets. */
 const at = (text: string): number => new Date(text).getTime();
@@ -20,6 +20,33 @@ function nextOccurrences(event: string, after: string, count = 3): string[] {
   return found;
 }
 
+/** The reference for `nextEvent`. It tries every minute of the schedule on each of the next `days` days. */
+function walkDayByDay(event: CalendarEvent, after: number, days: number): number | undefined {
+  const from = new Date(after);
+  for (let offset = 0; offset < days; offset++) {
+    const noon = new Date(from.getFullYear(), from.getMonth(), from.getDate() + offset, 12);
+    const [year, month, date] = [noon.getFullYear(), noon.getMonth(), noon.getDate()];
+    if (!event.weekdays.has(noon.getDay()) || !event.months.has(month + 1) || !event.days.has(date)) continue;
+    if (event.years?.has(year) === false) continue;
+    for (const hour of event.hours)
+      for (const minute of event.minutes) {
+        const start = new Date(year, month, date, hour, minute);
+        const second = event.seconds.find((candidate) => start.getTime() + candidate * 1000 > after);
+        if (second !== undefined && start.getHours() === hour && start.getMinutes() === minute)
+          return start.getTime() + second * 1000;
+      }
+  }
+  return undefined;
+}
+
+/** Returns the noons of the days before the clock changes of a year, and the first noon of the year. */
+function daysBeforeClockChanges(year: number): number[] {
+  const noon = (day: number) => new Date(year, 0, day, 12);
+  return Array.from({ length: 365 }, (_, index) => index + 1)
+    .filter((day) => day === 1 || noon(day).getTimezoneOffset() !== noon(day + 1).getTimezoneOffset())
+    .map((day) => noon(day).getTime());
+}
+
 describe('calendar events', () => {
   const before = process.env.TZ;
   beforeEach(() => {
@@ -27,6 +54,7 @@ describe('calendar events', () => {
   });
   afterEach(() => {
     process.env.TZ = before;
+    vi.unstubAllGlobals();
   });
 
   // 2026-11-21 is a Saturday.
@@ -76,10 +104,68 @@ describe('calendar events', () => {
     expect(nextEvent(parseCalendarEvent(event), at(after))).toBe(at(next));
   });
 
-  it('finds an occurrence decades ahead within two seconds', () => {
-    const started = performance.now();
-    expect(nextOccurrences('sat *-2-29 4:00', '2026-11-21T00:00', 1)).toEqual(['2048-02-29T04:00']);
-    expect(performance.now() - started).toBeLessThan(2000);
+  it.each([
+    ['sat *-2-29 4:00', ['2048-02-29T04:00']],
+    ['2099-01-01 0:00', ['2099-01-01T00:00']],
+    ['9999-12-31 23:59', ['9999-12-31T23:59']],
+    ['*:*', ['2026-11-21T23:59']],
+    ['2020-1-1', []],
+    ['*-2-30', []],
+    ['1970..9999-2,4,6,9,11-31 *:*', []],
+    // Daylight saving skips this hour in every year.
+    ['sun 1970..9999-3-25..31 2:*', []],
+  ])('evaluates %s with fewer than 1,000 dates', (event, expected) => {
+    let count = 0;
+    const construct = (target: DateConstructor, args: unknown[]) => {
+      count++;
+      return Reflect.construct(target, args);
+    };
+    vi.stubGlobal('Date', new Proxy(Date, { construct }));
+    expect(nextOccurrences(event, '2026-11-21T23:58', 1)).toEqual(expected);
+    expect(count).toBeLessThan(1000);
+  });
+
+  it.each([
+    ['UTC', 2028],
+    ['Asia/Tokyo', 2027],
+    ['Europe/Berlin', 2027],
+    ['America/New_York', 2028],
+    // The clock changes at midnight, by 30 minutes, at 2:45, by two hours, for Ramadan, and by a whole day.
+    ['America/Santiago', 2027],
+    ['Australia/Lord_Howe', 2027],
+    ['Pacific/Chatham', 2027],
+    ['Antarctica/Troll', 2027],
+    ['Africa/Casablanca', 2027],
+    ['Pacific/Apia', 2011],
+  ])('agrees with a walk through the days for random schedules in %s', (zone, year) => {
+    process.env.TZ = zone;
+    let seed = 20_270_105;
+    const below = (limit: number) => {
+      seed = (seed * 48_271) % 2_147_483_647;
+      return seed % limit;
+    };
+    const pick = (...choices: (string | number)[]) => choices[below(choices.length)];
+    const starts = daysBeforeClockChanges(year);
+    const days = 400;
+    for (let round = 0; round < 200; round++) {
+      const date = [
+        pick('*', '*', '*', `${year + 1},${year}`, year - 1),
+        pick('*', '*', '*', 1 + below(12), '10,2..4'),
+        pick('*', '*', '*', 1 + below(31), '25..31', '31,1/7'),
+      ].join('-');
+      const time = [
+        pick('*', below(4), below(24), '1..3', '23,0'),
+        pick('*', below(60), '0/15', '50,10'),
+        pick(0, below(60), '0/20'),
+      ].join(':');
+      const text = `${pick('', '', 'sun', 'sat..mon', 'tue,fri')} ${date} ${time}`;
+      const event = parseCalendarEvent(text);
+      const after = (starts[below(starts.length)] ?? 0) + (8 * 3600 + below(10 * 3600)) * 1000 + below(2);
+      const [found, expected] = [nextEvent(event, after), walkDayByDay(event, after, days)];
+      if (expected !== undefined) expect(found, `${text} after ${after}`).toBe(expected);
+      else
+        expect(found ?? Infinity, `${text} after ${after}`).toBeGreaterThan(after + (days - 2) * 86_400_000);
+    }
   });
 
   it.each([

@@ -144,10 +144,10 @@ function parseNumberSet(text: string, min: number, max: number): ReadonlySet<num
 }
 
 /**
- * Maximum number of days to search ahead. February 29 falls on the same weekday every 28 years, or after 40
- * years across a century boundary.
+ * Number of years after which a schedule repeats itself. February 29 falls on the same weekday every 28 years, or
+ * after 40 years across a century boundary.
  */
-const maxSearchDays = 41 * 366;
+const cycleYears = 41;
 
 /**
  * Returns the first occurrence later than `after`, or undefined if there is none. Both times are in ms since
@@ -156,18 +156,45 @@ const maxSearchDays = 41 * 366;
  */
 export function nextEvent(event: CalendarEvent, after: number): number | undefined {
   const clock = event.utc ? utcClock : localClock;
-  const [year, month, date] = clock.dateOf(after);
-  for (let offset = 0; offset < maxSearchDays; offset++) {
-    // Use noon, which exists on every day because daylight saving changes happen at night.
-    const day = clock.toTimestamp(year, month, date + offset, 12, 0, 0);
-    if (!matchesDay(event, clock, day)) continue;
+  let emptyDays = 0;
+  for (const day of matchingDays(event, clock.dateOf(after))) {
     const found = firstOccurrenceOnDay(event, clock, day, after);
     if (found !== undefined) return found;
+    // Daylight saving begins once a year, so a time that it has skipped for a whole cycle never occurs.
+    if (++emptyDays > cycleYears) break;
   }
   return undefined;
 }
 
-type DateParts = [year: number, month: number, date: number, weekday: number];
+type DateParts = readonly [year: number, month: number, date: number];
+
+const dayMs = 86_400_000;
+
+/** Yields the dates of the schedule from `first` on. It avoids local time, because each conversion is expensive. */
+function* matchingDays(event: CalendarEvent, first: DateParts): Generator<DateParts> {
+  const [firstYear] = first;
+  const firstMs = Date.UTC(...first);
+  const years = event.years
+    ? sorted(event.years).filter((year) => year >= firstYear)
+    : Array.from({ length: cycleYears + 1 }, (_, offset) => firstYear + offset);
+  const dates = sorted(event.days);
+  // 2000 was a leap year, so a month that fails this test never has any of the days.
+  const months = sorted(event.months).filter((month) => (dates[0] ?? 1) <= daysInMonth(2000, month - 1));
+  for (const year of years) {
+    for (const month of months) {
+      const length = daysInMonth(year, month - 1);
+      const monthMs = Date.UTC(year, month - 1);
+      for (const date of dates) {
+        const ms = monthMs + (date - 1) * dayMs;
+        if (date <= length && ms >= firstMs && event.weekdays.has(new Date(ms).getUTCDay()))
+          yield [year, month - 1, date];
+      }
+    }
+  }
+}
+
+const daysInMonth = (year: number, month: number): number =>
+  (Date.UTC(year, month + 1) - Date.UTC(year, month)) / dayMs;
 
 /**
  * Converts between timestamps in ms and the wall-clock date and time of one time zone. Months are zero-based.
@@ -175,53 +202,46 @@ type DateParts = [year: number, month: number, date: number, weekday: number];
 interface Clock {
   readonly dateOf: (timestamp: number) => DateParts;
   readonly toTimestamp: (...parts: [number, number, number, number, number, number]) => number;
-  readonly matchesTime: (timestamp: number, hour: number, minute: number) => boolean;
+  readonly matchesTime: (timestamp: number, date: number, hour: number, minute: number) => boolean;
 }
 
 const localClock: Clock = {
   dateOf: (timestamp) => {
     const date = new Date(timestamp);
-    return [date.getFullYear(), date.getMonth(), date.getDate(), date.getDay()];
+    return [date.getFullYear(), date.getMonth(), date.getDate()];
   },
   toTimestamp: (...parts) => new Date(...parts).getTime(),
-  matchesTime: (timestamp, hour, minute) => {
+  matchesTime: (timestamp, day, hour, minute) => {
     const date = new Date(timestamp);
-    return date.getHours() === hour && date.getMinutes() === minute;
+    return date.getDate() === day && date.getHours() === hour && date.getMinutes() === minute;
   },
 };
 
 const utcClock: Clock = {
   dateOf: (timestamp) => {
     const date = new Date(timestamp);
-    return [date.getUTCFullYear(), date.getUTCMonth(), date.getUTCDate(), date.getUTCDay()];
+    return [date.getUTCFullYear(), date.getUTCMonth(), date.getUTCDate()];
   },
   toTimestamp: Date.UTC,
   matchesTime: () => true,
 };
 
-function matchesDay({ weekdays, years, months, days }: CalendarEvent, clock: Clock, day: number): boolean {
-  const [year, month, date, weekday] = clock.dateOf(day);
-  return (
-    weekdays.has(weekday) &&
-    months.has(month + 1) &&
-    days.has(date) &&
-    (years === undefined || years.has(year))
-  );
-}
-
 function firstOccurrenceOnDay(
-  event: CalendarEvent,
+  { hours, minutes, seconds }: CalendarEvent,
   clock: Clock,
-  day: number,
+  [year, month, date]: DateParts,
   after: number,
 ): number | undefined {
-  const [year, month, date] = clock.dateOf(day);
-  for (const hour of event.hours) {
-    for (const minute of event.minutes) {
-      const start = clock.toTimestamp(year, month, date, hour, minute, 0);
-      if (start + 59_000 <= after || !clock.matchesTime(start, hour, minute)) continue;
-      const second = event.seconds.find((candidate) => start + candidate * 1000 > after);
-      if (second !== undefined) return start + second * 1000;
+  for (const hour of hours) {
+    const startOf = (minute: number) => clock.toTimestamp(year, month, date, hour, minute, 0);
+    const exists = (minute: number) => clock.matchesTime(startOf(minute), date, hour, minute);
+    const [first = 0, last = 0] = [minutes[0], minutes.at(-1)];
+    // The time that a clock change skips is contiguous, so both ends decide for the whole hour.
+    if (startOf(last) + 59_000 <= after || !(exists(first) || exists(last))) continue;
+    for (const minute of minutes) {
+      const start = startOf(minute);
+      const second = seconds.find((candidate) => start + candidate * 1000 > after);
+      if (second !== undefined && exists(minute)) return start + second * 1000;
     }
   }
   return undefined;

@@ -1,8 +1,10 @@
 /** Health check for the age of each replica. */
+
 import { msg, textIn } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { guestName } from '../guests/guest-name.ts';
 import { type Finding, finding, type HealthCheck } from '../host/health-check.ts';
+import { isUpcoming } from '../tasks/jobs/jobs.ts';
 import { readableTime } from '../util/readable-time.ts';
 import { disabledJobProblem, overdueReason } from './job-state.ts';
 import { hasDamagedState, nextSync, type ReplicationJob, replicationJobs, replicationState } from './jobs.ts';
@@ -52,10 +54,9 @@ function findingsOf(services: Services, job: ReplicationJob, isOnline: (node: st
     return [finding(`replica-${id}`, isLate ? 'warning' : 'info', text, { subject, evidence: last, remedy })];
   }
   if (reason === undefined) {
-    const remedy =
-      nextSync(job, state) === undefined
-        ? msg`[health.replicaNoRunRemedy] The schedule of the job has no next run. Change it with 'pvesr update ${id} --schedule'.`
-        : uncopiedDisksReason(services, job);
+    const remedy = !isUpcoming(nextSync(job, state))
+      ? msg`[health.replicaNoRunRemedy] The schedule of the job has no next run. Change it with 'pvesr update ${id} --schedule'.`
+      : uncopiedDisksReason(services, job);
     if (remedy === undefined) return [];
     return [finding(`replica-${id}`, 'warning', text, { subject, evidence: last, remedy })];
   }

@@ -5,7 +5,7 @@ import type { GuestServices } from '../guests/core/guest-services.ts';
 import { salvageGuest } from '../guests/core/guest-store.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { isShared } from '../storage/core/config/storage-config.ts';
-import { isEnabled, jobs, nextRun } from '../tasks/jobs/jobs.ts';
+import { isEnabled, isUpcoming, jobs, nextRun } from '../tasks/jobs/jobs.ts';
 import { type SnapshotGuest, selectedBy, snapshotJobSection } from './jobs.ts';
 import { limitsOf } from './limits.ts';
 
@@ -45,7 +45,7 @@ export function protectionOf(
 ): ResultOf<typeof guestProtection> {
   const { store, storage } = services;
   const selections = jobs(store, snapshotJobSection)
-    .filter((job) => isEnabled(job) && nextRun(job, Date.now()) !== undefined)
+    .filter((job) => isEnabled(job) && isUpcoming(nextRun(job, Date.now())))
     .map(selectedBy);
   const shared = new Set(storage.configs().flatMap((config) => (isShared(config) ? config.storage : [])));
   return guests.flatMap((guest) => {

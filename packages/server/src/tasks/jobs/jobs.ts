@@ -123,6 +123,13 @@ export function nextRun(job: Section, after: number): number | undefined {
   }
 }
 
+/** Users park a job with a date such as 2099. No regular schedule pauses for longer than February 29 on one weekday. */
+const parkedAfterMs = 41 * 366 * 86_400_000;
+
+/** Returns whether a job whose next run is at `runMs` still protects its guests. */
+export const isUpcoming = (runMs: number | undefined, nowMs = Date.now()): boolean =>
+  runMs !== undefined && runMs - nowMs < parkedAfterMs;
+
 /** Returns the time of the last run in seconds since the epoch, or undefined if the job has never run. */
 export function lastRun(store: ConfigStore, job: Section, node?: string): number | undefined {
   const text = store.get(statePath(job, node))?.text;

@@ -3,7 +3,7 @@ import { readUserConfig } from '../../../access/access-documents.ts';
 import { poolOf } from '../../../access/pools.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../../../config-store/store.ts';
-import { isEnabled, jobs, nextRun } from '../../../tasks/jobs/jobs.ts';
+import { isEnabled, isUpcoming, jobs, nextRun } from '../../../tasks/jobs/jobs.ts';
 import { type Candidate, jobSectionType, selectionIn, selectionOf } from '../../core/job-selection.ts';
 
 /** Time that a job may take to reach a guest and back it up. */
@@ -40,7 +40,7 @@ export class BackupSchedule {
         job,
         isOn,
         // The request for one guest needs the schedules of only its own jobs.
-        willRun: () => (willRun ??= isOn && nextRun(job, nowMs) !== undefined),
+        willRun: () => (willRun ??= isOn && isUpcoming(nextRun(job, nowMs), nowMs)),
         selects: selectionOf(selection),
         names: selectionOf(selection.node && selection.vmid ? { ...selection, node: undefined } : {}),
       };
