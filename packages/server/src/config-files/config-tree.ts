@@ -9,10 +9,10 @@ import { messageOf, RyokanError } from '@ryokan/api/errors.ts';
 import { readMembers } from '../cluster/members-document.ts';
 import { documentKinds, identifyDocument } from '../config-store/catalog/catalog.ts';
 import { confirmationWrites, isConfirmation } from '../config-store/documents/confirmed-files.ts';
-import { type Condition, ConflictError, type Write } from '../config-store/store.ts';
+import { type Condition, type ConfigStore, ConflictError, type Write } from '../config-store/store.ts';
 import { claimPath, guestOwner, parseGuestPath } from '../guests/core/guest-store.ts';
 import { type HostViews, noHostViews } from './host-views.ts';
-import { ModificationTimes, type TimedStore } from './modification-times.ts';
+import { ModificationTimes } from './modification-times.ts';
 import { fencesOfMove, fencesOfNewConfig } from './moved-guests.ts';
 import { assertSavable, hasReader } from './validate.ts';
 
@@ -28,8 +28,8 @@ const isReadOnly = (path: string): boolean => identifyDocument(path).kind?.file 
 
 /** The folder of one node stands for those of all nodes. */
 const forAnyNode = (path: string): string => path.replace(/^nodes\/[^/]+\//, 'nodes/*/');
-const hiddenNames = documentKinds.flatMap(({ file, template }) =>
-  file === 'hidden' ? forAnyNode(template).replace(/\/?\{.*$/, '') : [],
+const hiddenPrefixes = documentKinds.flatMap(({ file, template }) =>
+  file === 'hidden' ? `${forAnyNode(template).replace(/\/?\{.*$/, '')}/` : [],
 );
 /** Guides and scripts for Proxmox VE copy files into these directories without creating them. */
 const standardFolders = [
@@ -65,7 +65,7 @@ export class ConfigTree {
   private readonly times: ModificationTimes;
 
   constructor(
-    private readonly store: TimedStore,
+    private readonly store: ConfigStore,
     private readonly node: string,
     /** Returns an error if writes are currently impossible. */
     private readonly refusal: () => RyokanError | undefined,
@@ -94,7 +94,17 @@ export class ConfigTree {
 
   /** Returns the modification time of an entry in milliseconds since the epoch. */
   modified(path: string, entry: Entry): Promise<number> {
-    return this.times.of(path, entry.kind === 'file' && entry.revision > 0);
+    return this.times.of(path, entry.kind === 'file' ? entry.revision : 0);
+  }
+
+  /** Calls `listener` when the modification time of a directory or a generated file changes. */
+  onTouch(listener: (path: string) => void): void {
+    this.times.onTouch = listener;
+  }
+
+  /** Returns whether the directory exists whatever documents are stored. */
+  isPermanentFolder(path: string): boolean {
+    return path === '' || this.standardFolders().some((folder) => `${folder}/`.startsWith(`${path}/`));
   }
 
   /** Returns the sorted names in a directory. */
@@ -318,9 +328,13 @@ export class ConfigTree {
 
   /** Returns the directories that exist even without any documents. */
   private folders(): string[] {
+    return [...this.standardFolders(), ...this.emptyFolders];
+  }
+
+  private standardFolders(): string[] {
     const nodes = Object.keys(readMembers(this.store)?.nodes ?? { [this.node]: {} });
     const ofNode = (node: string) => nodeFolders.map((name) => `nodes/${node}/${name}`);
-    return [...standardFolders, ...nodes.flatMap(ofNode), ...this.emptyFolders];
+    return [...standardFolders, ...nodes.flatMap(ofNode)];
   }
 
   private isFolder(path: string): boolean {
@@ -348,8 +362,10 @@ export class ConfigTree {
  * Returns true for internal documents, which are not shown. Guest ownership appears in `.vmlist` instead. The
  * other hidden documents are confirmations, or only used for coordination between cluster members.
  */
-const isHidden = (path: string): boolean =>
-  isConfirmation(path) || hiddenNames.some((name) => `${forAnyNode(path)}/`.startsWith(`${name}/`));
+function isHidden(path: string): boolean {
+  const prefix = `${forAnyNode(path)}/`;
+  return isConfirmation(path) || hiddenPrefixes.some((hidden) => prefix.startsWith(hidden));
+}
 
 function owner(path: string): Write {
   const guest = parseGuestPath(path);

@@ -332,3 +332,40 @@ test('shows each guest on its own line of .vmlist', async () => {
     expect.stringMatching(/^"200": \{ "node": "two", "type": "lxc", "version": \d+ \}/),
   ]);
 });
+
+test('lets the kernel cache only permanent directories, and reports when they change', async () => {
+  await store.commit([], [{ path: 'own/notes', text: '' }]);
+  const isCached = async (name: string) => [
+    (await fuseRequest(Operation.lookup, root, Buffer.from(`${name}\0`))).subarray(16, 40).some(Boolean),
+    (await fuseRequest(Operation.getattr, await nodeOf(name))).subarray(0, 16).some(Boolean),
+  ];
+  for (const name of ['nodes', 'firewall']) expect(await isCached(name), name).toEqual([true, true]);
+  for (const name of ['own', 'datacenter.cfg', '.vmlist'])
+    expect(await isCached(name), name).toEqual([false, false]);
+  const changed = vi.fn();
+  files.onAttributesChanged(changed);
+  await store.commit([], [{ path: 'firewall/100.fw', text: '' }]);
+  expect(changed.mock.calls).toEqual([[await nodeOf('firewall')]]);
+});
+
+test('lists a directory once for all of its pages, and again after a rewind', async () => {
+  const handle = (await fuseRequest(Operation.opendir, root)).subarray(0, 8);
+  const page = (offset: number) =>
+    fuseRequest(Operation.readdir, root, Buffer.concat([handle, numbers([offset, 8], [4096, 4])]));
+  const list = vi.spyOn(tree, 'list');
+  await page(0);
+  await store.commit([], [{ path: 'notes', text: '' }]);
+  for (const offset of [2, 4, 6]) await page(offset);
+  expect(list).toHaveBeenCalledTimes(1);
+  expect(String(await page(0))).toContain('notes');
+});
+
+test('queries the history once for each revision of a file', async () => {
+  const history = vi.spyOn(store, 'history');
+  const node = await nodeOf('datacenter.cfg');
+  for (let round = 0; round < 5; round++) await fuseRequest(Operation.getattr, node);
+  expect(history).toHaveBeenCalledTimes(1);
+  await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: fr\n' }]);
+  await fuseRequest(Operation.getattr, node);
+  expect(history).toHaveBeenCalledTimes(2);
+});

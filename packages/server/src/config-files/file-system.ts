@@ -10,6 +10,7 @@ import {
   attributesResponse,
   entryResponse,
   errno,
+  type FolderEntry,
   type FuseRequest,
   initResponse,
   Operation,
@@ -45,6 +46,8 @@ export class FileSystem {
   private readonly paths = new Map<number, string>([[root, '']]);
   private readonly nodes = new Map<string, number>([['', root]]);
   private readonly handles = new Map<number, Handle>();
+  /** The entries of each open directory, which the kernel fetches a page at a time. */
+  private readonly listings = new Map<number, readonly FolderEntry[]>();
   private next = root + 1;
   private nextHandle = 1;
   private lastStore: Promise<unknown> = Promise.resolve();
@@ -55,6 +58,14 @@ export class FileSystem {
   private lastRelease: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly tree: ConfigTree) {}
+
+  /** Calls `listener` with each node whose attributes have changed without a request. */
+  onAttributesChanged(listener: (node: number) => void): void {
+    this.tree.onTouch((path) => {
+      const node = this.nodes.get(path);
+      if (node !== undefined) listener(node);
+    });
+  }
 
   /** Returns the errno and body of the response, or undefined for operations that take no response. */
   async serve(request: FuseRequest): Promise<{ error: number; body?: Buffer } | undefined> {
@@ -90,9 +101,9 @@ export class FileSystem {
       case Operation.readlink:
         return Buffer.from(this.linkTarget(path));
       case Operation.opendir:
-        return openResponse(0);
+        return openResponse(this.nextHandle++);
       case Operation.readdir:
-        return this.readFolder(path, Number(body.readBigUInt64LE(8)), body.readUInt32LE(16));
+        return this.readFolder(path, body);
       case Operation.open:
         return openResponse(this.open(path, body.readUInt32LE(0)));
       case Operation.create: {
@@ -133,6 +144,8 @@ export class FileSystem {
       case Operation.statfs:
         return statfsResponse();
       case Operation.releasedir:
+        this.listings.delete(Number(body.readBigUInt64LE(0)));
+        return emptyBody;
       case Operation.destroy:
         return emptyBody;
       default:
@@ -160,8 +173,12 @@ export class FileSystem {
     const isUnsaved =
       entry.kind === 'file' && entry.revision === 0 && this.openHandles(path).some(({ isNew }) => isNew);
     const time = isUnsaved ? Date.now() : await this.tree.modified(path, entry);
-    if (entry.kind === 'folder')
-      return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time };
+    if (entry.kind === 'folder') {
+      // Without a cache, each directory in a path costs two requests. Files are never cached, because another
+      // process or node can change them at any time.
+      const isCacheable = this.tree.isPermanentFolder(path);
+      return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time, isCacheable };
+    }
     if (entry.kind === 'link') return { node, size: entry.target.length, mode: symlinkType | 0o777, time };
     const permissions = entry.isFixed ? 0o400 : isPrivate ? 0o600 : 0o640;
     return { node, size: bytesOfText(entry.text).length, mode: regularFileType | permissions, time };
@@ -182,7 +199,15 @@ export class FileSystem {
     return entry.target;
   }
 
-  private readFolder(path: string, offset: number, size: number): Buffer {
+  private readFolder(path: string, body: Buffer): Buffer {
+    const [handle, offset] = [Number(body.readBigUInt64LE(0)), Number(body.readBigUInt64LE(8))];
+    // Offset 0 also follows rewinddir(3), which must show the current entries.
+    const entries = (offset > 0 && this.listings.get(handle)) || this.folderEntries(path);
+    this.listings.set(handle, entries);
+    return readdirResponse(entries, offset, body.readUInt32LE(16));
+  }
+
+  private folderEntries(path: string): FolderEntry[] {
     const children = this.tree.list(path).flatMap((name) => {
       const childPath = path === '' ? name : `${path}/${name}`;
       const entry = this.tree.entry(childPath);
@@ -192,7 +217,7 @@ export class FileSystem {
       return [{ name, node: this.nodeOf(childPath), mode }];
     });
     const dotEntries = ['.', '..'].map((name) => ({ name, node: this.nodeOf(path), mode: directoryType }));
-    return readdirResponse([...dotEntries, ...children], offset, size);
+    return [...dotEntries, ...children];
   }
 
   private open(path: string, flags: number): number {

@@ -4,7 +4,7 @@ import { openSync, read, writeSync } from 'node:fs';
 import { messageOf } from '@ryokan/api/errors.ts';
 import { errorCode } from '../host/files.ts';
 import type { FileSystem } from './file-system.ts';
-import { encodeFuseResponse, readRequest, requestSize } from './fuse-wire.ts';
+import { encodeFuseResponse, invalidateAttributes, readRequest, requestSize } from './fuse-wire.ts';
 
 const mountOptions =
   'fd=3,rootmode=40000,user_id=0,group_id=0,allow_other,default_permissions,nosuid,nodev,noexec';
@@ -29,25 +29,32 @@ export function unmountFuse(folder: string): void {
 
 /** Serves requests concurrently. Calls `onUnmounted` if the file system is unmounted manually. */
 export function serveFuse(device: number, files: FileSystem, onUnmounted: () => void): void {
+  files.onAttributesChanged((node) => send(device, invalidateAttributes(node)));
   const buffer = Buffer.alloc(requestSize);
-  read(device, buffer, 0, buffer.length, null, (error, length) => {
-    const code = error && errorCode(error);
-    if (code === 'ENODEV') return onUnmounted();
-    if (!error) void respond(device, files, buffer.subarray(0, length));
-    else if (code !== 'EINTR' && code !== 'EAGAIN' && code !== 'ENOENT')
-      process.stderr.write(`/dev/fuse: ${messageOf(error)}\n`);
-    serveFuse(device, files, onUnmounted);
-  });
+  const readNext = (): void =>
+    read(device, buffer, 0, buffer.length, null, (error, length) => {
+      const code = error && errorCode(error);
+      if (code === 'ENODEV') return onUnmounted();
+      // The request is copied, because the next one overwrites the buffer.
+      if (!error) void respond(device, files, Buffer.from(buffer.subarray(0, length)));
+      else if (code !== 'EINTR' && code !== 'EAGAIN' && code !== 'ENOENT')
+        process.stderr.write(`/dev/fuse: ${messageOf(error)}\n`);
+      readNext();
+    });
+  readNext();
 }
 
 async function respond(device: number, files: FileSystem, bytes: Buffer): Promise<void> {
   const request = readRequest(bytes);
   const result = await files.serve(request);
-  if (!result) return;
+  if (result) send(device, encodeFuseResponse(request.id, result.error, result.body));
+}
+
+function send(device: number, message: Buffer): void {
   try {
-    writeSync(device, encodeFuseResponse(request.id, result.error, result.body));
+    writeSync(device, message);
   } catch (error) {
-    // ENOENT means that the caller was interrupted and is no longer waiting.
+    // ENOENT means that the caller was interrupted and is no longer waiting, or that the kernel has dropped the node.
     if (errorCode(error) !== 'ENOENT') process.stderr.write(`/dev/fuse: ${messageOf(error)}\n`);
   }
 }

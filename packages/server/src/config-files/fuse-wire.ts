@@ -108,7 +108,11 @@ export interface Attributes {
   readonly mode: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
+  /** Whether the kernel may keep the name and the attributes for `cacheSeconds`. */
+  readonly isCacheable?: boolean;
 }
+
+const cacheSeconds = 1n;
 
 function attributes({ node, size, mode, time }: Attributes): Buffer {
   const body = Buffer.alloc(88);
@@ -124,18 +128,28 @@ function attributes({ node, size, mode, time }: Attributes): Buffer {
   return body;
 }
 
-/**
- * Builds the response to `lookup`, `create` and `mkdir`. The cache timeouts are 0 because other nodes can
- * change the tree at any time.
- */
+/** Builds the response to `lookup`, `create` and `mkdir`. */
 export function entryResponse(found: Attributes): Buffer {
   const head = Buffer.alloc(40);
   head.writeBigUInt64LE(BigInt(found.node), 0);
+  if (found.isCacheable) for (const at of [16, 24]) head.writeBigUInt64LE(cacheSeconds, at);
   return Buffer.concat([head, attributes(found)]);
 }
 
-export const attributesResponse = (found: Attributes): Buffer =>
-  Buffer.concat([Buffer.alloc(16), attributes(found)]);
+export function attributesResponse(found: Attributes): Buffer {
+  const head = Buffer.alloc(16);
+  if (found.isCacheable) head.writeBigUInt64LE(cacheSeconds, 0);
+  return Buffer.concat([head, attributes(found)]);
+}
+
+/** Builds the message FUSE_NOTIFY_INVAL_INODE. The negative offset limits it to the attributes, so it never blocks. */
+export function invalidateAttributes(node: number): Buffer {
+  const notifyInvalidateInode = 2;
+  const body = Buffer.alloc(24);
+  body.writeBigUInt64LE(BigInt(node), 0);
+  body.writeBigInt64LE(-1n, 8);
+  return encodeFuseResponse(0n, -notifyInvalidateInode, body);
+}
 
 /**
  * Builds the response to `open`. Direct I/O bypasses the page cache, so readers see writes from other nodes.

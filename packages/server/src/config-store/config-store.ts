@@ -157,11 +157,6 @@ export class NodeStore implements ConfigStore {
     return this.#copy.historyIndex;
   }
 
-  /** Returns the history that this node's replica has, which includes the last change of every document. */
-  localHistory(path: string, limit = defaultHistoryLimit): Promise<HistoryEntry[]> {
-    return this.#copy.history(path, limit);
-  }
-
   async history(path: string, limit = defaultHistoryLimit): Promise<HistoryEntry[]> {
     const own = await this.#copy.history(path, limit);
     if (!this.isClustered || this.#options.refusal?.()) return own;
