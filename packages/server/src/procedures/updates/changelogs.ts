@@ -99,7 +99,7 @@ export async function downloadChangelog(
 }
 
 export async function updateChangelogs(services: AptServices): Promise<SourceChangelog[]> {
-  const { updates, sources } = await machinePackages.plan();
+  const { updates, sources } = await machinePackages.plan(services.paths);
   const upgrades = updates.map(({ Package: name, OldVersion: from, Version: to }) => {
     return { name, from, to, source: sources.get(name)?.split(' ')[0] ?? name };
   });

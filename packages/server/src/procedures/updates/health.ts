@@ -31,7 +31,7 @@ export function updatesCheck(services: Pick<Services, 'paths' | 'settings'>): He
   const { paths } = services;
   const read = pausedDuringInstallation(
     async () => [
-      ...packageFindings(await machinePackages.plan()),
+      ...packageFindings(await machinePackages.plan(paths)),
       ...listFindings(readRefreshState(paths)),
       ...rebootFindings(),
       ...cleanupFindings(await planCleanup(), bootSpace()),

@@ -171,7 +171,7 @@ async function upgrade(services: AptServices, plan: UpgradePlan, task: TaskConte
   const command = aptCommand(task);
   if (plan.removals.length === 0) command.push('--no-remove');
   const hasSucceeded = await runDetached(services, [...command, ...upgradeArgs], task);
-  const { broken } = await machinePackages.simulateUpgrade().catch(() => ({ broken: [] }));
+  const { broken } = await machinePackages.refreshPlan(services.paths).catch(() => ({ broken: [] }));
   if (broken.length > 0) throw new RyokanError('failed', brokenPackages(broken));
   if (!hasSucceeded)
     throw new RyokanError(

@@ -1,29 +1,18 @@
 /** Lists installed Debian packages and their pending updates. Nothing is downloaded or installed. */
 
 import { createHash } from 'node:crypto';
-import { statSync } from 'node:fs';
 import type { ResultOf } from '@ryokan/api/method.ts';
-import type { nodeAptUpdates, nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
+import type { nodeAptVersions } from '@ryokan/api/methods/node/packages.ts';
+import type { DataPaths } from '../../host/paths.ts';
 import { run } from '../../host/process/exec.ts';
 import { deadline } from '../../util/deadline.ts';
 import { hideCredentials } from '../../util/url-credentials.ts';
 import { parseStanzas, type Stanza } from './apt.ts';
+import { PlanCache, type Update, type UpgradePlan } from './plan-cache.ts';
 
-export type Update = ResultOf<typeof nodeAptUpdates>[number];
+export type { Update, UpgradePlan };
+
 type Installed = ResultOf<typeof nodeAptVersions>[number];
-
-/** What `apt-get dist-upgrade` would do. */
-export interface UpgradePlan {
-  readonly updates: readonly Update[];
-  readonly removals: readonly string[];
-  /** Packages that apt keeps back, and those whose security update a pin excludes. */
-  readonly held: readonly string[];
-  /** Packages that an earlier installation has left unfinished. */
-  readonly broken: readonly string[];
-  readonly digest: string;
-  /** The `Source` field of each update, such as `glibc` or `util-linux (2.41-5)`, by package name. */
-  readonly sources: ReadonlyMap<string, string>;
-}
 
 /** An interrupted installation can leave unmet dependencies, with which apt refuses to work unless it may fix them. */
 export const upgradeArgs = ['--fix-broken', 'dist-upgrade'];
@@ -41,47 +30,33 @@ const states: Readonly<Record<string, Installed['CurrentState']>> = {
   'half-installed': 'HalfInstalled',
 };
 
-/** The list of updates depends on these paths. apt and dpkg replace files by renaming, which changes the directory. */
-const inputs = [
-  '/var/lib/dpkg/status',
-  '/var/lib/apt/lists',
-  '/etc/apt',
-  '/etc/apt/apt.conf.d',
-  '/etc/apt/sources.list.d',
-  '/etc/apt/preferences.d',
-];
-
-/** Files that are edited in place do not change their directory, so the cache also expires. */
-const maxCacheAgeMs = 3600_000;
-
 export class Packages {
-  private cached: { readonly key: string; readonly plan: Promise<UpgradePlan> } | undefined;
+  private readonly cache = new PlanCache(() => this.simulateUpgrade());
 
   constructor(private readonly runProgram: typeof run = run) {}
 
-  /** Rejects if apt fails, because an empty list would mean that the node is up to date. */
-  plan(): Promise<UpgradePlan> {
-    const times = inputs.map((path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs);
-    const key = [...times, Math.floor(Date.now() / maxCacheAgeMs)].join();
-    if (this.cached?.key !== key) {
-      const plan = this.simulateUpgrade();
-      this.cached = { key, plan };
-      plan.catch(() => {
-        if (this.cached?.plan === plan) this.cached = undefined;
-      });
-    }
-    return this.cached.plan;
+  /**
+   * Rejects if apt fails, because an empty list would mean that the node is up to date. With `paths`, the plan is
+   * shared with the node's other processes and survives a restart.
+   */
+  plan(paths?: DataPaths): Promise<UpgradePlan> {
+    return this.cache.get(paths);
+  }
+
+  /** Runs apt, and stores the result for `plan`. */
+  refreshPlan(paths: DataPaths): Promise<UpgradePlan> {
+    return this.cache.refresh(paths);
   }
 
   clearCache(): void {
-    this.cached = undefined;
+    this.cache.clear();
   }
 
-  async updates(): Promise<Update[]> {
-    return [...(await this.plan()).updates];
+  async updates(paths?: DataPaths): Promise<Update[]> {
+    return [...(await this.plan(paths)).updates];
   }
 
-  async versions(): Promise<Installed[]> {
+  async versions(paths?: DataPaths): Promise<Installed[]> {
     // biome-ignore lint/suspicious/noTemplateCurlyInString: dpkg-query expands the fields
     const format = '--showformat=${Package} ${binary:Package}\n';
     const names = (await this.output('dpkg-query', ['--show', format]))
@@ -90,7 +65,7 @@ export class Packages {
       .flatMap(([name = '', qualified = '']) => (keyPackages.test(name) ? qualified : []));
     if (names.length === 0) return [];
     // The installed versions matter most when apt is broken.
-    const updates = await this.updates().catch(() => []);
+    const updates = await this.updates(paths).catch(() => []);
     return parseStanzas(await this.output('dpkg-query', ['--status', ...names])).flatMap((stanza) => {
       const CurrentState = states[stanza.Status?.split(' ')[2] ?? ''];
       if (!CurrentState) return [];
@@ -102,13 +77,15 @@ export class Packages {
 
   /** Like `plan`, but never cached. */
   async simulateUpgrade(): Promise<UpgradePlan> {
-    const output = await this.output('apt-get', ['--simulate', '-o', 'Debug::NoLocking=1', ...upgradeArgs]);
+    const [output, fixes] = await Promise.all([
+      this.output('apt-get', ['--simulate', '-o', 'Debug::NoLocking=1', ...upgradeArgs]),
+      this.findSecurityFixes(),
+    ]);
     // Example: Inst libc6 [2.36-9] (2.36-9+deb12u1 Debian:12.1/stable, Debian-Security:12/stable-security [amd64])
     const steps = [...output.matchAll(/^Inst (\S+) (?:\[(\S+)\] )?\((\S+) (.*?)\[(\S+)\]\)/gm)];
     const wanted = steps.map(([, name, , version]) => `${name}=${version}`);
     const stanzas =
       steps.length === 0 ? [] : parseStanzas(await this.output('apt-cache', ['show', ...wanted]));
-    const fixes = await this.findSecurityFixes();
     const updates = steps.map(
       ([, qualified = '', OldVersion, Version = '', sources = '', Arch = '']): Update => {
         const [Package = ''] = qualified.split(':');

@@ -97,7 +97,7 @@ export function refreshLists(
       error === undefined ? { refreshed: now(), error, failingSince: undefined } : { error, failingSince },
     );
     // One unreachable repository must not hide the updates of the others.
-    const { updates } = await machinePackages.simulateUpgrade().catch((cause: unknown) => {
+    const { updates } = await machinePackages.refreshPlan(paths).catch((cause: unknown) => {
       if (error === undefined) throw cause;
       return { updates: undefined };
     });

@@ -21,7 +21,7 @@ export type UpdateStatus = ResultOf<typeof nodeAptStatus>;
 export type Readiness = ResultOf<typeof nodeAptReadiness>;
 
 export async function updateStatus(services: Services): Promise<UpdateStatus> {
-  const { updates, removals, held, broken, digest } = await machinePackages.plan();
+  const { updates, removals, held, broken, digest } = await machinePackages.plan(services.paths);
   const lists = readRefreshState(services.paths);
   const { refreshed, error } = lists;
   const reboot = rebootReasons();

@@ -72,7 +72,7 @@ export function packageTaskHandlers(table: HandlerTable, services: Services): vo
       if (params['download-only']) return install();
       const packages = async () => {
         // apt cannot plan after an interrupted installation, which the update must still be able to complete.
-        const plan = await machinePackages.plan().catch(() => undefined);
+        const plan = await machinePackages.refreshPlan(services.paths).catch(() => undefined);
         return plan ? [...plan.updates.map(({ Package }) => Package), ...plan.removals] : ['ceph-base'];
       };
       return updateIfSpare(services, { override: params.override, packages }, task, install);
@@ -84,13 +84,13 @@ export function packageHandlers(table: HandlerTable, services: Services): void {
   table.on(nodeAptIndex, () => childrenOf(nodeAptIndex, 'id'));
   table.on(nodeAptUpdates, async () => {
     const announced = new Map(Object.entries(readRefreshState(services.paths).announced ?? {}));
-    return (await machinePackages.updates()).map((update) => {
+    return (await machinePackages.updates(services.paths)).map((update) => {
       const NotifyStatus = announced.get(update.Package);
       return NotifyStatus === undefined ? update : { ...update, NotifyStatus };
     });
   });
   table.on(nodeAptVersions, async () =>
-    (await machinePackages.versions()).map((row) =>
+    (await machinePackages.versions(services.paths)).map((row) =>
       row.Package === 'ryokan' ? { ...row, RunningKernel: release(), ManagerVersion: runningVersion } : row,
     ),
   );
