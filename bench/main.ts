@@ -43,6 +43,7 @@ import { describeFlag, measureFlag, runAll } from './run/run-all.ts';
 import { scale } from './scale.ts';
 import { startUp, startUpSideBySide } from './start-up.ts';
 import { storage } from './storage.ts';
+import { sweep } from './sweep/sweep.ts';
 import { containerReplication } from './transfer/container-replication.ts';
 import { importDowntime } from './transfer/import-downtime.ts';
 import { offlineTransfer, transfer } from './transfer/transfer.ts';
@@ -83,6 +84,7 @@ const benches: Readonly<Record<string, Bench>> = {
   cluster,
   failover,
   scale,
+  sweep,
 };
 
 /** The benchmarks that support `--against`. */

@@ -21,7 +21,7 @@ export const secretParameters = ({ params }: Method): string[] =>
 /** Reads that would contact a server outside the node. */
 const outside = /\/acme\/(?:tos|meta)$|\/aplinfo$|\/image-check$|changelogs?$|\/ceph\/releases$/;
 
-type Values = Readonly<Record<string, readonly string[]>>;
+export type Values = Readonly<Record<string, readonly string[]>>;
 
 /** Options without which a read returns only a part of what it has. */
 const complete: Readonly<Record<string, number>> = { full: 1, texts: 1, pending: 1, limit: 500 };
@@ -44,13 +44,16 @@ function requestsOf({ path, params }: Method, values: Values) {
   return requests;
 }
 
+/** Returns every GET method with its requests. It has none if `values` lacks a required parameter. */
+export const readsOf = (values: Values) =>
+  allMethods()
+    .filter(({ verb, transport, path }) => verb === 'GET' && !transport && !outside.test(path))
+    .map((method) => ({ method, requests: requestsOf(method, values) }));
+
 /** Calls every GET method for which `values` has the required parameters. Returns the responses by path. */
 export async function readEverything(session: ApiSession, values: Values) {
-  const reads = allMethods().filter(
-    ({ verb, transport, path }) => verb === 'GET' && !transport && !outside.test(path),
-  );
   const responses: { path: string; status: number; text: string }[] = [];
-  for (const { path, query } of reads.flatMap((method) => requestsOf(method, values))) {
+  for (const { path, query } of readsOf(values).flatMap(({ requests }) => requests)) {
     const { status, reason, body } = await session.request('GET', path, query);
     responses.push({ path, status, text: `${reason} ${body}` });
   }

@@ -1,0 +1,145 @@
+/** Fills a new node with guests, users, backups and tasks. Most are written directly, because the API would take an hour. */
+import { join } from 'node:path';
+import { formatUpid } from '@ryokan/api/schema/upid.ts';
+import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
+import { update } from '@ryokan/server/config-store/store.ts';
+import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { NodeDb } from '@ryokan/server/tasks/node-db.ts';
+import type { Values } from '../../test/support/access/secret-markers.ts';
+import { type ApiSession, tokenSession } from '../../test/support/node/api-session.ts';
+import type { TestNode } from '../../test/support/node/node.ts';
+import { defineContainers, writeArchives, writeDeduplicated } from '../lib/backup-collection.ts';
+import { defineGuests, firstVmid } from '../lib/guests.ts';
+import { addDatastore } from '../lib/storages.ts';
+
+export interface Installation {
+  readonly node: TestNode;
+  readonly root: ApiSession;
+  /** A user who sees only the 12 guests of one pool. */
+  readonly limited: ApiSession;
+  /** Values for the required parameters of reads. */
+  readonly values: Values;
+}
+
+export const firstContainer = 5000;
+/** A VM with a disk, which the limited user can see. */
+export const ownVm = 100;
+const guestsPerPool = 12;
+const usersPerGroup = 10;
+const taskTypes =
+  'qmstart qmstop qmshutdown qmsnapshot qmconfig vzstart vzstop vzdump vzsnapshot vncproxy'.split(' ');
+
+const range = (first: number, count: number) => Array.from({ length: count }, (_, index) => first + index);
+const userOf = (index: number) => `user${index}@pve`;
+
+/** For each guest, the node gets half a user, 3 backups and 20 tasks. `folder` holds the backup storages. */
+export async function install(node: TestNode, folder: string, guests: number): Promise<Installation> {
+  const [vms, containers] = [range(firstVmid, guests / 2), range(firstContainer, guests / 2)];
+  await node.addStorage({ storage: 'tar', type: 'dir', path: join(folder, 'tar'), content: 'backup' });
+  const datastore = await addDatastore(node, folder, 'dedup');
+  await node.down();
+  await defineGuests(node.dataDir, node.name, vms.length);
+  await defineContainers(node, containers);
+  writeArchives(join(folder, 'tar/dump'), containers);
+  await writeDeduplicated(join(datastore, 'dump'), containers);
+  const vmids = vms.flatMap((vmid, index) => [vmid, firstContainer + index]);
+  await defineUsers(node, guests / 2, vmids);
+  recordTasks(node, guests * 20, guests / 2, vmids);
+  await node.up();
+  const [root, limited] = [await sessionOf(node, 'root@pam'), await sessionOf(node, userOf(0))];
+  return { node, root, limited, values: await createSamples(node, root) };
+}
+
+async function defineUsers({ dataDir }: TestNode, count: number, vmids: readonly number[]): Promise<void> {
+  const groups = range(0, Math.ceil(count / usersPerGroup));
+  const pools = range(0, Math.ceil(vmids.length / guestsPerPool));
+  const lines = [
+    ...range(0, count).map((user) => `user:${userOf(user)}:1:0:::user${user}@example.test:::`),
+    ...groups.map(
+      (group) => `group:group${group}:${range(group * usersPerGroup, usersPerGroup).map(userOf)}::`,
+    ),
+    ...pools.map(
+      (pool) => `pool:pool${pool}::${vmids.slice(pool * guestsPerPool, (pool + 1) * guestsPerPool)}::`,
+    ),
+    ...range(0, count).map(
+      (user) => `acl:1:/pool/pool${user % pools.length}:${userOf(user)}:PVEVMAdmin,PVEPoolUser:`,
+    ),
+    ...groups.map((group) => `acl:1:/storage:@group${group}:PVEDatastoreUser:`),
+  ];
+  const store = openSqliteStore(dataPaths(dataDir).configDb);
+  try {
+    await update(store, 'user.cfg', (text = '') => `${text}${lines.join('\n')}\n`);
+  } finally {
+    await store.close();
+  }
+}
+
+function recordTasks(
+  { dataDir, name }: TestNode,
+  count: number,
+  users: number,
+  vmids: readonly number[],
+): void {
+  const db = new NodeDb(dataPaths(dataDir).nodeDb);
+  const first = Math.floor(Date.now() / 1000) - (count + 1) * 60;
+  for (const index of range(0, count)) {
+    const task = {
+      ...{ node: name, pid: index + 1, pstart: index, starttime: first + index * 60 },
+      type: taskTypes[index % taskTypes.length] ?? '',
+      id: String(vmids[index % vmids.length]),
+      user: userOf(index % users),
+    };
+    const upid = formatUpid(task);
+    db.insertTask({ ...task, upid }, 'bench');
+    db.endTask(upid, index % 47 === 0 ? 'interrupted by signal' : 'OK', task.starttime + 5);
+  }
+  db.close();
+}
+
+async function sessionOf(node: TestNode, user: string): Promise<ApiSession> {
+  const path = `/access/users/${user}/token/sweep`;
+  const { stdout } = await node.cli('pvesh', 'create', path, '--privsep', '0', '--output-format', 'json');
+  return tokenSession(node.url, `${user}!sweep=${(JSON.parse(stdout) as { value: string }).value}`);
+}
+
+/** Creates one object of each kind that reads can name. */
+async function createSamples(node: TestNode, root: ApiSession): Promise<Values> {
+  const vm = `${node.path}/qemu/${ownVm}`;
+  await root.run('POST', `${node.path}/qemu`, {
+    vmid: ownVm,
+    memory: 64,
+    scsi0: 'local:0.01,format=qcow2',
+    pool: 'pool0',
+  });
+  const { upid } = await root.run('POST', `${vm}/snapshot`, { snapname: 'first' });
+  // The jobs are enabled, but do not run during the benchmark.
+  const schedule = `${(new Date().getHours() + 12) % 24}:00`;
+  await root.call('POST', '/cluster/backup', { id: 'nightly', all: 1, storage: 'dedup', schedule });
+  await root.call('POST', '/cluster/backup', {
+    id: 'parked',
+    all: 1,
+    storage: 'tar',
+    schedule: '2099-01-01',
+  });
+  await root.call('POST', '/cluster/jobs/snapshot', {
+    id: 'daily',
+    all: 1,
+    schedule,
+    retention: 'keep-last=2',
+  });
+  await root.call('POST', '/cluster/firewall/groups', { group: 'web' });
+  const content = `${node.path}/storage/dedup/content`;
+  const [backup] = await root.get<{ volid: string }[]>(content, { vmid: firstContainer });
+  const values = {
+    ...{ node: node.name, 'qemu/': ownVm, 'lxc/': firstContainer, vmid: firstContainer, vmids: firstVmid },
+    ...{ snapname: 'first', upid, volume: backup?.volid, feature: 'snapshot', timeframe: 'year', ds: 'cpu' },
+    ...{ userid: userOf(0), tokenid: 'sweep', groupid: 'group0', roleid: 'PVEVMAdmin', realm: 'pve' },
+    ...{ poolid: 'pool0', path: `/vms/${ownVm}`, privilege: 'VM.Audit', group: 'web', iface: 'vmbr0' },
+    ...{ 'backup/': 'nightly', schedule: '2099-01-01', filepath: '/' },
+  };
+  return {
+    ...Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [String(value)]])),
+    storage: ['local', 'tar', 'dedup'],
+    'snapshot/': ['first', 'daily'],
+  };
+}
