@@ -333,10 +333,10 @@ test('shows each guest on its own line of .vmlist', async () => {
   ]);
 });
 
-test('lets the kernel cache only permanent directories, and reports when they change', async () => {
+test('lets the kernel cache the attributes of permanent directories only, and reports when they change', async () => {
   await store.commit([], [{ path: 'own/notes', text: '' }]);
   const isCached = async (name: string) => [
-    (await fuseRequest(Operation.lookup, root, Buffer.from(`${name}\0`))).subarray(16, 40).some(Boolean),
+    (await fuseRequest(Operation.lookup, root, Buffer.from(`${name}\0`))).subarray(24, 32).some(Boolean),
     (await fuseRequest(Operation.getattr, await nodeOf(name))).subarray(0, 16).some(Boolean),
   ];
   for (const name of ['nodes', 'firewall']) expect(await isCached(name), name).toEqual([true, true]);
@@ -368,4 +368,14 @@ test('queries the history once for each revision of a file', async () => {
   await store.commit([], [{ path: 'datacenter.cfg', text: 'keyboard: fr\n' }]);
   await fuseRequest(Operation.getattr, node);
   expect(history).toHaveBeenCalledTimes(2);
+});
+
+test('makes the kernel look up a cached name again after another process has deleted the file', async () => {
+  const node = await nodeOf('datacenter.cfg');
+  await store.commit([], [{ path: 'datacenter.cfg', text: null }]);
+  const [stale, name] = [`errno ${errno.ESTALE}`, Buffer.from('datacenter.cfg\0')];
+  await expect(fuseRequest(Operation.getattr, node)).rejects.toThrow(stale);
+  await expect(open(node, writeTruncateFlags)).rejects.toThrow(stale);
+  await expect(fuseRequest(Operation.unlink, root, name)).rejects.toThrow(stale);
+  await expect(nodeOf('datacenter.cfg')).rejects.toThrow(`errno ${errno.ENOENT}`);
 });

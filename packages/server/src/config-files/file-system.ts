@@ -3,6 +3,7 @@
  * close, so the result of `close` tells an editor whether the change was accepted.
  */
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { identifyDocument } from '../config-store/catalog/catalog.ts';
 import { bytesOfText, textOfBytes } from '../config-store/documents/file-content.ts';
 import { type ConfigTree, type Entry, maxConfigFileBytes } from './config-tree.ts';
 import {
@@ -92,8 +93,12 @@ export class FileSystem {
     if (path === undefined) throw new FileError(errno.ENOENT);
     const child = (name = '') => (path === '' ? name : `${path}/${name}`);
     switch (operation) {
-      case Operation.lookup:
-        return entryResponse(await this.attributes(child(parseFuseNames(body, 0)[0])));
+      case Operation.lookup: {
+        const wanted = child(parseFuseNames(body, 0)[0]);
+        const entry = this.entry(wanted);
+        if (!entry) throw new FileError(errno.ENOENT);
+        return entryResponse(await this.attributes(wanted, entry));
+      }
       case Operation.getattr:
         return attributesResponse(await this.attributes(path));
       case Operation.setattr:
@@ -165,23 +170,33 @@ export class FileSystem {
     );
   }
 
-  private async attributes(path: string): Promise<Attributes> {
+  /**
+   * For a name that the kernel has already resolved. On ESTALE, it looks the name up again and repeats the system
+   * call, which then creates the file or fails with ENOENT.
+   */
+  private requireEntry(path: string): Entry {
     const entry = this.entry(path);
-    if (!entry) throw new FileError(errno.ENOENT);
+    if (!entry) throw new FileError(errno.ESTALE);
+    return entry;
+  }
+
+  private async attributes(path: string, entry = this.requireEntry(path)): Promise<Attributes> {
     const isPrivate = path === 'priv' || path.startsWith('priv/');
     const node = this.nodeOf(path);
     const isUnsaved =
       entry.kind === 'file' && entry.revision === 0 && this.openHandles(path).some(({ isNew }) => isNew);
     const time = isUnsaved ? Date.now() : await this.tree.modified(path, entry);
     if (entry.kind === 'folder') {
-      // Without a cache, each directory in a path costs two requests. Files are never cached, because another
-      // process or node can change them at any time.
-      const isCacheable = this.tree.isPermanentFolder(path);
-      return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time, isCacheable };
+      // Without a cache, each directory in a path costs two requests.
+      const cache = this.tree.isPermanentFolder(path) ? 'all' : undefined;
+      return { node, size: 0, mode: directoryType | (isPrivate ? 0o700 : 0o755), time, cache };
     }
     if (entry.kind === 'link') return { node, size: entry.target.length, mode: symlinkType | 0o777, time };
     const permissions = entry.isFixed ? 0o400 : isPrivate ? 0o600 : 0o640;
-    return { node, size: bytesOfText(entry.text).length, mode: regularFileType | permissions, time };
+    // Attributes are never cached, because another process or node can change the file at any time. The name of a
+    // guest's document can only be missing later, and never belong to a directory.
+    const cache = entry.revision > 0 && identifyDocument(path).vmid !== undefined ? 'name' : undefined;
+    return { node, size: bytesOfText(entry.text).length, mode: regularFileType | permissions, time, cache };
   }
 
   private nodeOf(path: string): number {
@@ -221,8 +236,8 @@ export class FileSystem {
   }
 
   private open(path: string, flags: number): number {
-    const entry = this.entry(path);
-    if (entry?.kind !== 'file') throw new FileError(entry ? errno.EISDIR : errno.ENOENT);
+    const entry = this.requireEntry(path);
+    if (entry.kind !== 'file') throw new FileError(errno.EISDIR);
     if ((flags & writeAccessMask) !== 0) this.tree.assertWritable(path);
     const isEmptied = (flags & truncateFlag) !== 0;
     const data = isEmptied ? Buffer.alloc(0) : bytesOfText(entry.text);
@@ -324,6 +339,7 @@ export class FileSystem {
   }
 
   private async unlink(path: string): Promise<void> {
+    this.requireEntry(path);
     await this.tree.remove(path);
     for (const handle of this.openHandles(path)) handle.isDeleted = true;
   }
@@ -333,7 +349,7 @@ export class FileSystem {
     if (target === undefined) throw new FileError(errno.ENOENT);
     const to = target === '' ? name : `${target}/${name}`;
     // On EXDEV, `mv` copies the files of a directory, and each of them is validated.
-    if (this.tree.entry(from)?.kind === 'folder') throw new FileError(errno.EXDEV);
+    if (this.requireEntry(from).kind === 'folder') throw new FileError(errno.EXDEV);
     // A program may rename its temporary file before it closes the file.
     const opened = this.openHandles(from);
     for (const handle of opened) if (handle.isNew || handle.state === 'written') await this.store(handle);

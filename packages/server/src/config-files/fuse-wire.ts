@@ -49,6 +49,7 @@ export const errno = {
   EROFS: 30,
   ENOSYS: 38,
   ENOTEMPTY: 39,
+  ESTALE: 116,
 } as const;
 
 export interface FuseRequest {
@@ -108,8 +109,8 @@ export interface Attributes {
   readonly mode: number;
   /** Milliseconds since the epoch. */
   readonly time: number;
-  /** Whether the kernel may keep the name and the attributes for `cacheSeconds`. */
-  readonly isCacheable?: boolean;
+  /** What the kernel may keep for `cacheSeconds`: only the node of the name, or also the attributes. */
+  readonly cache?: 'name' | 'all' | undefined;
 }
 
 const cacheSeconds = 1n;
@@ -132,13 +133,14 @@ function attributes({ node, size, mode, time }: Attributes): Buffer {
 export function entryResponse(found: Attributes): Buffer {
   const head = Buffer.alloc(40);
   head.writeBigUInt64LE(BigInt(found.node), 0);
-  if (found.isCacheable) for (const at of [16, 24]) head.writeBigUInt64LE(cacheSeconds, at);
+  if (found.cache) head.writeBigUInt64LE(cacheSeconds, 16);
+  if (found.cache === 'all') head.writeBigUInt64LE(cacheSeconds, 24);
   return Buffer.concat([head, attributes(found)]);
 }
 
 export function attributesResponse(found: Attributes): Buffer {
   const head = Buffer.alloc(16);
-  if (found.isCacheable) head.writeBigUInt64LE(cacheSeconds, 0);
+  if (found.cache === 'all') head.writeBigUInt64LE(cacheSeconds, 0);
   return Buffer.concat([head, attributes(found)]);
 }
 
