@@ -2,7 +2,7 @@
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { partial } from '@ryokan/api/testing/partial.ts';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
 import { withUndo } from '../../api/inline-change.ts';
 import { planReassign } from '../../guests/core/copy/reassign.ts';
@@ -112,4 +112,17 @@ test('resumes from the memory of another VMID only if no other VM needs it', asy
   await place(100, text);
   expect(() => assertOwnState(bed.services, 200, state)).toThrow('VM 100 also needs the saved memory');
   expect(() => assertOwnState(bed.services, 100, state)).not.toThrow();
+});
+
+test('parses only the configs that name the volume, and finds the same users among many lookups', async () => {
+  await place(100, `scsi0: ${volid}`);
+  for (let vmid = 101; vmid < 131; vmid++) await place(vmid, `scsi0: local:${vmid}/vm-${vmid}-disk-0.raw`);
+  const split = vi.spyOn(String.prototype, 'split');
+  const users = findVolumeUsers(bed.services, volid);
+  const parsed = split.mock.contexts.filter((text) => /^scsi0: .*\n$/.test(String(text)));
+  split.mockRestore();
+  expect(users).toMatchObject([{ vmid: 100 }]);
+  expect(parsed).toHaveLength(1);
+  const usersOf = indexVolumeUsers(bed.services, 'local');
+  for (let round = 0; round < 30; round++) expect(usersOf(volid)).toEqual(users);
 });

@@ -6,7 +6,7 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
+import type { ConfigStore, Doc } from '../../config-store/store.ts';
 import { storageLinkResolver } from '../../host/standard-paths.ts';
 import { isShared, locationId, mountPointOf, mountsItself } from '../core/config/storage-config.ts';
 import type { StorageConfig } from '../core/driver.ts';
@@ -53,6 +53,9 @@ export const volumeInUseError = (volid: string, user: VolumeUser): RyokanError =
 export const findVolumeUsers = (services: VolumeUserServices, volid: string): VolumeUser[] =>
   indexVolumeUsers(services, parseVolumeId(volid).storage)(volid);
 
+/** Up to this number of volumes, searching the configs for each name is faster than parsing all of them. */
+const maxSearches = 20;
+
 /**
  * Reads all configs once, and returns a function that looks up the users of a volume of the storage. Tests pass their own
  * `root` of the host.
@@ -73,14 +76,43 @@ export function indexVolumeUsers(
   const aliases = storage.configs().filter((config) => locationId(resolved(config)) === locationId(own));
   const byId = new Map([...aliases.map((config) => [config.storage, config] as const), [storageId, own]]);
   const shared = [own, ...aliases].some(isShared);
+  const docs = store.list('nodes/');
+  const view = { own, byId, shared, resolveLink, node: settings.node };
+  let searches = 0;
+  let ofAllConfigs: ReturnType<typeof indexConfigs> | undefined;
+  return (volid) => {
+    if (++searches > maxSearches) ofAllConfigs ??= indexConfigs(docs, view);
+    return (ofAllConfigs ?? indexConfigs(docsThatMayName(docs, volid), view))(volid);
+  };
+}
+
+/** Every reference to a volume contains its file name without `.raw`, unless the device mapper doubles the hyphens. */
+function docsThatMayName(docs: readonly Doc[], volid: string): Doc[] {
+  const stem = fileOf(lastImageOf(volid)).replace(/\.raw$/, '');
+  return docs.filter(({ text }) => text.includes(stem) || text.includes('--'));
+}
+
+interface StorageView {
+  readonly own: StorageConfig;
+  /** The storage and its aliases. */
+  readonly byId: ReadonlyMap<string, StorageConfig>;
+  readonly shared: boolean;
+  readonly resolveLink: (path: string) => string;
+  readonly node: string;
+}
+
+function indexConfigs(
+  docs: Doc[],
+  { own, byId, shared, resolveLink, node }: StorageView,
+): (volid: string) => VolumeUser[] {
   const byName = new Map<string, VolumeUser[]>();
   const damaged: { line: string; user: VolumeUser }[] = [];
   const add = (name: string, user: VolumeUser) => {
     // A leftover names its image without the VMID folder.
     for (const key of new Set([name, fileOf(name)])) byName.set(key, [...(byName.get(key) ?? []), user]);
   };
-  for (const { line, ...place } of configLines(store)) {
-    const user = { ...place, isClone: false, isSameVolume: shared || place.node === settings.node };
+  for (const { line, ...place } of configLines({ list: () => docs })) {
+    const user = { ...place, isClone: false, isSameVolume: shared || place.node === node };
     if (user.key === undefined) damaged.push({ line, user });
     for (const word of line.split(/[\s,="']+/)) {
       const colon = word.indexOf(':');
@@ -99,7 +131,7 @@ export function indexVolumeUsers(
     }
   }
   return (volid) => {
-    const name = imageNames(parseVolumeId(volid).name).at(-1) ?? '';
+    const name = lastImageOf(volid);
     // On btrfs, a raw image is stored in a directory without the extension.
     const names = own.type === 'btrfs' ? new Set([name, name.replace(/\.raw$/, '')]) : [name];
     return [
@@ -128,6 +160,8 @@ export function* configLines(store: Pick<ConfigStore, 'list'>): Generator<Config
 
 /** Splits a name such as `99/base-99-disk-0.raw/100/vm-100-disk-0.qcow2` into images, each with its VMID folder. */
 const imageNames = (name: string): string[] => name.match(/(?:(?<![^/])\d+\/)?[^/]+/g) ?? [];
+
+const lastImageOf = (volid: string): string => imageNames(parseVolumeId(volid).name).at(-1) ?? '';
 
 const fileOf = (image: string): string => image.slice(image.indexOf('/') + 1);
 
