@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
-import type { ConfigStore } from '../../config-store/store.ts';
+import type { Change, ConfigStore } from '../../config-store/store.ts';
 import { every } from '../../host/every.ts';
 import {
   type NatName,
@@ -54,6 +54,17 @@ export function natNames(
     .sort((a, b) => placeOf(a) - placeOf(b) || a.vmid - b.vmid);
 }
 
+/** Returns whether a change of a document can alter `names`. Most cannot, and then no other config needs to be parsed. */
+export function changesNames(
+  { path, doc }: Pick<Change, 'path' | 'doc'>,
+  place: { readonly node: string; readonly bridge: string },
+  names: readonly NatName[],
+): boolean {
+  const vmid = parseGuestPath(path)?.vmid;
+  const own = names.filter((name) => name.vmid === vmid);
+  return !isDeepStrictEqual(natNames({ list: () => (doc ? [doc] : []) }, place, own), own);
+}
+
 /** Restores the bridge and starts watching it. Never rejects. Returns a function that stops watching. */
 export async function watchNatBridge(
   host: Pick<GuestServices, 'paths' | 'store' | 'settings' | 'locks' | 'log'>,
@@ -62,6 +73,7 @@ export async function watchNatBridge(
   let lastFailure = '';
   /** The bridge, identified by its MAC address, for which the names are current. */
   let namedBridge: string | undefined;
+  let known: { readonly place: Parameters<typeof natNames>[1]; readonly names: NatName[] } | undefined;
   const updateNames = async () => {
     const bridge = natBridge(host);
     if (!bridge || namedBridge === bridge.mac) return false;
@@ -69,6 +81,7 @@ export async function watchNatBridge(
     const previous = natNamesFile.read(host);
     const place = { node: settings.node, bridge: bridge.name };
     const names = natNames(store, place, previous ?? []);
+    known = { place, names };
     if (isDeepStrictEqual(names, previous)) return false;
     await natNamesFile.write(host, names);
     return true;
@@ -90,14 +103,16 @@ export async function watchNatBridge(
   let checkedAt = performance.now();
   const round = every('the NAT bridge', checkIntervalMs, () =>
     restore((hasNewNames) => {
-      // Each change of a guest starts a round, and most of them must run no program.
+      // A round that a guest's change has started must run no program unless a name is new.
       if (hasNewNames || performance.now() - checkedAt < checkIntervalMs / 2) return hasNewNames;
       checkedAt = performance.now();
       return natBridgeNeedsRepair(host);
     }),
   );
   const unwatch = store.watch(`nodes/${settings.node}/`, (changes) => {
-    if (!changes.some(({ path }) => parseGuestPath(path))) return;
+    const matters = (change: Change) =>
+      parseGuestPath(change.path) && (!known || changesNames(change, known.place, known.names));
+    if (!changes.some(matters)) return;
     namedBridge = undefined;
     round.trigger();
   });
