@@ -4,7 +4,7 @@ import { isRegistryReference } from '@ryokan/api/schema/images/image-reference.t
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { guestOwner, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
+import { guestOwner, parseGuestPath, salvageGuest, usedVmids } from '../guests/core/guest-store.ts';
 import { mayReadVolume } from '../storage/core/volume-access.ts';
 import { offeredTemplates } from '../storage/sources/templates/catalogue.ts';
 import { defaultTemplates } from '../storage/sources/templates/defaults.ts';
@@ -89,7 +89,14 @@ async function containerOffers(
 function templateOffers(services: GuestServices, caller: Caller): Offer[] {
   const { store } = services;
   const cached = new Set(allCachedImages(services).map(({ vmid }) => vmid));
+  // Few guests are templates, and searching the texts is much faster than parsing them.
+  const candidates = new Set(
+    store
+      .list('nodes/')
+      .flatMap(({ path, text }) => (text.includes('template') && parseGuestPath(path)?.vmid) || []),
+  );
   return [...usedVmids(store)].flatMap((vmid): Offer[] => {
+    if (!candidates.has(vmid)) return [];
     const owner = guestOwner(store, vmid);
     if (!owner || cached.has(vmid) || !caller.can(`/vms/${vmid}`, ['VM.Clone'])) return [];
     const { template, name, hostname } = salvageGuest(store, owner.type, owner.node, vmid).file.properties;

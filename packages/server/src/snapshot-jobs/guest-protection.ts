@@ -2,7 +2,6 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { guestProtection } from '@ryokan/api/methods/guests/guest-protection.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { salvageGuest } from '../guests/core/guest-store.ts';
 import { replicationStrategies } from '../replication/strategies.ts';
 import { isShared } from '../storage/core/config/storage-config.ts';
 import { isEnabled, isUpcoming, jobs, nextRun } from '../tasks/jobs/jobs.ts';
@@ -49,9 +48,9 @@ export function protectionOf(
     .map(selectedBy);
   const shared = new Set(storage.configs().flatMap((config) => (isShared(config) ? config.storage : [])));
   return guests.flatMap((guest) => {
-    const { type, node, vmid, file } = guest;
+    const { vmid, file } = guest;
     const storages = storagesOf(guest);
-    if (!storages || salvageGuest(store, type, node, vmid).problems.length > 0) return [];
+    if (!storages || guest.isDamaged) return [];
     return {
       vmid,
       protection: bit(file.properties.protection === '1'),

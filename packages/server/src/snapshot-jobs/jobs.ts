@@ -9,16 +9,11 @@ import { readUserConfig } from '../access/access-documents.ts';
 import { poolOf } from '../access/pools.ts';
 import { type Candidate, selectionIn, selectionOf } from '../backup/core/job-selection.ts';
 import { type Section, sectionValue } from '../config-store/documents/section-document.ts';
+import { withPreloadedGuests } from '../config-store/preloaded.ts';
 import type { ConfigStore } from '../config-store/store.ts';
-import type { GuestConfigFile } from '../guests/core/config/config-file.ts';
+import { type GuestConfigFile, salvageConfigFile } from '../guests/core/config/config-file.ts';
 import { hasStandbyMark } from '../guests/core/config/standby-mark.ts';
-import {
-  type GuestType,
-  guestOwner,
-  guestPath,
-  salvageGuest,
-  usedVmids,
-} from '../guests/core/guest-store.ts';
+import { type GuestType, guestOwner, guestPath, usedVmids } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { jobs } from '../tasks/jobs/jobs.ts';
 
@@ -29,6 +24,8 @@ export interface SnapshotGuest extends Candidate {
   readonly type: GuestType;
   /** Parsed leniently, so that a guest with a damaged config is reported instead of left out. */
   readonly file: GuestConfigFile;
+  /** Whether `file` lacks lines that could not be parsed. */
+  readonly isDamaged?: boolean;
 }
 
 /** Returns the guests without templates, standbys and those that are still being created, such as that of a boot test. */
@@ -37,15 +34,17 @@ export function snapshotGuests(
   vmids: Iterable<number> = usedVmids(store),
 ): SnapshotGuest[] {
   const users = readUserConfig(store);
+  const guests = withPreloadedGuests(store);
   return [...vmids]
     .sort((a, b) => a - b)
     .flatMap((vmid) => {
-      const owner = guestOwner(store, vmid);
-      if (!owner || !store.get(guestPath(owner.type, owner.node, vmid))) return [];
-      const { file } = salvageGuest(store, owner.type, owner.node, vmid);
+      const owner = guestOwner(guests, vmid);
+      const doc = owner && guests.get(guestPath(owner.type, owner.node, vmid));
+      if (!doc) return [];
+      const { file, problems } = salvageConfigFile(doc.text);
       const { template, lock, tags } = file.properties;
       if (template === '1' || lock === 'create' || lock === 'clone' || hasStandbyMark(store, vmid)) return [];
-      return { ...owner, vmid, file, tags, pool: poolOf(users, vmid) };
+      return { ...owner, vmid, file, isDamaged: problems.length > 0, tags, pool: poolOf(users, vmid) };
     });
 }
 

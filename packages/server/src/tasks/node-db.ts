@@ -121,8 +121,10 @@ export class NodeDb {
     const { sql, values } = conditions(filter);
     const [total] = this.sql<SqlValue[], [number]>(`SELECT count(*) FROM tasks ${sql}`).get(...values) ?? [0];
     const limit = filter.limit === 0 ? -1 : (filter.limit ?? 50);
+    // Without this term, the index provides the order and SQLite stops at the limit.
+    const runningFirst = filter.source === 'all' ? 'endtime IS NULL DESC,' : '';
     const rows = this.sql<SqlValue[], Row>(
-      `SELECT ${columns} FROM tasks ${sql} ORDER BY endtime IS NULL DESC, starttime DESC, rowid DESC LIMIT ? OFFSET ?`,
+      `SELECT ${columns} FROM tasks ${sql} ORDER BY ${runningFirst} starttime DESC, rowid DESC LIMIT ? OFFSET ?`,
     ).all(...values, rowCount(limit), rowCount(filter.start ?? 0));
     return { rows: rows.map(toTask), total };
   }

@@ -22,7 +22,7 @@ import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { configDigest } from '../../../config-store/digest.ts';
 import { type Section, sectionValue } from '../../../config-store/documents/section-document.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
-import { requireGuestOwner } from '../../../guests/core/guest-store.ts';
+import { requireGuestOwner, usedVmids } from '../../../guests/core/guest-store.ts';
 import type { Services } from '../../../node/services.ts';
 import { expireSnapshot } from '../../../snapshot-jobs/expiry.ts';
 import { protectionOf } from '../../../snapshot-jobs/guest-protection.ts';
@@ -78,18 +78,22 @@ export function snapshotJobHandlers(table: HandlerTable, services: DaemonService
     if (!maySee(call, job)) throw forbidden('VM.Audit');
     return formatJob(services, job);
   });
+  const visibleGuests = (call: Call) =>
+    snapshotGuests(
+      store,
+      [...usedVmids(store)].filter((vmid) => call.can(`/vms/${vmid}`, ['VM.Audit'])),
+    );
   table.on(snapshotLimits, (selection, call) => {
-    const guests = snapshotGuests(store)
-      .filter(selectionOf({ ...selection, all: selection.all || isEmptySelection(selection) }))
-      .filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']));
+    const guests = visibleGuests(call).filter(
+      selectionOf({ ...selection, all: selection.all || isEmptySelection(selection) }),
+    );
     return snapshotLimitsOf(services, guests).map(({ text, ...limit }) => ({
       ...limit,
       ...withTexts({ text }),
     }));
   });
   table.on(guestProtection, (params, call) => {
-    const guests = snapshotGuests(store).filter(({ vmid }) => call.can(`/vms/${vmid}`, ['VM.Audit']));
-    return protectionOf(services, guests, params['all-snapshots'] ?? false);
+    return protectionOf(services, visibleGuests(call), params['all-snapshots'] ?? false);
   });
   changeHandlers(table, services);
 }
