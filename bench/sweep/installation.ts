@@ -1,9 +1,11 @@
 /** Fills a new node with guests, users, backups and tasks. Most are written directly, because the API would take an hour. */
+import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { formatUpid } from '@ryokan/api/schema/upid.ts';
 import { openSqliteStore } from '@ryokan/server/config-store/sqlite/store.ts';
 import { update } from '@ryokan/server/config-store/store.ts';
 import { dataPaths } from '@ryokan/server/host/paths.ts';
+import { run } from '@ryokan/server/host/process/exec.ts';
 import { NodeDb } from '@ryokan/server/tasks/node-db.ts';
 import type { Values } from '../../test/support/access/secret-markers.ts';
 import { type ApiSession, tokenSession } from '../../test/support/node/api-session.ts';
@@ -15,6 +17,8 @@ import { addDatastore } from '../lib/storages.ts';
 export interface Installation {
   readonly node: TestNode;
   readonly root: ApiSession;
+  /** An administrator with a ticket, for the methods that refuse tokens. */
+  readonly admin: ApiSession;
   /** A user who sees only the 12 guests of one pool. */
   readonly limited: ApiSession;
   /** Values for the required parameters of reads. */
@@ -39,6 +43,7 @@ export async function install(node: TestNode, folder: string, guests: number): P
   const datastore = await addDatastore(node, folder, 'dedup');
   await node.down();
   await defineGuests(node.dataDir, node.name, vms.length);
+  await writeDisks(node, folder, vms);
   await defineContainers(node, containers);
   writeArchives(join(folder, 'tar/dump'), containers);
   await writeDeduplicated(join(datastore, 'dump'), containers);
@@ -47,7 +52,18 @@ export async function install(node: TestNode, folder: string, guests: number): P
   recordTasks(node, guests * 20, guests / 2, vmids);
   await node.up();
   const [root, limited] = [await sessionOf(node, 'root@pam'), await sessionOf(node, userOf(0))];
-  return { node, root, limited, values: await createSamples(node, root) };
+  return { node, root, admin: await node.admin(), limited, values: await createSamples(node, root) };
+}
+
+/** Gives each VM the disk that its config names. */
+async function writeDisks({ dataDir }: TestNode, folder: string, vmids: readonly number[]): Promise<void> {
+  const empty = join(folder, 'empty.qcow2');
+  await run('qemu-img', ['create', '-f', 'qcow2', '-o', 'cluster_size=4096', empty, '1G']);
+  for (const vmid of vmids) {
+    const images = join(dataPaths(dataDir).storage, 'images', String(vmid));
+    mkdirSync(images, { recursive: true });
+    copyFileSync(empty, join(images, `vm-${vmid}-disk-0.qcow2`));
+  }
 }
 
 async function defineUsers({ dataDir }: TestNode, count: number, vmids: readonly number[]): Promise<void> {
@@ -128,6 +144,15 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     retention: 'keep-last=2',
   });
   await root.call('POST', '/cluster/firewall/groups', { group: 'web' });
+  for (const firewall of ['/cluster', vm, `${node.path}/lxc/${firstContainer}`].map(
+    (path) => `${path}/firewall`,
+  )) {
+    await root.call('POST', `${firewall}/rules`, { type: 'in', action: 'ACCEPT' });
+    await root.call('POST', `${firewall}/aliases`, { name: 'office', cidr: '192.0.2.1' });
+    await root.call('POST', `${firewall}/ipset`, { name: 'office' });
+  }
+  await root.call('POST', '/cluster/sdn/zones', { zone: 'inner', type: 'simple' });
+  await root.call('POST', '/cluster/sdn/vnets', { vnet: 'inner0', zone: 'inner' });
   const content = `${node.path}/storage/dedup/content`;
   const [backup] = await root.get<{ volid: string }[]>(content, { vmid: firstContainer });
   const values = {
@@ -135,7 +160,8 @@ async function createSamples(node: TestNode, root: ApiSession): Promise<Values> 
     ...{ snapname: 'first', upid, volume: backup?.volid, feature: 'snapshot', timeframe: 'year', ds: 'cpu' },
     ...{ userid: userOf(0), tokenid: 'sweep', groupid: 'group0', roleid: 'PVEVMAdmin', realm: 'pve' },
     ...{ poolid: 'pool0', path: `/vms/${ownVm}`, privilege: 'VM.Audit', group: 'web', iface: 'vmbr0' },
-    ...{ 'backup/': 'nightly', schedule: '2099-01-01', filepath: '/' },
+    ...{ 'backup/': 'nightly', schedule: '2099-01-01', filepath: '/', pos: 0, zone: 'inner', vnet: 'inner0' },
+    ...{ 'aliases/': 'office', 'ipset/': 'office', 'content/': `${ownVm}/vm-${ownVm}-disk-0.qcow2` },
   };
   return {
     ...Object.fromEntries(Object.entries(values).map(([name, value]) => [name, [String(value)]])),

@@ -91,7 +91,7 @@ async function measureSize(guests: number, note: BenchContext['note']): Promise<
 }
 
 async function measureReads(
-  { root, limited, values }: Installation,
+  { root, admin, limited, values }: Installation,
   daemon: number,
   note: BenchContext['note'],
 ) {
@@ -101,7 +101,10 @@ async function measureReads(
     if (!isSelected(`root ${method.path}`)) continue;
     const count = rows.size;
     for (const { path, query } of requests)
-      for (const [user, session] of Object.entries({ root, limited })) {
+      for (const [user, session] of Object.entries({
+        root: method.allowToken === false ? admin : root,
+        limited,
+      })) {
         const storage = /\/storage\/(tar|dedup)\b/.exec(path)?.[1];
         const samples: Sample[] = [];
         let status = 0;
