@@ -4,9 +4,14 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { DataKey } from '../../../storage/datastore/data-key.ts';
+import { FolderDatastore } from '../../../storage/datastore/folder-datastore.ts';
 import { uniqueDigests } from '../../../storage/datastore/index-file.ts';
+import { StreamWriter } from '../../../storage/datastore/stream.ts';
+import { modeTypes } from '../../../util/tar-stream/file-entry.ts';
 import type { BackupSource } from '../../core/source.ts';
 import { containerFiles } from '../container-files.ts';
+import { nameHash, numbers, record, tailMarker } from '../pxar/format.ts';
 import { tarOptions } from '../write-tar.ts';
 import { TarIndex } from './tar-index.ts';
 import { openTarTree } from './tar-tree.ts';
@@ -62,6 +67,54 @@ test('lists a directory from the archive if the catalog is unreadable', async ()
     lost.includes(digest) ? Promise.reject(new Error('lost')) : chunk(digest),
   );
   expect(await list(backup, 'var')).toMatchObject([{ name: 'link', ...motd }, { type: 'other' }]);
+});
+
+test('browses an encrypted split archive whose lookup table counts the file contents, or has a wrong hash', async () => {
+  const datastore = new FolderDatastore(at('split'), { key: DataKey.create() });
+  const created = await datastore.begin({ type: 'ct', vmid: 100, time: 1 });
+  const entry = (mode: number) => record('entry', numbers(mode, 0, 0, 0, 0));
+  const file = (name: string) =>
+    Buffer.concat([
+      record('filename', Buffer.from(`${name}\0`)),
+      entry(modeTypes.file),
+      record('payloadRef', numbers(0, 5)),
+    ]);
+  const { length } = file('a');
+  const table = numbers(
+    nameHash(Buffer.from('a')),
+    2 * length,
+    length + 5,
+    0,
+    length,
+    length + 5,
+    tailMarker,
+    0,
+    88,
+  );
+  const streams = {
+    'root.mpxar': [
+      record('version', numbers(2)),
+      entry(modeTypes.folder),
+      file('a'),
+      file('b'),
+      record('goodbye', table),
+    ],
+    'root.ppxar': [record('payload', Buffer.from('hello'))],
+  };
+  for (const [name, parts] of Object.entries(streams)) {
+    const index = await created.beginIndex(name);
+    const writer = new StreamWriter(index);
+    await writer.write(Buffer.concat(parts));
+    await writer.finish();
+    await index.finish(writer.index);
+  }
+  await created.finish();
+  const backup = await datastore.open(created.name);
+  expect(await list(backup, '')).toMatchObject([
+    { name: 'a', size: 5 },
+    { name: 'b', size: 5 },
+  ]);
+  expect([await download(backup, 'a'), await download(backup, 'b')]).toEqual(['hello', 'hello']);
 });
 
 test('scans an archive once for concurrent and later requests, and again after it was replaced', async () => {

@@ -12,7 +12,7 @@ import type { FoundFile } from '../../core/files/found-file.ts';
 import { TimeSlices } from '../../core/files/time-slices.ts';
 import { configFolder } from '../archived-config.ts';
 import { itemBytes, nameHash, recordHeader, tailMarker } from '../pxar/format.ts';
-import { filesAsTar, type PxarItem, readPxar } from '../pxar/reader.ts';
+import { filesAsTar, type FoundFile as PxarFile, type PxarItem, readPxar } from '../pxar/reader.ts';
 import { type BackupStreams, openPxar, openStream } from '../stored-files.ts';
 import {
   type BackupTree,
@@ -24,7 +24,7 @@ import {
   nameOf,
 } from './backup-tree.ts';
 import { CatalogReader } from './catalog-reader.ts';
-import { configFiles, visitFiles } from './scan.ts';
+import { configFiles, isWithin, visitFiles } from './scan.ts';
 
 const catalogFile = 'catalog.pcat1.didx';
 /** Lookups alternate between the table of a directory and its files. */
@@ -85,10 +85,21 @@ export class PxarTree implements BackupTree {
   async read(paths: readonly string[], visit: MemberVisitor): Promise<void> {
     const { archive, contents } = await this.open();
     for (const path of paths) {
+      // Lookup tables of other programs may be wrong, so only the archive itself can show that a path is missing.
       const item = await this.locate(path);
-      if (!item) continue;
-      const tar = new ByteReader(filesAsTar(readPxar(archive, contents, item), false));
+      const files = readPxar(archive, contents, item);
+      const tar = new ByteReader(filesAsTar(this.filesAt(path, files), false));
       await visitFiles(readTar(tar), this.signal, visit);
+    }
+  }
+
+  /** Yields the file at `path`, or the directory with its contents. */
+  private async *filesAt(path: string, files: AsyncIterable<PxarFile>): AsyncGenerator<PxarFile> {
+    for await (const file of files) {
+      if (this.slices.isOver) await this.slices.next();
+      if (path !== '' && !isWithin(file.entry.path, path)) continue;
+      yield file;
+      if (file.entry.path === path && file.entry.type !== 'folder') return;
     }
   }
 
@@ -192,8 +203,9 @@ export class PxarTree implements BackupTree {
     const { archive } = await this.open();
     const bytes = await archive.read(table.start + recordHeader + slot * itemBytes, itemBytes);
     const start = table.start - Number(bytes.readBigUInt64LE(8));
-    const end = start + Number(bytes.readBigUInt64LE(16));
-    if (start < 0 || end > table.start) throw damaged();
+    // In a split archive, the length of a file may include its content, which is in the other stream.
+    const end = Math.min(table.start, start + Number(bytes.readBigUInt64LE(16)));
+    if (start < 0) throw damaged();
     return { hash: bytes.readBigUInt64LE(0), parent, start, end };
   }
 }
