@@ -143,7 +143,9 @@ export const markNodeRestored = (root: string): Promise<void> =>
   writeFileAtomic(nodeMark(root), String(Date.now()));
 /** Returns the time of `restore-node` in ms since the epoch, or undefined for an original node. */
 export const nodeRestoredAt = (root: string): number | undefined =>
-  Number(readTextIfPresent(nodeMark(root))) || undefined;
+  // Reports ask once per guest, and the exception for a missing file costs far more than the test.
+  (statSync(nodeMark(root), { throwIfNoEntry: false }) && Number(readTextIfPresent(nodeMark(root)))) ||
+  undefined;
 
 /** Exists from a restore on a cluster member until a start has checked that the backup has a cluster. */
 const memberMark = (paths: DataPaths): string => join(paths.root, 'restored-member');

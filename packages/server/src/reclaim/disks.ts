@@ -5,7 +5,6 @@ import type { ReclaimableItem, ReclaimReport, SnapshotSize } from '@ryokan/api/m
 import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
 import { listKeptVolumes } from '../guests/recover-volume.ts';
-import { snapshotGuests } from '../snapshot-jobs/jobs.ts';
 import type { Volume } from '../storage/core/manager.ts';
 import { mayReadVolume, type VolumeCaller } from '../storage/core/volume-access.ts';
 import { type DiskActivity, isRecentWrite, readDiskActivity } from '../storage/deletion/disk-activity.ts';
@@ -17,6 +16,7 @@ import { indexVolumeUsers, isAttached } from '../storage/deletion/volume-users.t
 import { mapConcurrent } from '../util/map-concurrent.ts';
 import { readableTime } from '../util/readable-time.ts';
 import { mergeReports } from './report.ts';
+import { guestsWithSections } from './snapshots.ts';
 
 const maxConcurrentChecks = 4;
 
@@ -61,7 +61,7 @@ export async function snapshotSizes(
 ): Promise<SnapshotSize[]> {
   if (!(await services.storage.driver(storage)).capabilities.copiedSnapshot?.length) return [];
   const vmids = new Set(
-    snapshotGuests(services.store)
+    guestsWithSections(services.store)
       .filter(({ type, file }) => type === 'lxc' && Object.keys(file.snapshots).length > 0)
       .flatMap(({ vmid }) => (caller.can(`/vms/${vmid}`, ['VM.Audit']) ? [vmid] : [])),
   );

@@ -7,12 +7,27 @@ import { PruneBackups } from '@ryokan/api/schema/storage-options.ts';
 import { msg, withTexts } from '@ryokan/api/text.ts';
 import { sectionValue } from '../config-store/documents/section-document.ts';
 import type { ConfigStore } from '../config-store/store.ts';
+import { parseGuestPath } from '../guests/core/guest-store.ts';
 import { markOf } from '../guests/core/snapshots/marks.ts';
 import { snapshotDisks } from '../guests/core/snapshots/operations.ts';
 import { guestDrivers } from '../guests/drivers.ts';
-import { ownSnapshots, selectedBy, snapshotGuests, snapshotJobSection } from '../snapshot-jobs/jobs.ts';
+import {
+  ownSnapshots,
+  type SnapshotGuest,
+  selectedBy,
+  snapshotGuests,
+  snapshotJobSection,
+} from '../snapshot-jobs/jobs.ts';
 import type { VolumeCaller } from '../storage/core/volume-access.ts';
 import { isEnabled, jobs } from '../tasks/jobs/jobs.ts';
+
+/** Like `snapshotGuests`, but parses only the configs that can have a snapshot section. */
+export function guestsWithSections(store: ConfigStore): SnapshotGuest[] {
+  const vmids = store
+    .list('nodes/')
+    .flatMap(({ path, text }) => (text.includes('[') && parseGuestPath(path)?.vmid) || []);
+  return snapshotGuests(store, new Set(vmids));
+}
 
 /** `copiesOn` has, by node, the sizes of the snapshots that are copies. */
 export function oldSnapshots(
@@ -27,7 +42,7 @@ export function oldSnapshots(
       !keepsAll(readPropertyString(PruneBackups, sectionValue(job, 'retention') ?? '').value ?? {}),
   );
   const reason = msg`[reclaim.oldSnapshot] The snapshot has no expiry, and no job removes it.`;
-  return snapshotGuests(store).flatMap((guest) => {
+  return guestsWithSections(store).flatMap((guest) => {
     const { vmid, node, type, file } = guest;
     if (!caller.can(`/vms/${vmid}`, ['VM.Audit', 'VM.Snapshot'])) return [];
     const covered = pruning.filter((job) => selectedBy(job)(guest)).flatMap((job) => ownSnapshots(job, file));

@@ -4,9 +4,9 @@
  * @module-tag safety
  */
 import fs from 'node:fs';
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Testbed } from '../../api/handlers/storage/testing/storage-testbed.ts';
@@ -174,6 +174,18 @@ test('lists what others have added, protected, verified, overwritten and removed
     { unreadable: expect.any(String) },
     { vmid: 101 },
   ]);
+});
+
+test('lists the backups behind a symbolic link, and indexes the others while a backup is running', async () => {
+  const linked = dirname(await writeDeduplicated(100, 1));
+  await rename(linked, join(bed.root, 'elsewhere'));
+  await symlink(join(bed.root, 'elsewhere'), linked);
+  const finished = await writeDeduplicated(101, 1);
+  await mkdir(join(dump, 'ct/101/2026-02-01T00:00:00Z'));
+  await listed();
+  const reads = watchReads();
+  expect(await listed()).toMatchObject([{ vmid: 100 }, { vmid: 101 }]);
+  expect(reads().filter((path) => path.startsWith(finished))).toEqual([]);
 });
 
 test('reads the notes of many archives once, until they change', async () => {

@@ -272,13 +272,8 @@ async function pruneUnfinished(
 }
 
 /** Derives a backup's guest from its name. The guest is unknown if the start of the name has been changed. */
-export function backupOf({
-  volid,
-  vmid,
-  ctime = 0,
-  immutableUntil = 0,
-  ...volume
-}: Volume): RetentionCandidate {
+export function backupOf(volume: Volume): RetentionCandidate {
+  const { volid, vmid, ctime = 0, immutableUntil = 0 } = volume;
   const isProtected = volume.protected || immutableUntil * 1000 > Date.now();
   const { name } = parseVolumeId(volid);
   const named = /^backup\/vzdump-(qemu|lxc)-/.exec(name)?.[1] as GuestType | undefined;

@@ -35,6 +35,7 @@ export async function listKeptLeftovers(services: Services, storage: string): Pr
   // A rename that cannot be finished keeps its record, and reports its error when its old name is needed.
   await renames.finish(() => true).catch(() => {});
   const leftovers = (await driver.leftovers?.()) ?? [];
+  if (leftovers.length === 0) return [];
   const renaming = renames.owners();
   const isOrphan = createOrphanFilter(services, storage);
   return leftovers.flatMap((leftover) => {

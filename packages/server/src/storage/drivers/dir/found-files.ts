@@ -30,6 +30,23 @@ export const findFiles = (folder: string, depth: number): Promise<FoundFile[]> =
 
 /** Like `findFiles`, for any expression of find(1). */
 export async function findMatching(folder: string, wanted: readonly string[]): Promise<FoundFile[]> {
+  try {
+    return await find(['-H', folder, '-ignore_readdir_race', ...wanted], '%P');
+  } catch (error) {
+    if (!['ENOENT', 'ENOTDIR'].includes(await lstat(folder).then(() => '', errorCode))) throw error;
+    return [];
+  }
+}
+
+/** Returns the stats of files, named by their paths. Omits those that are missing or cannot be inspected. */
+export const statFiles = (paths: readonly string[]): Promise<FoundFile[]> =>
+  find(['-files0-from', '-', '-maxdepth', '0'], '%p', { input: paths.join('\0'), okCodes: [0, 1] });
+
+async function find(
+  args: readonly string[],
+  nameFormat: string,
+  options: { readonly input?: string; readonly okCodes?: number[] } = {},
+): Promise<FoundFile[]> {
   const decoder = new StringDecoder('utf8');
   const found: FoundFile[] = [];
   let rest = '';
@@ -38,13 +55,7 @@ export async function findMatching(folder: string, wanted: readonly string[]): P
     rest = lines.pop() ?? '';
     for (const line of lines) found.push(parseFindLine(line));
   };
-  const shown = ['-printf', '%y %i %s %b %C@ %T@ %P\\0'];
-  try {
-    await run('find', ['-H', folder, '-ignore_readdir_race', ...wanted, ...shown], { onData });
-  } catch (error) {
-    if (!['ENOENT', 'ENOTDIR'].includes(await lstat(folder).then(() => '', errorCode))) throw error;
-    return [];
-  }
+  await run('find', [...args, '-printf', `%y %i %s %b %C@ %T@ ${nameFormat}\\0`], { ...options, onData });
   return found;
 }
 

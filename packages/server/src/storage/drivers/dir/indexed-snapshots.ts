@@ -12,7 +12,7 @@ import {
   snapshotInfo,
   unreadableSnapshot,
 } from '../../datastore/snapshots.ts';
-import { type FoundFile, findMatching } from './found-files.ts';
+import { type FoundFile, findMatching, statFiles } from './found-files.ts';
 
 const maxConcurrentReads = 8;
 
@@ -49,23 +49,28 @@ export async function listIndexedSnapshots(
 async function findVersions(root: string) {
   const versions = new Map<string, string | undefined>();
   const links: { readonly type: string; readonly vmid: number }[] = [];
-  const wanted = ['-mindepth', '1', '-maxdepth', '3', '(', '-type', 'd,l', '-o', '-name', manifestFile, ')'];
   for (const type of ['vm', 'ct']) {
-    if (!(await readdir(`${root}/${type}`).catch(ignoreMissing))?.length) continue;
-    // `find` reports a directory before its files.
-    let folder: FoundFile | undefined;
-    for (const file of await findMatching(`${root}/${type}`, wanted)) {
-      const depth = file.name.split('/').length;
-      if (depth === 1 && !file.isFolder && /^\d+$/.test(file.name))
-        links.push({ type, vmid: Number(file.name) });
-      if (depth === 2 && file.isFolder) {
-        folder = file;
-        versions.set(`${type}/${file.name}`, undefined);
-      }
-      if (depth !== 3 || !file.isFile || !folder) continue;
+    const parent = `${root}/${type}`;
+    if (!(await readdir(parent).catch(ignoreMissing))?.length) continue;
+    const entries = await findMatching(parent, ['-mindepth', '1', '-maxdepth', '2', '-type', 'd,l']);
+    for (const { name, isFolder } of entries)
+      if (!isFolder && /^\d+$/.test(name)) links.push({ type, vmid: Number(name) });
+    const folders = entries.filter(({ name, isFolder }) => isFolder && name.includes('/'));
+    if (folders.length === 0) continue;
+    // Naming the manifests takes half the time of a search that opens each directory.
+    const manifestOf = ({ name }: FoundFile) => `${parent}/${name}/${manifestFile}`;
+    const manifests = new Map((await statFiles(folders.map(manifestOf))).map((file) => [file.name, file]));
+    for (const folder of folders) {
       // The directory changes with the protection mark, and the manifest alone if it is overwritten in place.
-      const [ofFolder, ofManifest] = [fileVersion(folder.facts), fileVersion(file.facts)];
-      if (ofFolder && ofManifest) versions.set(`${type}/${folder.name}`, `${ofFolder} ${ofManifest}`);
+      const manifest = manifests.get(manifestOf(folder));
+      const [ofFolder, ofManifest] = [
+        fileVersion(folder.facts),
+        manifest?.isFile && fileVersion(manifest.facts),
+      ];
+      versions.set(
+        `${type}/${folder.name}`,
+        ofFolder && ofManifest ? `${ofFolder} ${ofManifest}` : undefined,
+      );
     }
   }
   return { versions, links };
