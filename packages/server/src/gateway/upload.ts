@@ -4,7 +4,6 @@
  * upload leaves nothing in the spool.
  */
 import { randomBytes } from 'node:crypto';
-import { createWriteStream } from 'node:fs';
 import { unlink } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -18,6 +17,7 @@ import type { DaemonLink, ReplyHead } from './daemon-link.ts';
 import type { NodeRelay } from './node-relay.ts';
 import { requestHeadOf } from './request-head.ts';
 import { relayCall, sendErrorResponse, sendReply } from './response.ts';
+import { spoolWriter } from './spool-writer.ts';
 
 export interface UploadContext {
   readonly link: DaemonLink;
@@ -150,12 +150,6 @@ function receiveLocalUpload(
   }
 }
 
-/**
- * Write buffer size in bytes. Data arrives in 16 KiB chunks, which the buffer batches into larger disk
- * writes.
- */
-const writeBufferBytes = 1024 ** 2;
-
 /** Detects an error in an extjs response, whose HTTP status is always 200. */
 const isFailure = (body: Buffer): boolean => body.subarray(0, 12).toString() === '{"success":0';
 
@@ -165,7 +159,7 @@ const aborted = () =>
 /** Streams a file part to disk. Rejects if the client aborts the upload. */
 function store(stream: Readable, request: IncomingMessage, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    const out = createWriteStream(path, { flags: 'wx', mode: 0o600, highWaterMark: writeBufferBytes });
+    const out = spoolWriter(path);
     const fail = (error: Error) => {
       stream.unpipe(out);
       stream.resume();
