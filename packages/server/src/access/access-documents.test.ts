@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { runDryRun, withDryRunSupport } from '../config-store/dry-run.ts';
 import { MemoryStore } from '../config-store/memory-store.ts';
+import { withPreloadedGuests } from '../config-store/preloaded.ts';
 import { DelayedStore } from '../config-store/testing/delayed-store.fixture.ts';
 import { readUserConfig, userCfg } from './access-documents.ts';
 import { createPool } from './pools.ts';
@@ -30,4 +31,9 @@ it('applies all edits that are requested at the same time, even if one is refuse
   );
   expect(results.filter(({ status }) => status === 'rejected')).toHaveLength(1);
   expect(readUserConfig(store).pools.size).toBe(names.length);
+});
+
+it('shares the parsed users with a view that lives for one request', () => {
+  const store = new MemoryStore();
+  expect(readUserConfig(withPreloadedGuests(store))).toBe(readUserConfig(store));
 });

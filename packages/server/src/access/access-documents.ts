@@ -5,6 +5,7 @@
 
 import { catalog } from '../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../config-store/dry-run.ts';
+import { storeBehind } from '../config-store/preloaded.ts';
 import { type CommitOptions, type ConfigStore, ConflictError, queueUpdate } from '../config-store/store.ts';
 import { formatTokenOrigins, parseTokenOrigins, type TokenOrigins } from './auth/token-origins.ts';
 import { formatTokenSecrets, parseTokenSecrets, type TokenSecrets } from './auth/token-secrets.ts';
@@ -58,7 +59,8 @@ function cachedReader<T>(
   parse: (text: string) => T,
   caches: Caches<T> = new WeakMap(),
 ): (store: ConfigStore) => T {
-  return (store) => {
+  return (view) => {
+    const store = storeBehind(view);
     let cache = caches.get(store);
     if (!cache) {
       const fresh: Cache<T> = {};

@@ -5,11 +5,16 @@ import type { ConfigStore, Doc } from './store.ts';
 const maxSingleReads = 300;
 const guestFolders = ['vmlist/', 'nodes/', 'backup-state/'];
 
+const sources = new WeakMap<ConfigStore, ConfigStore>();
+
+/** Returns the store behind a view. A cache with a watch belongs to that store, or each request would leave a watch behind. */
+export const storeBehind = (view: ConfigStore): ConfigStore => sources.get(view) ?? view;
+
 /** `get` may return the documents of guests as they were earlier in the request. It must not outlive the request. */
 export function withPreloadedGuests(store: ConfigStore): ConfigStore {
   let reads = 0;
   let loaded: ReadonlyMap<string, Doc> | undefined;
-  return {
+  const view: ConfigStore = {
     get(path) {
       if (!guestFolders.some((prefix) => path.startsWith(prefix)) || ++reads <= maxSingleReads)
         return store.get(path);
@@ -22,4 +27,6 @@ export function withPreloadedGuests(store: ConfigStore): ConfigStore {
     history: (path, limit) => store.history(path, limit),
     close: () => store.close(),
   };
+  sources.set(view, storeBehind(store));
+  return view;
 }
