@@ -2,7 +2,7 @@
 import type { ConfigStore } from '../../config-store/store.ts';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { parseSize } from '../../guests/core/config/disk-size.ts';
-import { type GuestType, salvageGuest } from '../../guests/core/guest-store.ts';
+import { type GuestType, guestProperties } from '../../guests/core/guest-store.ts';
 import { volumesIn } from '../core/replaced-volumes.ts';
 import { backupStrategies } from '../strategies.ts';
 
@@ -18,7 +18,7 @@ export interface CoveredDisk {
 /** Lists the disks of a guest on any node. Returns an empty list if its config cannot be read. */
 export function coveredDisks(store: ConfigStore, type: GuestType, node: string, vmid: number): CoveredDisk[] {
   try {
-    const { properties } = salvageGuest(store, type, node, vmid).file;
+    const properties = guestProperties(store, type, node, vmid);
     const { included, excluded } = backupStrategies[type].writer.coverage(properties);
     const sizeOf = (key: string) =>
       parseSize(/(?:^|,)size=([^,]+)/.exec(properties[key] ?? '')?.[1] ?? '') ?? 0;

@@ -5,9 +5,10 @@ import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../../access/access-documents.ts';
 import { poolOf } from '../../access/pools.ts';
 import { sectionValue } from '../../config-store/documents/section-document.ts';
+import { withPreloadedGuests } from '../../config-store/preloaded.ts';
 import { isImportClaim } from '../../guests/core/config/import-claim.ts';
 import { hasStandbyMark } from '../../guests/core/config/standby-mark.ts';
-import { guestOwner, guestPath, salvageGuest, usedVmids } from '../../guests/core/guest-store.ts';
+import { guestOwner, guestPath, guestProperties, usedVmids } from '../../guests/core/guest-store.ts';
 import { jobs } from '../../tasks/jobs/jobs.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import { isDefaultJob } from '../core/default-job.ts';
@@ -43,12 +44,13 @@ export function assertHasSelection(options: BackupRunRequest): void {
 
 /** Returns the selected guests on `node`, or in the whole cluster if it is undefined. */
 export function selectedGuests(
-  { store }: BackupServices,
+  services: BackupServices,
   options: BackupRunRequest,
   node?: string,
 ): SelectedGuest[] {
   const { vmid, pool, tags, all, exclude } = options;
   assertHasSelection(options);
+  const store = withPreloadedGuests(services.store);
   const isSelected = selectionOf({ vmid, pool, tags, all, exclude });
   const config = readUserConfig(store);
   const guests: SelectedGuest[] = [];
@@ -60,7 +62,7 @@ export function selectedGuests(
     // A VMID can be claimed before its config exists.
     const properties = () =>
       store.get(guestPath(owner.type, owner.node, id))
-        ? salvageGuest(store, owner.type, owner.node, id).file.properties
+        ? guestProperties(store, owner.type, owner.node, id)
         : {};
     const guestTags = tags || id >= firstSelftestVmid ? properties().tags : undefined;
     if (!isSelected({ vmid: id, node: owner.node, pool: poolOf(config, id), tags: guestTags })) continue;

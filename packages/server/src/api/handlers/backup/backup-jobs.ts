@@ -53,6 +53,7 @@ import {
   sectionValues,
 } from '../../../config-store/documents/section-document.ts';
 import { isInDryRun, skipInDryRun } from '../../../config-store/dry-run.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import { guestName } from '../../../guests/guest-name.ts';
 import type { Services } from '../../../node/services.ts';
 import { jobRuns } from '../../../tasks/jobs/history.ts';
@@ -193,7 +194,7 @@ function coverageHandlers(table: HandlerTable, services: DaemonServices): void {
       visible.map(({ vmid }) => vmid),
       call.signal,
     );
-    const schedule = new BackupSchedule(store);
+    const schedule = new BackupSchedule(withPreloadedGuests(store));
     return visible.map((guest) => {
       const { vmid, type, name } = guest;
       const row = { vmid, type, ...(name === undefined ? {} : { name }) };

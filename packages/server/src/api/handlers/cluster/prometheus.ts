@@ -1,9 +1,11 @@
 /** Handler of the endpoint that Prometheus scrapes. */
+
 import { prometheusMetrics } from '@ryokan/api/methods/cluster/metric-servers.ts';
 import { CachedBackupStates } from '../../../backup/check/protection/cached-states.ts';
 import { protectionOf } from '../../../backup/check/protection/protection.ts';
 import { BackupSchedule } from '../../../backup/check/protection/schedule.ts';
 import { BackupInventory } from '../../../backup/keep/backup-inventory.ts';
+import { withPreloadedGuests } from '../../../config-store/preloaded.ts';
 import { prometheusText } from '../../../status/prometheus.ts';
 import type { DaemonServices } from '../../daemon-services.ts';
 import { TextReply } from '../../dispatcher.ts';
@@ -17,7 +19,7 @@ export function prometheusHandler(table: HandlerTable, services: DaemonServices)
     backups
       .refreshIfDue()
       .catch((err: unknown) => services.log.warn({ err }, 'the backups cannot be listed for the metrics'));
-    const schedule = new BackupSchedule(store);
+    const schedule = new BackupSchedule(withPreloadedGuests(store));
     const text = prometheusText({
       now: Math.floor(Date.now() / 1000),
       rows: resources.listFor(call),
