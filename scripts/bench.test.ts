@@ -37,7 +37,10 @@ test('writes different data to each chunk of an increment', async () => {
       starts.add(data.toString('latin1', offset, offset + 32));
     return '';
   });
-  await changeDisk({ guestSocket: () => '' }, 100);
+  const folder = await mkdtemp(join(tmpdir(), 'ryokan-bench-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const guestSocket = (_vmid: number, kind: string) => join(folder, kind);
+  await changeDisk({ guestSocket, guestPid: async () => process.pid }, 100);
   expect(starts.size).toBe(16);
 }, 60_000);
 

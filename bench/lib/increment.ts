@@ -1,7 +1,6 @@
 /** Changes the disk of a running VM between two backups, and checks that the second backup was an increment. */
 import { randomBytes } from 'node:crypto';
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { chmod, rm, writeFile } from 'node:fs/promises';
 import type { ApiSession } from '../../test/support/node/api-session.ts';
 import type { TestNode } from '../../test/support/node/node.ts';
 import { qmp } from '../../test/support/vm/qmp.ts';
@@ -11,20 +10,23 @@ const changedMib = 64;
 const offsetMib = 256;
 
 /** Writes new data that compresses to about half its size. A repeated pattern would be stored as one tiny chunk. */
-export async function changeDisk(node: Pick<TestNode, 'guestSocket'>, vmid: number): Promise<void> {
-  const folder = await mkdtemp('/var/tmp/ryokan-bench-');
-  const data = join(folder, 'changes');
+export async function changeDisk(
+  node: Pick<TestNode, 'guestSocket' | 'guestPid'>,
+  vmid: number,
+): Promise<void> {
+  const data = node.guestSocket(vmid, 'changes');
+  // QEMU sees only its own root, in which the folder of its sockets is private.
+  const file = `/proc/${await node.guestPid(vmid)}/root${data}`;
   try {
-    await writeFile(data, randomBytes((changedMib * 1024 ** 2) / 2).toString('hex'), 'latin1');
+    await writeFile(file, randomBytes((changedMib * 1024 ** 2) / 2).toString('hex'), 'latin1');
     // QEMU runs as another user.
-    await chmod(folder, 0o711);
-    await chmod(data, 0o644);
+    await chmod(file, 0o644);
     for (const command of [`write -s ${data} ${offsetMib}M ${changedMib}M`, 'flush'])
       await qmp(node.guestSocket(vmid, 'qmp'), 'human-monitor-command', {
         'command-line': `qemu-io -d scsi0 "${command}"`,
       });
   } finally {
-    await rm(folder, { recursive: true });
+    await rm(file, { force: true });
   }
 }
 

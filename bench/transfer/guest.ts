@@ -45,7 +45,7 @@ export async function withGuest<T>(
   await createIdleVm(root, { ...placeOf(bench), ...guest });
   mkdirSync(baselineFolder, { recursive: true });
   // QEMU gets the folders that `args` names.
-  await root.run('PUT', `${vmPath(placeOf(bench))}/config`, {
+  await root.call('PUT', `${vmPath(placeOf(bench))}/config`, {
     args: `-fw_cfg name=opt/bench,string=${baselineFolder}`,
   });
   await prepare?.();
