@@ -80,7 +80,9 @@ export const qemuMigrate = defineMethod({
       }),
     ),
     migration_type: Optional(
-      Enum(['secure', 'insecure'], { description: 'insecure: no encryption (root@pam only).' }),
+      Enum(['secure', 'insecure'], {
+        description: 'insecure: no encryption for a running VM (root@pam only).',
+      }),
     ),
     force: Optional(
       Type.Boolean({

@@ -1,4 +1,5 @@
 /** Applies the user's templates in /etc/pve/notification-templates to the subject and body of notifications. */
+import { withoutByteOrderMark } from '@ryokan/api/decode-text.ts';
 import { textOf } from '@ryokan/api/errors.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import { readMembers } from '../../cluster/members-document.ts';
@@ -38,7 +39,7 @@ export function applyTemplates(
         target,
         ...event.data,
       };
-      const output = renderTemplate(doc.text.replace(/^\uFEFF/, ''), data, {
+      const output = renderTemplate(withoutByteOrderMark(doc.text), data, {
         isHtml: part.endsWith('.html'),
       });
       return output.trim() === '' ? undefined : output;
