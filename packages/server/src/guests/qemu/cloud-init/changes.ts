@@ -11,8 +11,14 @@ import { shownValue } from '../../core/config/config-change.ts';
 import type { ConfigProperties, GuestConfigFile } from '../../core/config/config-file.ts';
 import { cloudInitKey } from './drive.ts';
 
-/** Config keys that are used only to generate the image. */
-export const cloudInitKeys: readonly string[] = keysWhere('qemu', (traits) => traits.inCloudInitImage);
+const imageKeys = keysWhere('qemu', (traits) => traits.inCloudInitImage);
+const isNumbered = (key: string): boolean => /\d$/.test(key);
+
+/** Config keys that are used only to generate the image, in the order in which the API lists them. */
+export const cloudInitKeys: readonly string[] = [
+  ...imageKeys.filter((key) => !isNumbered(key)).sort(),
+  ...imageKeys.filter(isNumbered),
+];
 
 /** All keys that affect the image, including those that supply the host name and MAC addresses. */
 const recordedKeys: readonly string[] = [...cloudInitKeys, 'name', ...qemuNetKeys];
