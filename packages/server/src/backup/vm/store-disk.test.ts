@@ -105,6 +105,23 @@ test('stores the point-in-time content and rereads only the chunks that the gues
   }
 });
 
+test('reads the rest of a partial last sector as zeros, and rejects a file that lacks a whole sector', async ({
+  onTestFinished,
+}) => {
+  const folder = await mkdtemp('/tmp/ryokan-store-disk-');
+  onTestFinished(() => rm(folder, { recursive: true }));
+  const path = join(folder, 'image');
+  const disk = { size, extents: extentsOf(0, 1, 2, 3), read: () => Promise.reject(new Error('unused')) };
+  const direct = { path, later: async () => ({ extents: extentsOf(), close() {} }) };
+  const backUpWithout = async (bytes: number) => {
+    await writeFile(path, Buffer.alloc(size - bytes, 1));
+    return storeDisk(disk, sink, { limit, workers: 1, signal, onBytes() {}, direct });
+  };
+  const { index } = await backUpWithout(511);
+  expect(index.digest(3)).toEqual(sha256(Buffer.alloc(chunkSize / 2, 1).fill(0, chunkSize / 2 - 511)));
+  await expect(backUpWithout(512)).rejects.toThrow('is shorter than the disk');
+});
+
 test.skipIf(process.getuid?.() !== 0 || !existsSync('/dev/loop-control'))(
   'stores the data on a block device even if its page cache is stale',
   async ({ onTestFinished }) => {

@@ -75,7 +75,7 @@ export async function storeDisk(
     );
   if (!direct) await pass(disk);
   else {
-    await withFile(direct.path, pass);
+    await withFile(direct.path, size, pass);
     const later = await direct.later();
     try {
       const rewritten = await dataBytesByChunk(later, size, withData);
@@ -88,8 +88,12 @@ export async function storeDisk(
   return { index, read, written };
 }
 
+/** QEMU rounds the size of a raw file up to whole sectors, and reads the added bytes as zeros. */
+const sectorBytes = 512;
+
 async function withFile(
   path: string,
+  diskSize: number,
   work: (source: Pick<NbdClient, 'read'>) => Promise<void>,
 ): Promise<void> {
   const file = await open(path, 'r');
@@ -100,7 +104,10 @@ async function withFile(
     await work({
       async read(offset, target) {
         const { bytesRead } = await file.read(target, 0, target.length, offset);
-        if (bytesRead < target.length) throw new Error(`'${path}' is shorter than the disk`);
+        if (bytesRead === target.length) return;
+        if (diskSize - (offset + bytesRead) >= sectorBytes)
+          throw new Error(`'${path}' is shorter than the disk`);
+        target.fill(0, bytesRead);
       },
     });
   } finally {
