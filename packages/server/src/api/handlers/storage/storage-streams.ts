@@ -14,6 +14,7 @@ import {
 import { openStream } from '../../../storage/copy/streams/node-stream.ts';
 import { volumeSpecOf } from '../../../storage/copy/streams/volume-spec.ts';
 import { receiveVolume, sendFormats, sendVolume } from '../../../storage/copy/streams/volume-streams.ts';
+import { stagedFileUndo } from '../../../storage/sources/uploads/undos.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
 export function storageStreamHandlers(table: HandlerTable, services: Services): void {
@@ -46,7 +47,9 @@ export function storageStreamHandlers(table: HandlerTable, services: Services): 
       };
       const { capabilities } = await manager.driver(parseVolumeId(volume).storage);
       if (capabilities.localPath) await assertNotVolumeItself(filename, await manager.path(volume));
-      const { sink, finish, close } = fileSink(filename);
+      const { sink, finish, close } = fileSink(filename, (path) =>
+        task.undo(stagedFileUndo, { path, isUserFolder: 1 }),
+      );
       try {
         await sendVolume(services, { volid: volume, format, ...state }, sink, task);
         await finish();

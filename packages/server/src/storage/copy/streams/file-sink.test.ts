@@ -1,6 +1,6 @@
-import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { assertNotDescriptorPath, assertNotVolumeItself, fileSink } from './file-sink.ts';
 
@@ -24,6 +24,29 @@ it('replaces all of an existing file', async () => {
   for (const part of ['n', 'ew']) await sink(Buffer.from(part));
   await finish().finally(close);
   expect(await readFile(path, 'utf8')).toBe('new');
+});
+
+it('leaves no partial file and keeps an earlier one if the export does not finish', async () => {
+  const path = await existingFile();
+  for (const target of [path, `${path}-new`]) {
+    const { sink, close } = fileSink(target);
+    await sink(Buffer.from('part')).finally(close);
+  }
+  expect(await readdir(dirname(path))).toEqual(['file']);
+  expect(await readFile(path, 'utf8')).toBe('earlier content');
+});
+
+it('writes through a symlink and keeps the mode of the replaced file', async () => {
+  const path = await existingFile();
+  await chmod(path, 0o640);
+  for (const name of ['file', 'missing']) {
+    await symlink(name, `${path}-to-${name}`);
+    const { sink, finish, close } = fileSink(`${path}-to-${name}`);
+    await sink(Buffer.from('new'));
+    await finish().finally(close);
+    expect(await readFile(join(dirname(path), name), 'utf8')).toBe('new');
+  }
+  expect((await stat(path)).mode & 0o777).toBe(0o640);
 });
 
 it('refuses the volume itself as the target, under any name', async () => {
