@@ -7,6 +7,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -162,6 +163,31 @@ describe('VM migration', () => {
       }
     },
   );
+
+  test('keeps a raw disk sparse in a live migration, and still ignores the discards of the guest', async () => {
+    const disks = ['--scsi0', 'local:0.25,format=raw', '--virtio0', 'local:0.25,format=raw,iothread=1'];
+    await first.cli('qm', 'create', '170', '--memory', '32', ...disks);
+    await first.cli('qm', 'start', '170');
+    try {
+      await accessTestPattern(first, 170, 'scsi0', 'write');
+      for (const [from, to, name] of [
+        [first, second, 'pve2'],
+        [second, first, 'pve1'],
+      ] as const) {
+        await from.cli('qm', 'migrate', '170', name, '--online', '1', '--with-local-disks', '1');
+        const folder = join(to.data, 'storage/images/170');
+        const allocatedMib = () =>
+          readdirSync(folder).reduce((sum, file) => sum + statSync(join(folder, file)).blocks / 2048, 0);
+        expect(allocatedMib()).toBeLessThan(8);
+        const discard = { 'command-line': 'qemu-io -d scsi0 "discard 1M 4M"' };
+        await qmp(join(to.data, 'run/qemu/170.qmp'), 'human-monitor-command', discard);
+        expect(allocatedMib()).toBeGreaterThanOrEqual(4);
+        await accessTestPattern(to, 170, 'scsi0', 'read');
+      }
+    } finally {
+      for (const node of nodes) await node.cli('qm', 'stop', '170').catch(() => {});
+    }
+  });
 
   test('takes a snapshot of a VM that is still paused after its migration', async () => {
     await first.cli('qm', 'create', '150', '--memory', '32', '--scsi0', 'shared:0.01,format=qcow2');

@@ -2,7 +2,6 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { urlHost } from '@ryokan/api/host-port.ts';
 import { msg } from '@ryokan/api/text.ts';
-import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import type { DataPaths } from '../../host/paths.ts';
 import type { TargetEndpoint } from '../../transfer/endpoint.ts';
@@ -10,6 +9,7 @@ import { freePort } from '../../transfer/free-port.ts';
 import type { Tunnels } from '../../transfer/tunnel.ts';
 import { deadline } from '../../util/deadline.ts';
 import { newKey, type TunnelUse, tunnelSocket } from './channel.ts';
+import { exportDisk } from './disk-exports.ts';
 import { memoryChannels, setMemoryChannels } from './memory-channels.ts';
 import { isWritten, type VmOffer } from './offer.ts';
 
@@ -87,6 +87,7 @@ export async function listenInQemu(
   qmp: QmpClient,
   listener: Listener,
   { volumes, running }: Pick<VmOffer, 'volumes' | 'running'>,
+  sparseDisks: readonly string[] = [],
 ): Promise<TargetEndpoint> {
   // Only the tunnel keeps a failure of the network from reaching the source's channels.
   const channels = listener.endpoint.isTunnel ? Math.min(running?.channels ?? 1, memoryChannels(qmp)) : 1;
@@ -102,14 +103,6 @@ export async function listenInQemu(
     const { type, ...data } = await listener.qemuAddress('disks');
     await qmp.execute('nbd-server-start', { addr: { type, data } });
   }
-  for (const { key } of disks) {
-    await qmp.execute('block-export-add', {
-      type: 'nbd',
-      id: `arrival-${key}`,
-      name: key,
-      writable: true,
-      'node-name': await rootNode(qmp, key),
-    });
-  }
+  for (const { key } of disks) await exportDisk(qmp, key, key, sparseDisks);
   return { ...listener.endpoint, channels };
 }

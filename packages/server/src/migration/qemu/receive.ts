@@ -29,6 +29,7 @@ import { type Tunnels, withTunnels } from '../../transfer/tunnel.ts';
 import { storeWithIncomingGuest, takeOver } from '../handover.ts';
 import { whileSourceLocked, whileSourceResponds } from '../source-lock.ts';
 import type { IncomingMigration } from '../strategy.ts';
+import { sparseDiskKeys } from './disk-exports.ts';
 import { Listener, listenInQemu } from './listener.ts';
 import { isWritten, isWrittenReplica, type VmOffer } from './offer.ts';
 import { receiveImages } from './receive-images.ts';
@@ -85,6 +86,7 @@ async function receiveRunning({
   offer,
   origin,
   file,
+  empty,
   tunnels,
   task,
 }: IncomingVm): Promise<void> {
@@ -94,6 +96,8 @@ async function receiveRunning({
   const host = await migrationAddress(services, offer.source, offer.network);
   const listener = new Listener(paths, vmid, offer, host, tunnels);
   const hasDisks = offer.volumes.some(isWritten);
+  const config = requireQemuConfig(file.properties, vmid);
+  const sparseDisks = await sparseDiskKeys(services.storage, config, [...empty.keys()]);
   const prepare = async () => {
     // Connect to the cluster store early, because the guest is paused during the takeover transaction below.
     store.history(origin.path, 1).catch(() => {});
@@ -102,7 +106,7 @@ async function receiveRunning({
   const protection = new ReplicaProtection({ services, vmid, task });
   let handoverAtMs = 0;
   const receive = async (qmp: QmpClient): Promise<boolean> => {
-    const endpoint = await listenInQemu(qmp, listener, offer);
+    const endpoint = await listenInQemu(qmp, listener, offer, sparseDisks);
     const keepsReplica = await protection.begin(qmp, offer);
     announceTargetEndpoint(paths, vmid, { ...endpoint, ...(keepsReplica ? { keepsReplica } : {}) });
     await whileSourceResponds(services, offer, task, (watch) =>
@@ -131,7 +135,7 @@ async function receiveRunning({
     ...services,
     store: storeWithIncomingGuest(store, 'qemu', settings.node, origin, file),
   };
-  const hardware = { ...savedHardware({ ...running.hardware }), incoming: true };
+  const hardware = { ...savedHardware({ ...running.hardware }), incoming: true, sparseDisks };
   await startVm(
     incomingServices,
     lock,

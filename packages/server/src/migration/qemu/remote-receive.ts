@@ -8,6 +8,7 @@ import type { Server } from 'node:net';
 import type { ConfigProperties } from '../../guests/core/config/config-file.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
+import { readGuest } from '../../guests/core/guest-store.ts';
 import {
   cloudInitKey,
   createCloudInitDrive,
@@ -18,7 +19,6 @@ import { requireQemuConfig } from '../../guests/qemu/config.ts';
 import { formatDrive, parseDrive } from '../../guests/qemu/drive-value.ts';
 import { guestAccount } from '../../guests/qemu/guest-account.ts';
 import { startVm } from '../../guests/qemu/lifecycle/start.ts';
-import { rootNode } from '../../guests/qemu/qmp/block-graph.ts';
 import type { QmpClient } from '../../guests/qemu/qmp/client.ts';
 import { waitForMigrationStatus } from '../../guests/qemu/qmp/migration-job.ts';
 import { savedHardware } from '../../guests/qemu/saved-state/load.ts';
@@ -28,6 +28,7 @@ import { listenWithBackpressure } from '../remote/backpressure-socket.ts';
 import type { TunnelValues } from '../remote/commands.ts';
 import { incomingVmSockets } from '../remote/sockets.ts';
 import type { LiveReceiver } from '../remote/strategy.ts';
+import { exportDisk, sparseDiskKeys } from './disk-exports.ts';
 
 const objectIn = (params: TunnelValues, key: string): TunnelValues => {
   const value = params[key];
@@ -96,7 +97,13 @@ export class IncomingRemoteVm implements LiveReceiver {
     const texts = Object.entries(known).flatMap(([key, value]) =>
       typeof value === 'string' ? [[key, value] as const] : [],
     );
-    const hardware = { ...savedHardware(Object.fromEntries(texts)), incoming: true };
+    const { file } = readGuest(services.store, 'qemu', services.settings.node, vmid);
+    const sparseDisks = await sparseDiskKeys(
+      services.storage,
+      requireQemuConfig(file.properties, vmid),
+      keys,
+    );
+    const hardware = { ...savedHardware(Object.fromEntries(texts)), incoming: true, sparseDisks };
     const signal = AbortSignal.any([task.signal, this.end.signal]);
     let resolveListening = () => {};
     const listening = new Promise<void>((resolve) => {
@@ -104,7 +111,7 @@ export class IncomingRemoteVm implements LiveReceiver {
     });
     const receive = async (qmp: QmpClient): Promise<boolean> => {
       this.qmp = qmp;
-      await this.listen(qmp, keys);
+      await this.listen(qmp, keys, sparseDisks);
       this.arrived = waitForMigrationStatus(qmp, 'completed', { signal });
       resolveListening();
       await this.arrived;
@@ -131,21 +138,18 @@ export class IncomingRemoteVm implements LiveReceiver {
     };
   }
 
-  private async listen(qmp: QmpClient, keys: readonly string[]): Promise<void> {
+  private async listen(
+    qmp: QmpClient,
+    keys: readonly string[],
+    sparseDisks: readonly string[],
+  ): Promise<void> {
     const { memory, disks } = this.sockets;
     await qmp.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] });
     await qmp.execute('migrate-incoming', { uri: `unix:${memory.path}` });
     if (keys.length === 0) return;
     await qmp.execute('nbd-server-start', { addr: { type: 'unix', data: { path: this.diskSocket } } });
     this.server = await listenWithBackpressure(disks.path, this.diskSocket, this.mustWait, this.end.signal);
-    for (const key of keys)
-      await qmp.execute('block-export-add', {
-        type: 'nbd',
-        id: `arrival-${key}`,
-        name: exportName(key),
-        writable: true,
-        'node-name': await rootNode(qmp, key),
-      });
+    for (const key of keys) await exportDisk(qmp, key, exportName(key), sparseDisks);
   }
 
   async closeDisks(): Promise<void> {

@@ -29,6 +29,8 @@ export interface ResolvedVolume {
   readonly pausesOnError?: boolean;
   /** True if the file's size rules out O_DIRECT at present. The page cache is used, even with `aio=native`. */
   readonly isMisaligned?: boolean;
+  /** True if the file node allows holes. The nodes above it still apply the drive's `discard` option to the guest. */
+  readonly allowsHoles?: boolean;
   /** False if the volume is not a SCSI disk and so cannot handle SCSI passthrough (`scsiblock`). */
   readonly scsiDisk?: boolean;
 }
@@ -118,6 +120,8 @@ export interface QemuHost {
   readonly startPaused?: boolean;
   /** Makes QEMU wait for an incoming migration or saved state, which is started later over QMP. */
   readonly incoming?: boolean;
+  /** Keys of the disks whose file node must allow holes, because a migration writes to that node. */
+  readonly sparseDisks?: readonly string[];
 }
 
 /** Sockets and files of a running VM in the run directory. */

@@ -59,7 +59,8 @@ export function addDriveNodes(guest: CommandLineContext, drive: ConfiguredDrive,
   if (drive.empty) return;
   const volume = guest.host.volumes[drive.key];
   if (!volume) throw notProvided(drive.key, `its volume '${drive.options.file}'`);
-  const { throttleGroup, root } = driveNodes(drive, volume, guest.host.ioUring);
+  const allowsHoles = guest.host.sparseDisks?.includes(drive.key) === true;
+  const { throttleGroup, root } = driveNodes(drive, { ...volume, allowsHoles }, guest.host.ioUring);
   if (throttleGroup) args.object('throttle-group', throttleGroup.id, { limits: throttleGroup.limits });
   else if (Object.keys(throttleLimits(drive.key, drive.options)).length > 0)
     guest.note(
@@ -123,7 +124,7 @@ export function imageNodes(
     ...(volume.keyId === undefined ? {} : { 'key-secret': volume.keyId }),
     ...common,
     ...detectZeroes(drive),
-    file: fileNode(layer, file, { ...common, ...aio }),
+    file: fileNode(layer, file, { ...common, ...aio, ...(volume.allowsHoles ? { discard: 'unmap' } : {}) }),
   }));
 }
 
