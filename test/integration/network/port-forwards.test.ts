@@ -1,4 +1,6 @@
 /** Connects to a container on the NAT bridge from a second namespace: addresses, port forwarding and the firewall. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import type { lxcAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -65,6 +67,35 @@ test('refuses ports of the node and ports that are already forwarded', async () 
   expect(await lab.run('nft', 'list', 'table', 'ip', 'ryokan_ports_vmbr0')).not.toContain('udp');
 });
 
+test('forwards a range of ports, and a port on one address of the node', async () => {
+  const second = '198.51.100.3';
+  await lab.run('ip', 'address', 'add', `${second}/24`, 'dev', 'uplink');
+  await lab.inside(300, 'busybox httpd -h /www -p 8001 > /dev/null 2>&1');
+  const page = (place: string) =>
+    network.inside('outside', 'curl', ...get.slice(1, -1), `http://${place}/`).catch(() => 'unreachable');
+  expect(await forward({ 'guest-port': '8000-8002' })).toEqual({ port: 8000 });
+  await forward({ 'guest-port': '8000-8002', port: '9000-9002', 'node-address': second });
+  await forward({ 'guest-port': '10000-20000', proto: 'udp' });
+  expect(await lab.admin.get(forwards())).toMatchObject([
+    { port: 2200 },
+    { port: 8000, count: 3, state: 'active' },
+    { port: 9000, count: 3, state: 'active', 'node-address': second },
+    { port: 10_000, count: 10_001, state: 'active' },
+  ]);
+  const places = [`${nodeAddress}:8001`, `${second}:9001`, `${second}:9000`, `${nodeAddress}:9001`];
+  expect(await Promise.all(places.map(page))).toEqual(['guest', 'guest', 'unreachable', 'unreachable']);
+  await expect(forward({ port: 8002 })).rejects.toThrow('8002 is already forwarded');
+  for (const address of ['127.0.0.1', '198.51.100.1'])
+    await expect(forward({ 'node-address': address })).rejects.toThrow('cannot be used');
+  await lab.run('ip', 'address', 'delete', `${second}/24`, 'dev', 'uplink');
+  expect(await lab.admin.get(forwards())).toContainEqual(
+    expect.objectContaining({ state: 'address-missing' }),
+  );
+  for (const params of [{ port: '8000-8002' }, { port: 9000 }, { port: 10_000, proto: 'udp' }])
+    await lab.admin.call('DELETE', forwards(), params);
+  expect(await lab.admin.get(forwards())).toHaveLength(1);
+});
+
 test('gives a forwarded port to a service that starts on the node later', async () => {
   // The service connects to itself from outside as soon as it listens, before the daemon can notice it.
   const script = `require('http').createServer((_, reply) => reply.end('node')).listen(2200, () =>
@@ -118,12 +149,15 @@ test('reports that a DROP rule has no effect until one call enables all levels',
   expect(await lab.admin.get(`${vm}/status`)).toMatchObject({ enforcement: { state: 'at-start' } });
 });
 
-test('withdraws the rule of a stopped guest, and removes the forward with the guest', async () => {
+test('withdraws the rule of a stopped guest, and removes the forward and the lease with the guest', async () => {
   await lab.power(300, 'stop');
   await expect.poll(() => lab.run('nft', 'list', 'tables'), patiently).not.toContain('ryokan_ports');
   expect(await lab.admin.get(forwards())).toMatchObject([{ state: 'stopped' }]);
+  const leases = () => readFile(join(lab.node.dataDir, 'run/dnsmasq-vmbr0.leases'), 'utf8');
+  expect(await leases()).toContain('10.77.0.');
   await lab.admin.run('DELETE', lab.path(300));
   expect(await lab.admin.get(forwards())).toEqual([]);
+  await expect.poll(leases, patiently).toBe('');
 });
 
 test('a guest returns from the trash with its forward, on another port if its own is taken', async () => {

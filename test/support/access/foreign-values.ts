@@ -225,6 +225,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'cidr action dest dport group icmp-type iface log_ratelimit macro proto rename source sport',
   'the caller itself: its login, password, session or second factor':
     'authid challenge code confirmation-password id otp password redirect-url state tfa-challenge totp username value vncticket',
+  'ports of the node, which need Sys.Modify or a delegated range: port-forwards.test.ts':
+    'guest-port port node-address',
   'the node that does it': 'node nodes target target_node proxy',
   'bridges of another cluster, and those of a guest that arrives, whose rights are asked with its configuration':
     'target-bridge bridges',

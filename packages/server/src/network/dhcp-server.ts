@@ -65,6 +65,16 @@ export async function runDhcp(server: DhcpServer, config: string): Promise<void>
   await startDhcp(server);
 }
 
+/** Frees the addresses of these devices. dnsmasq reads its leases only at startup, so this may leave the server stopped. */
+export async function dropLeases(server: DhcpServer, macs: readonly string[]): Promise<void> {
+  const dropped = new Set(macs.map((mac) => mac.toUpperCase()));
+  if (!readLeases(server.leaseFile).some(({ mac }) => dropped.has(mac))) return;
+  await stopDhcp(server);
+  const lines = (readTextIfPresent(server.leaseFile) ?? '').split('\n');
+  const kept = lines.filter((line) => !dropped.has(line.split(' ')[1]?.toUpperCase() ?? ''));
+  await writeFileAtomic(server.leaseFile, kept.join('\n'), { mode: 0o644 });
+}
+
 export async function removeDhcp(server: DhcpServer): Promise<void> {
   await stopDhcp(server);
   for (const file of [server.pidFile, server.leaseFile, server.logFile, server.configFile])

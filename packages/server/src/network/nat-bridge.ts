@@ -22,6 +22,7 @@ import type { UndoTable } from '../tasks/undo.ts';
 import { bridgePorts, interfaceExists, routes } from './bridge.ts';
 import {
   dhcpServer,
+  dropLeases,
   isDhcpCurrent,
   type Lease,
   readLeases,
@@ -142,10 +143,14 @@ async function createNew(
 
 /**
  * Recreates missing parts of the node's NAT bridge, for example after a reboot. Returns undefined if the node
- * has none.
+ * has none. The devices with `releasedMacs` lose their leases.
  */
-export async function restoreNatBridge(host: NatHost): Promise<Ensured | undefined> {
+export async function restoreNatBridge(
+  host: NatHost,
+  releasedMacs: readonly string[] = [],
+): Promise<Ensured | undefined> {
   const stored = natBridge(host);
+  if (stored) await dropLeases(serverOf(host, stored), releasedMacs);
   return stored && ensure(host, stored);
 }
 

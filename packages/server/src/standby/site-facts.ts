@@ -1,4 +1,5 @@
 /** Reads what the source has recorded about a guest, and gives a guest that is taken over its pool and forwarded ports. */
+import { formatNodePort } from '@ryokan/api/display/port-span.ts';
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
@@ -50,14 +51,15 @@ export async function adoptMemberships(
   // An original keeps its own forwards, even if the other site had to use other ports.
   const present = storedPortForwards(store, vmid);
   const isPresent = ({ proto, port, guestPort }: Forward) => {
-    const same = (other: Forward) => other.proto === proto && other.guestPort === guestPort;
+    const same = (other: Pick<Forward, 'proto' | 'guestPort'>) =>
+      other.proto === proto && other.guestPort === guestPort;
     const own = present.filter(same);
     return own.some((other) => other.port === port) || own.length >= forwards.filter(same).length;
   };
   for (const forward of forwards.filter((wanted) => !isPresent(wanted)))
     await forwardPort(services, vmid, forward, task).catch((error: unknown) =>
       task.warn(
-        msg`[standby.portNotForwarded] port ${`${forward.port}/${forward.proto}`} is not forwarded to guest ${vmid}: ${textOf(error)}`,
+        msg`[standby.portNotForwarded] port ${formatNodePort(forward)} is not forwarded to guest ${vmid}: ${textOf(error)}`,
       ),
     );
 }
@@ -74,17 +76,25 @@ async function joinPool(store: ConfigStore, vmid: number, pool: string, task: Ta
 async function forwardPort(
   services: BackupServices,
   vmid: number,
-  { port, guestPort, proto }: Forward,
+  { port, guestPort, proto, count }: Forward,
   task: TaskContext,
 ): Promise<void> {
-  const request = { vmid, guestPort, proto: proto === 'udp' ? 'udp' : 'tcp', isRestored: true } as const;
+  const request = {
+    vmid,
+    guestPort,
+    count,
+    proto: proto === 'udp' ? 'udp' : 'tcp',
+    isRestored: true,
+  } as const;
   const used = await addPortForward(services, { ...request, port }, task.user).catch((error: unknown) => {
     if (!(error instanceof ParameterError)) throw error;
     return addPortForward(services, request, task.user);
   });
-  const [wanted, chosen] = [`${port}/${proto}`, `${used}/${proto}`];
-  if (!isInForwardableNetwork(services, vmid))
-    task.warn(forwardWaitsText(vmid, { proto: request.proto, port: used }));
+  const [wanted, chosen] = [
+    formatNodePort({ proto, port, count }),
+    formatNodePort({ proto, port: used, count }),
+  ];
+  if (!isInForwardableNetwork(services, vmid)) task.warn(forwardWaitsText(vmid, { ...request, port: used }));
   else if (used === port) task.log(msg`[standby.portForwarded] port ${wanted} is forwarded to guest ${vmid}`);
   if (used !== port)
     task.warn(

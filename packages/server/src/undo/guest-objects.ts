@@ -1,4 +1,5 @@
 /** The config and the port forwards of a guest as objects. */
+import { formatNodePort, formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import { lxcConfigSet } from '@ryokan/api/methods/lxc/lxc.ts';
 import { portForwardAdd, portForwardRemove } from '@ryokan/api/methods/network/guest-network.ts';
 import { qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
@@ -65,19 +66,22 @@ export function withVolume({ method, params }: UndoRequest, names: ReadonlyMap<s
 export function portForwardObjects({ node: owner, vmid }: GuestPlace, text: string): ConfigObjects {
   const { forwards = [] } = catalog.portForwards.inspect(text).value ?? {};
   return new Map(
-    forwards.map(({ proto, port, guestPort, follows, node: origin }) => {
+    forwards.map(({ proto, port, guestPort, count, nodeAddress, follows, node: origin }) => {
       const node = follows ? owner : origin;
-      const add = () => request(portForwardAdd, { node, vmid, proto, port, 'guest-port': guestPort });
+      const place = { node, proto, port, ...(nodeAddress ? { 'node-address': nodeAddress } : {}) };
+      const guestPorts = count ? formatPortSpan({ port: guestPort, count }) : guestPort;
+      const add = () => request(portForwardAdd, { ...place, vmid, 'guest-port': guestPorts });
+      const ports = formatNodePort({ proto, port, count, nodeAddress });
       const forward: ConfigObject = {
-        label: msg`[undo.portForward] the forward of port ${`${port}/${proto}`} to guest ${vmid}`,
-        fields: fieldsOf({ guestPort }),
+        label: msg`[undo.portForward] the forward of port ${ports} to guest ${vmid}`,
+        fields: fieldsOf({ guestPort: guestPorts }),
         vmid,
         create: add,
         update: ({ target }) =>
           request(portForwardAdd, { ...add()[0]?.params, 'guest-port': target.guestPort }),
-        remove: () => request(portForwardRemove, { node, proto, port }),
+        remove: () => request(portForwardRemove, place),
       };
-      return [`forward/${vmid}/${node}/${proto}/${port}`, forward];
+      return [`forward/${vmid}/${node}/${proto}/${port}${nodeAddress ? `/${nodeAddress}` : ''}`, forward];
     }),
   );
 }

@@ -5,6 +5,13 @@ import { Bit, Enum, Format, Node, Null, type Static, Type, Vmid } from '../../sc
 const Optional = Type.Optional;
 
 const port = (description: string) => Type.Integer({ minimum: 1, maximum: 65_535, description });
+const ports = (description: string) =>
+  Type.Unsafe<number | string>(Type.String({ pattern: '\\d{1,5}(?:-\\d{1,5})?', description }));
+const nodeAddress = Optional(
+  Format('ipv4', {
+    description: 'The address of the node on which the port is open. Default: all addresses.',
+  }),
+);
 const proto = Optional(Enum(['tcp', 'udp'], { default: 'tcp', description: 'Protocol.' }));
 const state = Enum(
   [
@@ -17,12 +24,14 @@ const state = Enum(
     'port-in-use',
     'relayed',
     'revoked',
+    'address-missing',
   ],
   {
     description:
       'pending: the rule is not loaded yet. disconnected: the guest is in no private network that this node reaches. ' +
       'replaced: another guest has the VMID. port-in-use: a service of the node or another forward uses the port. ' +
-      'relayed: the guest has migrated, and its node gets the connections. revoked: the port is no longer delegated.',
+      'relayed: the guest has migrated, and its node gets the connections. revoked: the port is no longer delegated. ' +
+      'address-missing: the node no longer has the address.',
   },
 );
 export type PortForwardState = Static<typeof state>;
@@ -33,6 +42,8 @@ const forwards = Type.Array(
     port: port('Port on the node.'),
     vmid: Type.Integer(),
     'guest-port': port('Port in the guest.'),
+    count: Optional(Type.Integer({ description: 'Number of consecutive ports, for a range.' })),
+    'node-address': nodeAddress,
     address: Optional(
       Type.String({ description: 'Current address of the guest, or of its node if the port is relayed.' }),
     ),
@@ -84,7 +95,7 @@ export const portForwardList = defineMethod({
   extension: true,
   cli: {
     command: 'ryokan port-forward list',
-    columns: ['port', 'proto', 'vmid', 'address', 'guest-port', 'state'],
+    columns: ['node-address', 'port', 'count', 'proto', 'vmid', 'address', 'guest-port', 'state'],
   },
 });
 
@@ -97,13 +108,16 @@ export const portForwardAdd = defineMethod({
   params: Type.Object({
     node: Node(),
     vmid: Vmid(),
-    'guest-port': port('Port in the guest.'),
+    'guest-port': ports('Port in the guest, or a range such as 8000-8010.'),
     port: Optional(
-      port('Port on the node. Default: the first free port from 2200, or of the delegated range.'),
+      ports(
+        'Port on the node, or the first one of a range. Default: the first free port from 2200, or of the delegated range. A range keeps its numbers if they are free.',
+      ),
     ),
+    'node-address': nodeAddress,
     proto,
   }),
-  returns: Type.Object({ port: port('Port on the node.') }),
+  returns: Type.Object({ port: port('Port on the node, or the first one of a range.') }),
   permission: { perm: '/vms/{vmid}', privs: ['VM.Config.Network'] },
   proxyTo: 'node',
   dryRun: 'documents',
@@ -117,7 +131,12 @@ export const portForwardRemove = defineMethod({
   path: '/nodes/{node}/port-forwards',
   description:
     'Stops forwarding a port. Open TCP connections continue. Requires Sys.Modify on the node, or VM.Config.Network on the guest for a delegated port.',
-  params: Type.Object({ node: Node(), port: port('Port on the node.'), proto }),
+  params: Type.Object({
+    node: Node(),
+    port: ports('Port on the node, or the first one of a range.'),
+    'node-address': nodeAddress,
+    proto,
+  }),
   returns: Null(),
   permission: { user: 'all' },
   proxyTo: 'node',

@@ -19,9 +19,17 @@ const Keys = Optional(Type.Array(Type.String({ maxLength: 40 }), { maxItems: 512
 export const SiteFacts = Type.Object({
   pool: Optional(Type.String({ pattern: '[\\w.-]{1,64}(?:/[\\w.-]{1,64}){0,2}' })),
   forwards: Optional(
-    Type.Array(Type.Object({ proto: Type.String({ pattern: 'tcp|udp' }), port: Port, guestPort: Port }), {
-      maxItems: 1000,
-    }),
+    Type.Array(
+      Type.Object({
+        proto: Type.String({ pattern: 'tcp|udp' }),
+        port: Port,
+        guestPort: Port,
+        count: Optional(Port),
+      }),
+      {
+        maxItems: 1000,
+      },
+    ),
   ),
   /** For a guest that has failed over: the keys of the volumes whose data came from its source. */
   received: Keys,
@@ -67,7 +75,9 @@ function siteFactsOf(store: ConfigStore, vmid: number): SiteFacts {
   const pool = poolOf(readUserConfig(store), vmid);
   const forwards = storedPortForwards(store, vmid)
     .filter((forward) => (forward.uid ?? uid) === uid && !isRevoked(store, forward))
-    .map(({ proto, port, guestPort }) => ({ proto, port, guestPort }));
+    // The other site has other addresses, and must not open such a port on all of them.
+    .filter(({ nodeAddress }) => nodeAddress === undefined)
+    .map(({ proto, port, guestPort, count }) => ({ proto, port, guestPort, ...(count && { count }) }));
   return {
     ...(pool !== undefined && { pool }),
     ...(forwards.length > 0 && { forwards }),

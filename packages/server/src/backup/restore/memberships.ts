@@ -2,6 +2,7 @@
  * Returns a removed guest to its pool, jobs and forwarded ports when it is restored. They are recorded in the
  * configuration at the removal, because a backup is untrusted, and may be older than the administrator's last change.
  */
+import { formatNodePort, formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import { forbidden, ParameterError, textOf } from '@ryokan/api/errors.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
@@ -63,10 +64,12 @@ export function prepareMemberships(store: ConfigStore, vmid: number, isPurged: b
     })),
     forwards: storedPortForwards(store, vmid)
       .filter((forward) => (forward.uid ?? uid) === uid)
-      .map(({ proto, port, guestPort, follows = false, delegated = false }) => ({
+      .map(({ proto, port, guestPort, count, nodeAddress, follows = false, delegated = false }) => ({
         proto,
         port,
         guestPort,
+        ...(count === undefined ? {} : { count }),
+        ...(nodeAddress === undefined ? {} : { nodeAddress }),
         follows,
         delegated,
       })),
@@ -137,7 +140,10 @@ export async function restoreMemberships(
     }
   }
 
-  const add = async ({ proto, guestPort, follows, delegated }: Forward, port?: number) => {
+  const add = async (
+    { proto, guestPort, count, nodeAddress, follows, delegated }: Forward,
+    port?: number,
+  ) => {
     // A forward of the guest's owner must not become one that cannot be revoked.
     const caller = { can: delegated ? () => false : canAny };
     const rights = requireForwardRights(caller, services.settings.node, portRangeOfGuest(store, vmid));
@@ -147,6 +153,8 @@ export async function restoreMemberships(
       proto: proto === 'udp' ? 'udp' : 'tcp',
       port,
       guestPort,
+      count,
+      nodeAddress,
       isRestored: true,
     } as const;
     const added = await addPortForward(
@@ -168,8 +176,8 @@ async function restoreForwards(
   add: (forward: Forward, port?: number) => Promise<number>,
   task: Task,
 ): Promise<void> {
-  const what = ({ port, proto }: Forward) =>
-    msg`[guest.membershipOfPort] the forwarded port ${String(port)}/${proto}`;
+  const what = (forward: Forward) =>
+    msg`[guest.membershipOfPort] the forwarded port ${formatPortSpan(forward)}/${forward.proto}`;
   const displaced: Forward[] = [];
   for (const forward of forwards)
     await add(forward, forward.port).then(
@@ -183,7 +191,7 @@ async function restoreForwards(
     await add(forward).then(
       (port) =>
         task.warn(
-          msg`[guest.membershipOtherPort] port ${`${forward.port}/${forward.proto}`} is no longer available, so port ${String(port)} now leads to port ${String(forward.guestPort)} of the guest`,
+          msg`[guest.membershipOtherPort] port ${formatNodePort(forward)} is no longer available, so port ${String(port)} now leads to port ${String(forward.guestPort)} of the guest`,
         ),
       (error: unknown) => task.warn(notRestored(what(forward), error)),
     );

@@ -83,6 +83,8 @@ export const backupDocuments = {
           proto: Type.String(),
           port: Type.Integer(),
           guestPort: Type.Integer(),
+          count: Type.Optional(Type.Integer()),
+          nodeAddress: Type.Optional(Type.String()),
           follows: Type.Boolean(),
           delegated: Type.Boolean(),
         }),

@@ -36,6 +36,8 @@ export const guestDocuments = {
           proto: Type.String(),
           port: Type.Integer(),
           guestPort: Type.Integer(),
+          count: Type.Optional(Type.Integer()),
+          nodeAddress: Type.Optional(Type.String()),
           uid: Type.Optional(Type.String()),
           follows: Type.Optional(Type.Boolean()),
           delegated: Type.Optional(Type.Boolean()),

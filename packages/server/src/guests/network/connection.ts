@@ -1,4 +1,5 @@
 /** Gathers what is needed to tell a user how to log in to a local guest. */
+import { lastPort } from '@ryokan/api/display/port-span.ts';
 import { networkMatcher, parseIp } from '@ryokan/api/ip-address.ts';
 import type { GuestConnection } from '@ryokan/api/methods/network/guest-connection.ts';
 import type { Caller } from '../../access/caller.ts';
@@ -13,7 +14,7 @@ import { findLoginAddress, type GuestAddress, watchGuestAddresses } from './addr
 import { type Asker, describeConnection, type GuestFacts } from './connection-advice.ts';
 import { netDevicesOf } from './net-devices.ts';
 import { forwardRights } from './port-forwards.ts';
-import { portRangeOfGuest } from './port-ranges.ts';
+import { isInRange, portRangeOfGuest } from './port-ranges.ts';
 import { gatewayNetworks, listPortForwards } from './port-routing.ts';
 
 export const sshPort = 22;
@@ -66,12 +67,15 @@ export class GuestConnections {
   private async factsOf(guest: Guest, interfaces: Interfaces, hasSsh: boolean): Promise<GuestFacts> {
     const { vmid, config } = guest;
     const forwards = await listPortForwards(this.services, vmid);
-    const port = forwards.find(
-      ({ proto, guestPort, state }) =>
+    const forward = forwards.find(
+      ({ proto, guestPort, count, nodeAddress, state }) =>
         proto === 'tcp' &&
-        guestPort === sshPort &&
+        isInRange({ first: guestPort, last: lastPort({ port: guestPort, count }) }, sshPort) &&
+        // The advice names the address at which the user has reached the node.
+        nodeAddress === undefined &&
         !['disconnected', 'replaced', 'port-in-use', 'revoked'].includes(state),
-    )?.port;
+    );
+    const port = forward && forward.port + sshPort - forward.guestPort;
     const known = { vmid, port, user: guest.driver.type === 'lxc' ? 'root' : config.properties.ciuser };
     if (!guest.isRunning()) return { ...known, state: 'stopped' };
     if (netDevicesOf(config.properties).length === 0) return { ...known, state: 'running', lacks: 'network' };

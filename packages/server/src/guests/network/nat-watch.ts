@@ -1,7 +1,8 @@
 /**
  * Keeps the NAT bridge working while the daemon runs. The default route may appear late or move to another
  * interface, reloading nftables.service flushes all rules, and writing net.ipv4.ip_forward resets forwarding.
- * It also gives the DNS server the names of the guests, so that one guest cannot claim the name of another by DHCP.
+ * It also gives the DNS server the names of the guests, so that one guest cannot claim the name of another by DHCP,
+ * and frees the leases of the network devices that are gone.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '@ryokan/api/errors.ts';
@@ -18,7 +19,7 @@ import {
 import { dnsLabel } from '../../network/sdn/compiler/dnsmasq.ts';
 import { salvageConfigFile } from '../core/config/config-file.ts';
 import type { GuestServices } from '../core/guest-services.ts';
-import { parseGuestPath } from '../core/guest-store.ts';
+import { guestOwner, parseGuestPath, salvageGuest } from '../core/guest-store.ts';
 import { netDevicesOf } from './net-devices.ts';
 
 const checkIntervalMs = 15_000;
@@ -65,6 +66,14 @@ export function changesNames(
   return !isDeepStrictEqual(natNames({ list: () => (doc ? [doc] : []) }, place, own), own);
 }
 
+/** A guest that is being restored, or whose config is damaged, may still have a device that its config does not show. */
+function mayHideDevices(store: ConfigStore, node: string, vmid: number): boolean {
+  const owner = guestOwner(store, vmid);
+  if (owner?.node !== node) return false;
+  const { file, problems } = salvageGuest(store, owner.type, node, vmid);
+  return file.properties.lock !== undefined || problems.length > 0;
+}
+
 /** Restores the bridge and starts watching it. Never rejects. Returns a function that stops watching. */
 export async function watchNatBridge(
   host: Pick<GuestServices, 'paths' | 'store' | 'settings' | 'locks' | 'log'>,
@@ -74,6 +83,8 @@ export async function watchNatBridge(
   /** The bridge, identified by its MAC address, for which the names are current. */
   let namedBridge: string | undefined;
   let known: { readonly place: Parameters<typeof natNames>[1]; readonly names: NatName[] } | undefined;
+  /** The devices that have left the configs, and whose leases have not been freed yet. */
+  let departed: NatName[] = [];
   const updateNames = async () => {
     const bridge = natBridge(host);
     if (!bridge || namedBridge === bridge.mac) return false;
@@ -84,14 +95,25 @@ export async function watchNatBridge(
     known = { place, names };
     if (isDeepStrictEqual(names, previous)) return false;
     await natNamesFile.write(host, names);
+    // A restored copy has the MAC address of its original, and with it the same lease.
+    const used = new Set(names.map(({ mac }) => mac.toUpperCase()));
+    departed = [...departed, ...(previous ?? [])].filter(({ mac }) => !used.has(mac.toUpperCase()));
     return true;
   };
-  const restore = async (isNeeded: (hasNewNames: boolean) => boolean | Promise<boolean>) => {
+  const restore = async (isNeeded: (hasChanges: boolean) => boolean | Promise<boolean>) => {
     try {
       const hasNewNames = await updateNames();
-      if (!(await isNeeded(hasNewNames))) return;
-      const result = await withNatLock(host, () => restoreNatBridge(host));
-      if (result && !hasNewNames) log.info({ bridge: result.bridge.name }, 'restored the NAT bridge');
+      const released = departed.filter(({ vmid }) => !mayHideDevices(store, settings.node, vmid));
+      const hasChanges = hasNewNames || released.length > 0;
+      if (!(await isNeeded(hasChanges))) return;
+      departed = departed.filter((device) => !released.includes(device));
+      const result = await withNatLock(host, () =>
+        restoreNatBridge(
+          host,
+          released.map(({ mac }) => mac),
+        ),
+      );
+      if (result && !hasChanges) log.info({ bridge: result.bridge.name }, 'restored the NAT bridge');
       lastFailure = '';
     } catch (error) {
       namedBridge = undefined;
@@ -102,16 +124,17 @@ export async function watchNatBridge(
   await restore(() => natBridge(host) !== undefined);
   let checkedAt = performance.now();
   const round = every('the NAT bridge', checkIntervalMs, () =>
-    restore((hasNewNames) => {
-      // A round that a guest's change has started must run no program unless a name is new.
-      if (hasNewNames || performance.now() - checkedAt < checkIntervalMs / 2) return hasNewNames;
+    restore((hasChanges) => {
+      // A round that a guest's change has started must run no program unless a name or lease has changed.
+      if (hasChanges || performance.now() - checkedAt < checkIntervalMs / 2) return hasChanges;
       checkedAt = performance.now();
       return natBridgeNeedsRepair(host);
     }),
   );
   const unwatch = store.watch(`nodes/${settings.node}/`, (changes) => {
     const matters = (change: Change) =>
-      parseGuestPath(change.path) && (!known || changesNames(change, known.place, known.names));
+      parseGuestPath(change.path) &&
+      (!known || departed.length > 0 || changesNames(change, known.place, known.names));
     if (!changes.some(matters)) return;
     namedBridge = undefined;
     round.trigger();

@@ -9,7 +9,12 @@ import { testServices } from '../../node/testing/services.ts';
 import { addressTestbed, author, macOf, vmText } from '../../procedures/sdn/testing/address-testbed.ts';
 import { guestDrivers } from '../drivers.ts';
 import { natNames } from './nat-watch.ts';
-import { addPortForward, forwardsOnNode, storedPortForwards } from './port-forwards.ts';
+import {
+  addPortForward,
+  forwardsOnNode,
+  type PortForwardRequest,
+  storedPortForwards,
+} from './port-forwards.ts';
 import { portRangeOfPool, setPortRange } from './port-ranges.ts';
 import { listPortForwards } from './port-routing.ts';
 
@@ -53,6 +58,38 @@ test('keeps an owner within the delegated range and limit, and stops her forward
   await expect(add(101, 80)).rejects.toMatchObject(refusal('are in use'));
   await setPortRange(store, '', undefined, author);
   expect(await listPortForwards(host, 100)).toMatchObject([{ state: 'revoked' }]);
+});
+
+test('keeps ranges apart, and counts each of their ports toward the limit', async () => {
+  const { host } = await setUp();
+  const add = (request: Omit<PortForwardRequest, 'vmid'>) =>
+    addPortForward(host, { vmid: 100, ...request }, author);
+  const refusal = (text: string) => ({ errors: { port: expect.stringContaining(text) } });
+  expect([await add({ guestPort: 8100, count: 5 }), await add({ guestPort: 8100, count: 5 })]).toEqual([
+    8100, 8100,
+  ]);
+  expect([await add({ guestPort: 8104, count: 5 }), await add({ guestPort: 22 })]).toEqual([2200, 2205]);
+  await expect(add({ guestPort: 8100, count: 5, port: 8102 })).rejects.toMatchObject(
+    refusal('8102 is already'),
+  );
+  await expect(add({ guestPort: 19_000, count: 2000 })).rejects.toMatchObject(refusal('needs port 20000'));
+  await expect(add({ guestPort: 1000, count: 300, port: 30_000 })).rejects.toMatchObject(
+    refusal('same port numbers'),
+  );
+  await expect(add({ guestPort: 80, count: 2, port: 65_535 })).rejects.toMatchObject(refusal('1-65535'));
+  const owner = { guestPort: 80, range: { first: 30_000, last: 30_019 }, delegated: true };
+  await expect(add({ ...owner, count: 11 })).rejects.toMatchObject(refusal('each port of a range counts'));
+  await expect(add({ ...owner, count: 2, port: 30_019 })).rejects.toMatchObject(refusal('30000-30019'));
+});
+
+test('gives the DNS port to a guest only on a single address, which stays on its node', async () => {
+  const { host, store } = await setUp();
+  const request = { vmid: 100, guestPort: 53, port: 53, proto: 'udp' } as const;
+  await expect(addPortForward(host, request, author)).rejects.toMatchObject({ code: 'parameter' });
+  await addPortForward(host, { ...request, nodeAddress: '192.0.2.1' }, author);
+  expect(storedPortForwards(store).map(({ nodeAddress, follows }) => [nodeAddress, follows])).toEqual([
+    ['192.0.2.1', undefined],
+  ]);
 });
 
 test('gives a pool the range of its nearest ancestor', async () => {

@@ -2,6 +2,8 @@
  * Stores the ports that are forwarded to guests in private networks. A forward names a guest instead of an address, and
  * is stored and removed with that guest. port-routing.ts turns the forwards into rules.
  */
+import { isIPv4 } from 'node:net';
+import { formatNodePort, formatPortSpan, lastPort, parsePortSpan } from '@ryokan/api/display/port-span.ts';
 import { forbidden, ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import type { Caller } from '../../access/caller.ts';
@@ -11,12 +13,19 @@ import { clientPort, peerPort } from '../../cluster/members-document.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import { isInDryRun } from '../../config-store/dry-run.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
+import { interfaceAddresses } from '../../network/bridge.ts';
 import { resolveBridge } from '../../network/bridge-access.ts';
 import { cephPorts } from '../../network/firewall/ceph-peers.ts';
 import { managementPorts } from '../../network/firewall/compile-host.ts';
 import type { FirewallHost } from '../../network/firewall/node-facts.ts';
 import { natBridge } from '../../network/nat-state.ts';
-import { listeningPorts, type NodePort, portKey } from '../../network/port-rules.ts';
+import {
+  listeningPorts,
+  maxSingleRules,
+  type NodePort,
+  portKey,
+  sharesPort,
+} from '../../network/port-rules.ts';
 import { readRunningOrPending } from '../../network/sdn/config/documents.ts';
 import { hasLocalGateways } from '../../network/sdn/model.ts';
 import type { GuestServices } from '../core/guest-services.ts';
@@ -24,7 +33,8 @@ import { guestOwner } from '../core/guest-store.ts';
 import { identityOf } from '../core/identity.ts';
 import { loadGuest } from '../guest.ts';
 import { netDevicesOf } from './net-devices.ts';
-import { defaultForwardLimit, isInRange, type PortRange, portRangeOfGuest } from './port-ranges.ts';
+import { choosePort, isSpanInRange } from './port-choice.ts';
+import { type PortRange, portRangeOfGuest } from './port-ranges.ts';
 
 export type ForwardHost = Pick<GuestServices, 'paths'> & Omit<FirewallHost, 'paths'>;
 
@@ -47,6 +57,10 @@ export interface PortForwardRequest {
   /** Defaults to the port that already leads there, or else to a free one. */
   readonly port?: number | undefined;
   readonly proto?: 'tcp' | 'udp' | undefined;
+  /** The number of consecutive ports, starting at `port` and `guestPort`. */
+  readonly count?: number | undefined;
+  /** Opens the ports only on this address. Such a forward stays on its node. */
+  readonly nodeAddress?: string | undefined;
   /** Limits the port. */
   readonly range?: PortRange | undefined;
   /** True by default. */
@@ -57,13 +71,15 @@ export interface PortForwardRequest {
 }
 
 const documents = catalog.portForwards;
-const automaticPorts: PortRange = { first: 2200, last: 65_535 };
 const lockName = 'port-forwards';
 
 /** The document can be edited in /etc/pve, and one invalid rule would make nft reject all of them. */
-const isValid = ({ proto, port, guestPort }: Omit<PortForward, 'vmid'>): boolean =>
+const isValid = ({ proto, port, guestPort, count = 1, nodeAddress }: Omit<PortForward, 'vmid'>): boolean =>
   ['tcp', 'udp'].includes(proto) &&
-  [port, guestPort].every((value) => Number.isInteger(value) && value > 0 && value < 65_536);
+  [port, guestPort].every((first) => first > 0 && lastPort({ port: first, count }) < 65_536) &&
+  count > 0 &&
+  (count <= maxSingleRules || port === guestPort) &&
+  (nodeAddress === undefined || isIPv4(nodeAddress));
 
 /** Lists the forwards of all nodes. Skips a damaged document, which a health check reports. */
 export function storedPortForwards(store: ConfigStore, vmid?: number): PortForward[] {
@@ -88,22 +104,37 @@ export const forwardsOnNode = (
   ),
 ];
 
-export const isRevoked = (store: ConfigStore, { delegated, vmid, port }: PortForward): boolean =>
-  delegated === true && !isInRange(portRangeOfGuest(store, vmid), port);
+export const isRevoked = (store: ConfigStore, forward: PortForward): boolean =>
+  forward.delegated === true && !isSpanInRange(portRangeOfGuest(store, forward.vmid), forward);
 
-/** The result also matches the ports that the node opens only at times, or after it has joined a cluster. */
-export async function nodePortMatcher({ settings }: ForwardHost): Promise<(port: NodePort) => boolean> {
-  const listening = new Set((await listeningPorts()).map(portKey));
-  const rangesOf = (ports: readonly (string | number)[]) =>
-    ports.map((range): PortRange => {
-      const [first = 0, last = first] = String(range).split('-').map(Number);
-      return { first, last };
-    });
-  const tcp = rangesOf([...managementPorts(settings.port), ...cephPorts, clientPort, peerPort, 53]);
-  const udp = rangesOf([pingPort, 53, 67, 68]);
-  return (wanted) =>
-    listening.has(portKey(wanted)) ||
-    (wanted.proto === 'tcp' ? tcp : udp).some((range) => isInRange(range, wanted.port));
+/**
+ * Returns a function that finds a port which the node needs. That includes the ports that it opens only at times, or
+ * after it has joined a cluster.
+ */
+export async function nodePortMatcher({
+  settings,
+}: ForwardHost): Promise<(ports: NodePort) => number | undefined> {
+  const spansOf = (proto: string, ports: readonly (string | number)[]): NodePort[] =>
+    ports.flatMap((text) => parsePortSpan(text) ?? []).map((span) => ({ ...span, proto }));
+  const needed = [
+    ...(await listeningPorts()),
+    ...spansOf('tcp', [...managementPorts(settings.port), ...cephPorts, clientPort, peerPort]),
+    ...spansOf('udp', [pingPort, 67, 68]),
+  ];
+  // The DNS servers of the private networks listen only on their gateways, so another address can serve a guest's.
+  const withDns = [...needed, ...spansOf('tcp', [53]), ...spansOf('udp', [53])];
+  return (wanted) => {
+    const other = (wanted.nodeAddress ? needed : withDns).find((ports) => sharesPort(ports, wanted));
+    return other && Math.max(other.port, wanted.port);
+  };
+}
+
+async function assertNodeAddress({ settings }: ForwardHost, node: string, address: string): Promise<void> {
+  const isOwn = node === settings.node && (await interfaceAddresses()).some((own) => own.address === address);
+  if (isOwn && isIPv4(address) && !address.startsWith('127.')) return;
+  throw new ParameterError({
+    'node-address': msg`[network.forwardNotNodeAddress] ${address} cannot be used. Specify an IPv4 address of node ${node} other than loopback, and send the request to that node`,
+  });
 }
 
 /** Returns true if the guest's node is the IPv4 gateway of this bridge. Only a node itself knows its NAT bridge. */
@@ -149,26 +180,27 @@ export function requireForwardRights(...args: Parameters<typeof forwardRights>):
 
 /** Reports a restored forward whose network is missing. */
 export const forwardWaitsText = (vmid: number, port: NodePort): Text =>
-  msg`[network.forwardWaits] port ${`${port.port}/${port.proto}`} is kept for guest ${vmid}, but works only once the guest is in a private network or on the NAT bridge. Create its network, or connect it to another one`;
+  msg`[network.forwardWaits] port ${formatNodePort(port)} is kept for guest ${vmid}, but works only once the guest is in a private network or on the NAT bridge. Create its network, or connect it to another one`;
 
-/** Stores a forward and returns its port. Repeating a request changes nothing. */
+/** Stores a forward and returns its first port. Repeating a request changes nothing. */
 export function addPortForward(
   host: ForwardHost,
   request: PortForwardRequest,
   author: string,
 ): Promise<number> {
-  const { vmid, guestPort, proto = 'tcp', follows = true, delegated } = request;
+  const { vmid, guestPort, proto = 'tcp', count = 1, nodeAddress, follows = true, delegated } = request;
   const { store, locks, settings } = host;
   const add = async () => {
-    const isPortOfNode = await nodePortMatcher(host);
+    const neededByNode = await nodePortMatcher(host);
     const { node, config } = loadGuest(host, vmid);
     if (!request.isRestored && !isInForwardableNetwork(host, vmid))
       throw new RyokanError(
         'state',
         msg`[network.forwardNotPrivate] guest ${vmid} is neither in a private network nor on the NAT bridge of node ${settings.node}. Connect one of its network devices to such a network first`,
       );
+    if (nodeAddress !== undefined) await assertNodeAddress(host, node, nodeAddress);
     const { uid } = identityOf(config.properties);
-    const { port, existing } = choosePort(store, { ...request, proto, node, uid }, isPortOfNode);
+    const { port, existing } = placeForward(store, { ...request, proto, node, uid }, neededByNode);
     // An owner must not turn the forward of an administrator into one that can be revoked.
     if (existing && delegated) return port;
     const added = {
@@ -177,7 +209,9 @@ export function addPortForward(
       port,
       guestPort,
       ...(uid === undefined ? {} : { uid }),
-      ...(follows || existing?.follows ? { follows: true } : {}),
+      ...(count > 1 ? { count } : {}),
+      ...(nodeAddress === undefined ? {} : { nodeAddress }),
+      ...(nodeAddress === undefined && (follows || existing?.follows) ? { follows: true } : {}),
       ...(delegated ? { delegated } : {}),
     };
     await editForwards(store, { ...added, vmid }, [added], author);
@@ -190,54 +224,36 @@ export function addPortForward(
   });
 }
 
-function choosePort(
+function placeForward(
   store: ConfigStore,
   request: PortForwardRequest & Pick<PortForward, 'proto' | 'node' | 'uid'>,
-  isPortOfNode: (port: NodePort) => boolean,
+  neededByNode: (ports: NodePort) => number | undefined,
 ): { port: number; existing?: PortForward } {
-  const { vmid, guestPort, proto, node, uid, range, delegated } = request;
+  const { vmid, guestPort, proto, count = 1, nodeAddress, node, uid, delegated } = request;
   const all = storedPortForwards(store);
-  const stored = all.filter((forward) => forward.proto === proto);
-  const local = forwardsOnNode(store, stored, node);
-  const isRequested = (forward: PortForward) => forward.vmid === vmid && forward.guestPort === guestPort;
+  const local = forwardsOnNode(store, all, node);
+  const isRequested = (forward: PortForward) =>
+    forward.vmid === vmid &&
+    forward.proto === proto &&
+    forward.guestPort === guestPort &&
+    (forward.count ?? 1) === count &&
+    forward.nodeAddress === nodeAddress;
   const existing = local.find(
     (forward) =>
       isRequested(forward) &&
       (forward.uid ?? uid) === uid &&
       (request.port === undefined ? !isRevoked(store, forward) : request.port === forward.port),
   );
+  if (existing && neededByNode(existing) === undefined) return { port: existing.port, existing };
+  // A forward that an earlier guest with this VMID has left on the same ports is replaced.
+  const isReplaced = (other: PortForward) =>
+    isRequested(other) && (count === 1 || other.port === request.port);
   // Only an administrator may name a port that another node forwards.
-  const rivals = request.port === undefined || delegated ? stored : local;
-  const taken = new Map(rivals.filter((other) => !isRequested(other)).map((other) => [other.port, other]));
-  const problemOf = (port: number): Text | undefined => {
-    if (isPortOfNode({ proto, port }))
-      return msg`[network.forwardPortOfNode] the node itself needs port ${String(port)}; choose another port`;
-    const other = port === existing?.port ? undefined : taken.get(port);
-    if (!other) return undefined;
-    return delegated
-      ? msg`[network.forwardPortUsed] port ${String(port)} is already forwarded; choose another port`
-      : msg`[network.forwardPortTaken] port ${String(port)} is already forwarded to guest ${other.vmid}; choose another port`;
-  };
-  if (existing && !problemOf(existing.port)) return { port: existing.port, existing };
-  const { first, last, limit = defaultForwardLimit } = range ?? automaticPorts;
-  const ports = `${first}-${last}`;
-  let port = request.port ?? first;
-  while (request.port === undefined && port <= last && problemOf(port)) port++;
-  if (request.port === undefined && port > last)
-    throw new ParameterError({
-      port: msg`[network.forwardRangeFull] all ports of the range ${ports} are in use; remove a forward, or ask for a larger range`,
-    });
-  if (range && !isInRange(range, port))
-    throw new ParameterError({
-      port: msg`[network.forwardOutsideRange] choose a port in the range ${ports}`,
-    });
-  const problem = problemOf(port);
-  if (problem) throw new ParameterError({ port: problem });
-  if (delegated && all.filter((other) => other.vmid === vmid && isInRange(range, other.port)).length >= limit)
-    throw new ParameterError({
-      port: msg`[network.forwardLimit] guest ${vmid} has reached its limit of ${limit} forwarded ports; remove one first`,
-    });
-  return { port };
+  const rivals = (request.port === undefined || delegated ? all : local).filter(
+    (other) => !isReplaced(other),
+  );
+  const own = all.filter((other) => other.vmid === vmid);
+  return { port: choosePort(request, { rivals, own, neededByNode }) };
 }
 
 const editForwards = (
@@ -258,15 +274,28 @@ const editForwards = (
     { author },
   );
 
-/** Returns the forward of a port of this node, or with `vmid`, that of the guest on any node. */
+/**
+ * Returns the forward that begins at a port of this node, or with `vmid`, that of the guest on any node. `count` may be
+ * omitted, and so may the address if only one forward has the port.
+ */
 export function findPortForward(
   { store, settings }: ForwardHost,
   wanted: NodePort & { readonly vmid?: number | undefined },
 ): PortForward | undefined {
-  const stored = storedPortForwards(store, wanted.vmid).filter((other) => portKey(other) === portKey(wanted));
-  return (
-    forwardsOnNode(store, stored, settings.node)[0] ?? (wanted.vmid === undefined ? undefined : stored[0])
+  const stored = storedPortForwards(store, wanted.vmid).filter(
+    ({ proto, port, count = 1 }) =>
+      proto === wanted.proto && port === wanted.port && count === (wanted.count ?? count),
   );
+  const candidates = [
+    ...forwardsOnNode(store, stored, settings.node),
+    ...(wanted.vmid === undefined ? [] : stored),
+  ];
+  const exact = candidates.find(({ nodeAddress }) => nodeAddress === wanted.nodeAddress);
+  if (exact || wanted.nodeAddress !== undefined) return exact;
+  if (new Set(candidates).size <= 1) return candidates[0];
+  throw new ParameterError({
+    'node-address': msg`[network.forwardAmbiguous] port ${String(wanted.port)} is forwarded on several addresses. Specify one of them`,
+  });
 }
 
 export async function removePortForward(
@@ -278,7 +307,7 @@ export async function removePortForward(
   if (!forward)
     throw new RyokanError(
       'not-found',
-      msg`[network.forwardMissing] port ${String(removed.port)}/${removed.proto} of node ${host.settings.node} is not forwarded`,
+      msg`[network.forwardMissing] port ${formatPortSpan(removed)}/${removed.proto} of node ${host.settings.node} is not forwarded`,
     );
   await editForwards(host.store, forward, [], author);
 }

@@ -14,11 +14,12 @@ import { natBridge, natNetwork } from '../../network/nat-state.ts';
 import { shortHash } from '../../network/nft-tables.ts';
 import { PortRelays, type RelayTarget } from '../../network/port-relays.ts';
 import {
-  dnatRule,
+  dnatRules,
   loadedPortRules,
   loadPortRules,
+  maxSingleRules,
   type PortRule,
-  portKey,
+  sharesPort,
 } from '../../network/port-rules.ts';
 import type { PlannedVnet } from '../../network/sdn/compiler/plan.ts';
 import { isClosed, isRouted } from '../../network/sdn/compiler/routed-zones.ts';
@@ -138,23 +139,31 @@ async function routeForwards(host: ForwardHost, vmid?: number): Promise<RoutedFo
   if (forwards.length === 0) return [];
   const networks = gatewayNetworks(host);
   const hasMigrated = forwards.some((forward) => guestOwner(store, forward.vmid)?.node !== settings.node);
-  const [isPortOfNode, guestTarget, relayAddress] = await Promise.all([
+  const [neededByNode, guestTarget, relayAddress, nodeAddresses] = await Promise.all([
     nodePortMatcher(host),
     guestTargets(host, networks),
     hasMigrated ? relayAddresses(host) : undefined,
+    forwards.some(({ nodeAddress }) => nodeAddress) ? interfaceAddresses() : [],
   ]);
-  const byPort = groupBy(all, portKey);
   const hasPortOn = (node: string, forward: PortForward) =>
-    forwardsOnNode(store, byPort.get(portKey(forward)) ?? [], node)[0] === forward;
+    forwardsOnNode(
+      store,
+      all.filter((other) => sharesPort(other, forward)),
+      node,
+    )[0] === forward;
   const targetOf = (forward: PortForward): Target => {
-    if (isPortOfNode(forward) || !hasPortOn(settings.node, forward)) return { state: 'port-in-use' };
+    if (neededByNode(forward) !== undefined || !hasPortOn(settings.node, forward))
+      return { state: 'port-in-use' };
     if (isRevoked(store, forward)) return { state: 'revoked' };
+    if (forward.nodeAddress && !nodeAddresses.some(({ address }) => address === forward.nodeAddress))
+      return { state: 'address-missing' };
     const owner = guestOwner(store, forward.vmid);
     if (!owner) return { state: 'disconnected' };
     const { properties } = salvageGuest(store, owner.type, owner.node, forward.vmid).file;
     if (forward.uid !== undefined && forward.uid !== identityOf(properties).uid) return { state: 'replaced' };
     if (owner.node !== settings.node) {
-      const address = hasPortOn(owner.node, forward) ? relayAddress?.(owner.node) : undefined;
+      const canRelay = (forward.count ?? 1) <= maxSingleRules && hasPortOn(owner.node, forward);
+      const address = canRelay ? relayAddress?.(owner.node) : undefined;
       return address ? { state: 'relayed', address } : { state: 'disconnected' };
     }
     const devices = netDevicesOf(properties).filter(({ bridge = '' }) => networks.has(bridge));
@@ -172,13 +181,17 @@ function relaysOf({ paths }: ForwardHost): PortRelays {
   return relays;
 }
 
-const relayTarget = ({ state, address, proto, port }: RoutedForward): RelayTarget | undefined =>
-  state === 'relayed' && address ? { address, proto, port } : undefined;
+const relayTargets = ({ state, address, proto, port, count = 1 }: RoutedForward): RelayTarget[] =>
+  state === 'relayed' && address
+    ? Array.from({ length: count }, (_, offset) => ({ address, proto, port: port + offset }))
+    : [];
 
-function ruleOf(host: ForwardHost, forward: RoutedForward): PortRule | undefined {
-  const target = relayTarget(forward);
-  const localPort = target && relaysOf(host).localPort(target);
-  return target && localPort ? { proto: target.proto, port: target.port, localPort } : forward.rule;
+function rulesOf(host: ForwardHost, forward: RoutedForward): PortRule[] {
+  if (forward.rule) return [forward.rule];
+  return relayTargets(forward).flatMap((target) => {
+    const localPort = relaysOf(host).localPort(target);
+    return localPort ? { proto: target.proto, port: target.port, localPort } : [];
+  });
 }
 
 /** Lists the forwards of the node or of one guest. A forward is `pending` until the kernel has its rule. */
@@ -187,8 +200,8 @@ export async function listPortForwards(host: ForwardHost, vmid?: number): Promis
   const keys = new Set(forwards.flatMap((forward) => (forward.address ? [tableKey(host, forward)] : [])));
   const loaded = new Set((await Promise.all([...keys].map(loadedPortRules))).flat());
   return forwards.map((forward) => {
-    const rule = ruleOf(host, forward);
-    return forward.address && !(rule && loaded.has(dnatRule(rule)))
+    const rules = rulesOf(host, forward).flatMap(dnatRules);
+    return forward.address && !(rules.length > 0 && rules.every((rule) => loaded.has(rule)))
       ? { ...forward, state: 'pending' }
       : forward;
   });
@@ -201,10 +214,10 @@ const tableKey = ({ paths }: ForwardHost, target?: Target): string =>
 export function applyPortForwards(host: ForwardHost): Promise<void> {
   return withNatLock(host, async () => {
     const forwards = await routeForwards(host);
-    await relaysOf(host).sync(forwards.flatMap((forward) => relayTarget(forward) ?? []));
+    await relaysOf(host).sync(forwards.flatMap(relayTargets));
     const tables = groupBy(forwards, (forward) => tableKey(host, forward));
     for (const key of [natBridge(host)?.name ?? [], tableKey(host)].flat())
-      await loadPortRules(key, tables.get(key)?.flatMap((forward) => ruleOf(host, forward) ?? []) ?? []);
+      await loadPortRules(key, tables.get(key)?.flatMap((forward) => rulesOf(host, forward)) ?? []);
   });
 }
 

@@ -88,9 +88,14 @@ export const hostNetwork = {
   'portForward.guestPort': 'Port in the guest',
   'portForward.portHelp': 'Leave empty to use a free port.',
   'portForward.rangeHelp': 'Choose from {{range}}, or leave empty to use a free port.',
+  'portForward.guestPortHelp': 'One port, or a range such as 8000-8010.',
+  'portForward.nodeAddress': 'Address of the node',
+  'portForward.nodeAddressHelp':
+    'Leave empty to open the port on all addresses. With an address, the forward does not follow a migration.',
+  'portForward.addressMissing': 'The node no longer has this address',
   'portForward.relayed': 'Relayed to the node of the guest',
   'portForward.revoked': 'The port is no longer delegated',
-  'portForward.badPort': 'Enter a port from 1 to 65535.',
+  'portForward.badPort': 'Enter a port from 1 to 65535, or a range such as 8000-8010.',
   'portForward.exposure':
     'Inbound rules of the node do not apply to this port. To restrict access, use the firewall of the guest.',
   'portForward.remove': 'Stop forwarding port {{port}}?',

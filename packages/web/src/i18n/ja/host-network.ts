@@ -86,9 +86,14 @@ export const hostNetwork = {
   'portForward.guestPort': 'ゲストのポート',
   'portForward.portHelp': '空欄にすると、空いているポートを使います。',
   'portForward.rangeHelp': '{{range}} から選びます。空欄にすると、空いているポートを使います。',
+  'portForward.guestPortHelp': '1 つのポート、または 8000-8010 のような範囲を入力します。',
+  'portForward.nodeAddress': 'ノードのアドレス',
+  'portForward.nodeAddressHelp':
+    '空欄にすると、すべてのアドレスでポートを開きます。アドレスを指定した転送は、マイグレーションに追従しません。',
+  'portForward.addressMissing': 'ノードにこのアドレスがありません',
   'portForward.relayed': 'ゲストのあるノードへ中継中',
   'portForward.revoked': 'このポートの委任は取り消されました',
-  'portForward.badPort': '1 から 65535 のポート番号を入力してください。',
+  'portForward.badPort': '1 から 65535 のポート番号か、8000-8010 のような範囲を入力してください。',
   'portForward.exposure':
     'このポートにはノードの受信ルールが適用されません。接続元を制限するには、ゲストのファイアウォールを使います。',
   'portForward.remove': 'ポート {{port}} の転送をやめますか?',

@@ -1,5 +1,6 @@
 /** Summary tab components shared by VMs and containers: usage, metrics, details and notes. */
 
+import { formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import type { Method } from '@ryokan/api/method.ts';
 import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
@@ -71,8 +72,8 @@ export function GuestSummary(
   const forwards = (known?.forwards ?? [])
     .filter((forward) => forward.state === 'active')
     .map((forward) => ({
-      address: `${guest.node}:${forward.port}`,
-      name: `→ ${forward['guest-port']}/${forward.proto}`,
+      address: `${forward['node-address'] ?? guest.node}:${formatPortSpan(forward)}`,
+      name: `→ ${formatPortSpan({ ...forward, port: forward['guest-port'] })}/${forward.proto}`,
     }));
   const forwarding: Fact =
     forwards.length > 0 ? [t('portForward.title'), <AddressList key="f" rows={forwards} />] : undefined;

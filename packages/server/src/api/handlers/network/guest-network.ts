@@ -1,4 +1,5 @@
 /** Handlers for the addresses of guests and for port forwarding. */
+import { parsePortSpan } from '@ryokan/api/display/port-span.ts';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import {
   lxcAddresses,
@@ -17,6 +18,7 @@ import { type GuestType, guestOwner } from '../../../guests/core/guest-store.ts'
 import { loadLocalGuest } from '../../../guests/guest.ts';
 import { findGuestAddresses, watchGuestAddresses } from '../../../guests/network/addresses.ts';
 import { netDevicesOf } from '../../../guests/network/net-devices.ts';
+import { isSpanInRange } from '../../../guests/network/port-choice.ts';
 import {
   addPortForward,
   canForwardTo,
@@ -27,7 +29,6 @@ import {
 } from '../../../guests/network/port-forwards.ts';
 import {
   defaultForwardLimit,
-  isInRange,
   type PortRange,
   portRangeOfGuest,
   portRanges,
@@ -41,17 +42,29 @@ const firstDelegablePort = 1024;
 
 const formatRange = ({ first, last }: PortRange): string => `${first}-${last}`;
 
+function requirePorts(key: string, text: string | number): { port: number; count: number } {
+  const span = parsePortSpan(text);
+  if (span) return span;
+  throw new ParameterError({
+    [key]: msg`[network.badPorts] specify a port from 1 to 65535, or a range with the lower port first, such as 8000-8010`,
+  });
+}
+
 export function guestNetworkHandlers(table: HandlerTable, services: Services): void {
   const { store, settings } = services;
   const forwards = async (guest?: number) =>
-    (await listPortForwards(services, guest)).map(({ proto, port, vmid, guestPort, address, state }) => ({
-      proto,
-      port,
-      vmid,
-      'guest-port': guestPort,
-      state,
-      ...(address ? { address } : {}),
-    }));
+    (await listPortForwards(services, guest)).map(
+      ({ proto, port, vmid, guestPort, count, nodeAddress, address, state }) => ({
+        proto,
+        port,
+        vmid,
+        'guest-port': guestPort,
+        state,
+        ...(address ? { address } : {}),
+        ...(count ? { count } : {}),
+        ...(nodeAddress ? { 'node-address': nodeAddress } : {}),
+      }),
+    );
   const addresses = async (type: GuestType, vmid: number, call: Call) => {
     const { properties } = loadLocalGuest(services, type, vmid).config;
     await watchGuestAddresses(services, vmid);
@@ -77,19 +90,28 @@ export function guestNetworkHandlers(table: HandlerTable, services: Services): v
   table.on(portForwardAdd, async ({ vmid, proto, ...params }, call) => {
     const node = guestOwner(store, vmid)?.node ?? settings.node;
     const rights = requireForwardRights(call, node, portRangeOfGuest(store, vmid));
-    const request = { vmid, proto, port: params.port, guestPort: params['guest-port'], ...rights };
+    const { port: guestPort, count } = requirePorts('guest-port', params['guest-port']);
+    const own = params.port === undefined ? undefined : requirePorts('port', params.port);
+    if (own && own.count > 1 && own.count !== count)
+      throw new ParameterError({
+        port: msg`[network.forwardCountsDiffer] the ranges on the node and in the guest must have the same number of ports`,
+      });
+    const nodeAddress = params['node-address'] === '0.0.0.0' ? undefined : params['node-address'];
+    const request = { vmid, proto, port: own?.port, guestPort, count, nodeAddress, ...rights };
     const port = await addPortForward(services, request, call.user);
     await apply();
     return { port };
   });
-  table.on(portForwardRemove, async ({ port, proto = 'tcp' }, call) => {
-    const forward = findPortForward(services, { port, proto });
+  table.on(portForwardRemove, async ({ proto = 'tcp', ...params }, call) => {
+    const { port, count } = requirePorts('port', params.port);
+    const wanted = { proto, port, count: count > 1 ? count : undefined, nodeAddress: params['node-address'] };
+    const forward = findPortForward(services, wanted);
     const isOwn =
       forward &&
       call.can(`/vms/${forward.vmid}`, ['VM.Config.Network']) &&
-      (forward.delegated || isInRange(portRangeOfGuest(store, forward.vmid), port));
+      (forward.delegated || isSpanInRange(portRangeOfGuest(store, forward.vmid), forward));
     if (!isOwn) call.authorize(`/nodes/${settings.node}`, ['Sys.Modify']);
-    await removePortForward(services, { port, proto, vmid: forward?.vmid }, call.user);
+    await removePortForward(services, forward ?? wanted, call.user);
     await apply();
     return null;
   });

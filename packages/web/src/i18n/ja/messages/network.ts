@@ -164,6 +164,15 @@ export const network = {
     'ほかのプログラムのファイアウォールが、{0} のゲストの転送パケットを破棄しています: {1}',
   'network.foreignFilterRemedy':
     'そのファイアウォールで、これらのブリッジを出入りするパケットを許可するか (例: 「ufw route allow」)、該当のルールを削除してください。',
+  'network.badPorts':
+    '1 から 65535 のポート番号か、8000-8010 のように小さい番号を先にした範囲を指定してください。',
+  'network.forwardCountsDiffer': 'ノードとゲストの範囲は、ポートの数を同じにしてください。',
+  'network.forwardRangeShifted': '{0} ポートを超える範囲は、ノードとゲストで同じポート番号にしてください。',
+  'network.forwardRangeOverLimit':
+    'ゲスト {0} に転送できるポートは {1} 個までで、範囲内のポートはそれぞれ 1 個と数えます。範囲を小さくしてください。',
+  'network.forwardNotNodeAddress':
+    '{0} は使用できません。ノード {1} のループバック以外の IPv4 アドレスを指定し、そのノードにリクエストを送信してください。',
+  'network.forwardAmbiguous': 'ポート {0} は複数のアドレスで転送されています。アドレスを指定してください。',
   'network.forwardPortOfNode': 'ポート {0} はノード自身が使用します。別のポートを指定してください。',
   'network.forwardPortTaken':
     'ポート {0} はすでにゲスト {1} に転送されています。別のポートを指定してください。',

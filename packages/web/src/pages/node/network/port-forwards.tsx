@@ -1,4 +1,5 @@
 import { Button } from '@patternfly/react-core';
+import { formatNodePort, formatPortSpan, parsePortSpan } from '@ryokan/api/display/port-span.ts';
 import type { ResultOf } from '@ryokan/api/method.ts';
 import {
   lxcAddresses,
@@ -31,9 +32,13 @@ const states = {
   'port-in-use': 'portForward.portInUse',
   relayed: 'portForward.relayed',
   revoked: 'portForward.revoked',
+  'address-missing': 'portForward.addressMissing',
 } as const;
 
+type Forward = ResultOf<typeof portForwardList>[number];
+
 const protocolOf = (text: string): 'tcp' | 'udp' => (text === 'udp' ? 'udp' : 'tcp');
+const nameOf = (forward: Forward) => formatNodePort({ ...forward, nodeAddress: forward['node-address'] });
 const refresh = () => invalidate(portForwardList, qemuAddresses, lxcAddresses);
 const choiceOf = (guest: Guest) => ({ value: String(guest.vmid), label: guestDisplayName(guest) });
 
@@ -72,7 +77,7 @@ function ForwardPanel(props: {
   const { node, forwards, range, mayChange } = props;
   const guests = props.guests.map(choiceOf);
   const [isAdding, setAdding] = useState(false);
-  const [removing, setRemoving] = useState<{ port: number; proto: 'tcp' | 'udp' }>();
+  const [removing, setRemoving] = useState<Forward>();
   const add = (
     <Button size="sm" variant="secondary" onClick={() => setAdding(true)}>
       {t('portForward.add')}
@@ -84,22 +89,22 @@ function ForwardPanel(props: {
         <p className="ry-subtle">{t('portForward.none')}</p>
       ) : (
         <ValueTable label={t('portForward.title')} name={t('portForward.port')} value={t('word.guest')}>
-          {forwards.map(({ port, proto, vmid, address, state, 'guest-port': guestPort }) => (
+          {forwards.map((forward) => (
             <ValueRow
-              key={`${port}/${proto} ${vmid}`}
-              name={<span className="ry-id">{`${port}/${proto}`}</span>}
+              key={`${nameOf(forward)} ${forward.vmid}`}
+              name={<span className="ry-id">{nameOf(forward)}</span>}
               actions={
                 <RowButton
                   text={t('action.remove')}
-                  label={t('action.removeOf', { device: `${port}/${proto}` })}
+                  label={t('action.removeOf', { device: nameOf(forward) })}
                   disabled={!mayChange}
-                  onClick={() => setRemoving({ port, proto: protocolOf(proto) })}
+                  onClick={() => setRemoving(forward)}
                 />
               }
             >
-              {guests.find(({ value }) => value === String(vmid))?.label ?? vmid}{' '}
-              <span className="ry-id">{`${state === 'relayed' ? '' : (address ?? '')}:${guestPort}`}</span>{' '}
-              <span className="ry-subtle">{t(states[state])}</span>
+              {guests.find(({ value }) => value === String(forward.vmid))?.label ?? forward.vmid}{' '}
+              <span className="ry-id">{`${forward.state === 'relayed' ? '' : (forward.address ?? '')}:${formatPortSpan({ ...forward, port: forward['guest-port'] })}`}</span>{' '}
+              <span className="ry-subtle">{t(states[forward.state])}</span>
             </ValueRow>
           ))}
         </ValueTable>
@@ -109,10 +114,15 @@ function ForwardPanel(props: {
       ) : null}
       {removing ? (
         <ConfirmDialog
-          title={t('portForward.remove', { port: `${removing.port}/${removing.proto}` })}
+          title={t('portForward.remove', { port: nameOf(removing) })}
           confirm={t('action.remove')}
           onClose={() => setRemoving(undefined)}
-          request={requestOf(portForwardRemove, { node, ...removing })}
+          request={requestOf(portForwardRemove, {
+            node,
+            port: removing.port,
+            proto: protocolOf(removing.proto),
+            ...(removing['node-address'] ? { 'node-address': removing['node-address'] } : {}),
+          })}
           refresh={refresh}
         >
           <p>{t('portForward.removeBody')}</p>
@@ -136,12 +146,11 @@ function AddDialog({
   const t = useT();
   const form = useEditForm(portForwardAdd, undefined, {
     vmid: guests[0]?.value ?? '',
-    'guest-port': 22,
+    'guest-port': '22',
     proto: 'tcp',
   });
   const [vmid, guestPort] = [form.text('vmid').value, form.text('guest-port').value];
-  const check = (text: string) =>
-    /^[1-9]\d*$/.test(text) && Number(text) < 65_536 ? undefined : t('portForward.badPort');
+  const check = (text: string) => (parsePortSpan(text) ? undefined : t('portForward.badPort'));
   return (
     <FormDialog
       title={t('portForward.add')}
@@ -151,7 +160,7 @@ function AddDialog({
         ...form.values,
         node,
         vmid: Number(vmid),
-        'guest-port': Number(guestPort),
+        'guest-port': guestPort,
       })}
       refresh={refresh}
     >
@@ -159,6 +168,7 @@ function AddDialog({
       <TextField
         id="guest-port"
         label={t('portForward.guestPort')}
+        help={t('portForward.guestPortHelp')}
         required
         check={check}
         {...form.text('guest-port')}
@@ -169,6 +179,12 @@ function AddDialog({
         help={range ? t('portForward.rangeHelp', { range }) : t('portForward.portHelp')}
         check={check}
         {...form.text('port')}
+      />
+      <TextField
+        id="node-address"
+        label={t('portForward.nodeAddress')}
+        help={t('portForward.nodeAddressHelp')}
+        {...form.text('node-address')}
       />
       <SelectField
         id="proto"
