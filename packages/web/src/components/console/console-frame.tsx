@@ -1,6 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { type PlainKey, useT } from '../../i18n/index.ts';
+import { RefusedNotice } from './refused-notice.tsx';
 import type { ConsoleStatus } from './use-reconnect.ts';
 
 const texts: Readonly<Record<ConsoleStatus, PlainKey>> = {
@@ -9,6 +10,7 @@ const texts: Readonly<Record<ConsoleStatus, PlainKey>> = {
   connected: 'console.connected',
   waiting: 'console.waiting',
   failed: 'console.failed',
+  refused: 'console.failed',
 };
 
 /** Container for a VNC screen or terminal, with a toolbar, connection status and full-screen mode. */
@@ -37,14 +39,17 @@ export function ConsoleFrame(props: {
     <div className="ry-console" ref={frame}>
       <div className="ry-console-bar" role="toolbar" aria-label={t('word.console')}>
         {props.toolbar}
-        <Button variant="secondary" size="sm" onClick={() => void toggleFull()}>
-          {full ? t('console.leaveFull') : t('console.full')}
-        </Button>
+        {/* An iPhone has no full-screen mode for elements. */}
+        {document.fullscreenEnabled ? (
+          <Button variant="secondary" size="sm" onClick={() => void toggleFull()}>
+            {full ? t('console.leaveFull') : t('console.full')}
+          </Button>
+        ) : null}
         <span className={`ry-console-status ry-console-${status}`} role="status">
           {t(texts[status])}
           {message && status !== 'connected' ? ` – ${message}` : ''}
         </span>
-        {status === 'waiting' || status === 'failed' ? (
+        {status === 'waiting' || status === 'failed' || status === 'refused' ? (
           <Button variant="link" size="sm" onClick={props.onRetry}>
             {t('console.reconnect')}
           </Button>
@@ -53,6 +58,11 @@ export function ConsoleFrame(props: {
       <div className={props.scroll ? 'ry-console-body ry-scrolls' : 'ry-console-body'}>
         {props.children}
         {status === 'off' && props.off ? <div className="ry-console-cover">{props.off}</div> : null}
+        {status === 'refused' ? (
+          <div className="ry-console-cover">
+            <RefusedNotice />
+          </div>
+        ) : null}
       </div>
     </div>
   );

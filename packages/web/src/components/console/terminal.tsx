@@ -43,7 +43,7 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
   const attempt = useReconnect();
   const box = useRef<HTMLDivElement>(null);
   const terminal = useRef<XTerm>(null);
-  const { connected, lost, failed } = attempt;
+  const { openSocket, connected, disconnected, lost, failed } = attempt;
 
   // Create the terminal only once, so that its contents survive reconnects.
   useEffect(() => {
@@ -84,7 +84,7 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
     const start = async () => {
       const access = await open();
       if (closed) return;
-      stop = connect(term, access, {
+      stop = connect(term, openSocket(access.url), access, {
         onOpen: () => {
           connected();
           term.focus();
@@ -92,7 +92,7 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
         onClose: (accepted) => {
           if (closed) return;
           if (once && accepted) failed(t('console.ended'));
-          else lost();
+          else disconnected();
         },
       });
     };
@@ -153,10 +153,10 @@ export function Terminal({ open, id, available, off, actions, label, once }: Ter
  */
 function connect(
   term: XTerm,
+  socket: WebSocket,
   access: TerminalAccess,
   on: { onOpen: () => void; onClose: (accepted: boolean) => void },
 ): () => void {
-  const socket = new WebSocket(access.url, 'binary');
   socket.binaryType = 'arraybuffer';
   let accepted = false;
   const send = (text: string) => socket.readyState === WebSocket.OPEN && socket.send(text);

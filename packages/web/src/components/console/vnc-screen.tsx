@@ -44,7 +44,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
   const guestKeyboard = useGuestKeyboard(vmid, qemuLayout);
   const { keyboard, layout } = guestKeyboard;
   const typing = useRef(Promise.resolve());
-  const { connected, lost, failed } = attempt;
+  const { openSocket, connected, disconnected, lost, failed } = attempt;
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: a change of the attempt number must trigger a new connection
   useEffect(() => {
@@ -56,10 +56,10 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
       const access = await api.call(qemuVncproxy, { node, vmid, websocket: true, 'generate-password': true });
       if (closed) return;
       setQemuLayout(access.keyboard);
-      screen = new RFB(element, consoleUrl(qemuVncwebsocket.path, { node, vmid }, access), {
+      const socket = openSocket(consoleUrl(qemuVncwebsocket.path, { node, vmid }, access));
+      screen = new RFB(element, socket, {
         shared: true,
         credentials: { password: access.password ?? access.ticket },
-        wsProtocols: ['binary'],
       });
       rfb.current = screen;
       screen.background = 'var(--ry-terminal)';
@@ -76,7 +76,7 @@ export function VncScreen({ node, vmid, running, actions, stopped }: VncScreenPr
       );
       screen.addEventListener('disconnect', () => {
         screen = undefined;
-        if (!closed) lost();
+        if (!closed) disconnected();
       });
       screen.addEventListener('clipboard', ({ detail }) => {
         // The browser may deny clipboard access without a recent user gesture. The text is then dropped.

@@ -1,8 +1,11 @@
 /** English strings for guest actions, the guest summary and consoles. */
 export const guest = {
+  'console.closedEarly':
+    'The node has repeatedly closed the console before it started. Check that the guest or the shell can run, and reconnect.',
   'console.connected': 'Connected',
   'console.connecting': 'Connecting…',
   'console.copySelection': 'Copy selection',
+  'console.downloadAuthority': 'Download authority',
   'console.ended': 'The session has ended.',
   'console.failed': 'Disconnected',
   'console.fit': 'Fit to window',
@@ -24,6 +27,10 @@ export const guest = {
   'console.scale': 'Scaling',
   'console.setClipboard': 'Copy to guest clipboard',
   'console.shellLabel': 'Shell of {{node}}',
+  'console.socketCertificate':
+    "The browser may also distrust the node's certificate. Safari opens consoles only after you have installed and trusted the node's certificate authority.",
+  'console.socketRefused':
+    "The node responds, but the console's WebSocket connection was refused. A proxy or firewall in between must let WebSockets through, and keep the Host header.",
   'console.terminalLabel': '{{device}} of {{name}}',
   'console.type': 'Type text',
   'console.waiting': 'Connection lost. Reconnecting…',

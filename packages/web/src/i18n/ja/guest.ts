@@ -1,8 +1,11 @@
 /** Japanese strings for guest actions, the guest summary and consoles. */
 export const guest = {
+  'console.closedEarly':
+    'コンソールが始まる前に、ノードが接続を繰り返し閉じました。ゲストやシェルが動作していることを確認して、再接続してください。',
   'console.connected': '接続済み',
   'console.connecting': '接続しています…',
   'console.copySelection': '選択範囲をコピー',
+  'console.downloadAuthority': '認証局をダウンロード',
   'console.ended': 'セッションが終了しました。',
   'console.failed': '切断',
   'console.fit': 'ウィンドウに合わせる',
@@ -24,6 +27,10 @@ export const guest = {
   'console.scale': '表示倍率',
   'console.setClipboard': 'ゲストのクリップボードにコピー',
   'console.shellLabel': '{{node}} のシェル',
+  'console.socketCertificate':
+    'ブラウザがノードの証明書を信頼していない可能性もあります。Safari でコンソールを開くには、ノードの認証局をインストールして信頼する必要があります。',
+  'console.socketRefused':
+    'ノードは応答していますが、コンソールの WebSocket 接続が拒否されました。途中のプロキシやファイアウォールで、WebSocket を許可し、Host ヘッダを書き換えないように設定してください。',
   'console.terminalLabel': '{{name}} の{{device}}',
   'console.type': 'テキストを入力',
   'console.waiting': '接続が切れました。再接続しています…',
@@ -42,10 +49,10 @@ export const guest = {
   'guest.confirm.suspend': '再開するまで、ゲストを一時停止します。メモリはノードに割り当てられたままです。',
   'guest.console': 'コンソール',
   'guest.edit': '編集',
-  'guest.moreMenu': 'その他のアクション',
+  'guest.moreMenu': 'そのほかのアクション',
   'guest.notFound': 'ゲスト {{vmid}} が見つかりません',
   'guest.onNode': '{{node}}',
-  'guest.powerMenu': 'その他の電源操作',
+  'guest.powerMenu': 'そのほかの電源操作',
   'guest.reboot': '再起動',
   'guest.remove': '削除',
   'guest.reset': 'リセット',
@@ -128,5 +135,5 @@ export const guest = {
   'connect.remote': 'ほかのコンピュータから',
   'connect.ready': 'SSH で接続できます。',
   'portForward.title': 'ポート転送',
-  'bulk.moreActions': 'その他の操作',
+  'bulk.moreActions': 'そのほかの操作',
 } as const;
