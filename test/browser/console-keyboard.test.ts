@@ -1,10 +1,9 @@
 /** Types into the console of a real VM, in Chromium and Firefox, and reads the scan codes that the guest receives. */
-import { existsSync } from 'node:fs';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openBrowser, screenshot } from '../support/browser/browser.ts';
-import { firefoxPath, webDriverKeys, withFirefox } from '../support/browser/firefox.ts';
+import { webDriverKeys, withFirefox } from '../support/browser/firefox.ts';
 import { logInByForm, pressInDialog } from '../support/browser/web-ui.ts';
 import type { ApiSession } from '../support/node/api-session.ts';
 import { startNode, type TestNode } from '../support/node/node.ts';
@@ -95,8 +94,7 @@ test('pasted text and the keyboard of a phone follow the layout of the running V
   expect(screen && screen.y + screen.height, 'the screen ends above the keyboard').toBeLessThan(450);
 });
 
-test('Firefox logs in, types into the console and pastes with a chosen layout', async ({ skip }) => {
-  skip(!existsSync(firefoxPath), 'Firefox is missing: install firefox-esr, or set FIREFOX to its path');
+test('Firefox logs in, types into the console and pastes with a chosen layout', async () => {
   const expectCodes = await startRecorder(101);
   const { tab, enter } = webDriverKeys;
   await withFirefox(async (page) => {

@@ -3,9 +3,10 @@ import { spawn } from 'node:child_process';
 import { on, once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import WebSocket from 'ws';
+import { run } from '../../../packages/server/src/host/process/exec.ts';
 import { waitFor } from '../node/wait.ts';
 
-export const firefoxPath = process.env.FIREFOX ?? '/usr/bin/firefox-esr';
+const firefoxPath = process.env.FIREFOX ?? '/usr/bin/firefox-esr';
 /** WebDriver's characters for keys that type no text. */
 export const webDriverKeys = { tab: '\ue004', enter: '\ue006' } as const;
 
@@ -14,6 +15,10 @@ export interface FirefoxTab {
   /** Waits for the element that matches an XPath expression, and returns its ID. */
   find(xpath: string): Promise<string>;
   click(xpath: string): Promise<void>;
+  /** Chooses the option with this value in a select. */
+  select(xpath: string, value: string): Promise<void>;
+  /** Returns the result of a JavaScript expression, which must be a primitive value. */
+  evaluate(expression: string): Promise<unknown>;
   /** Presses a key for each character. */
   type(text: string): Promise<void>;
 }
@@ -29,8 +34,14 @@ const preferencesFor = (profile: string) => ({
   'dom.ipc.processPrelaunch.enabled': false,
 });
 
-export async function withFirefox(use: (tab: FirefoxTab) => Promise<void>): Promise<void> {
+/** With `authority`, the path of a PEM file, Firefox trusts that one and checks certificates. Otherwise it accepts all. */
+export async function withFirefox(
+  use: (tab: FirefoxTab) => Promise<void>,
+  authority?: string,
+): Promise<void> {
   const profile = await mkdtemp('/tmp/ryfirefox-');
+  if (authority)
+    await run('certutil', ['-A', '-d', `sql:${profile}`, '-n', 'node', '-t', 'C,,', '-i', authority]);
   const lines = Object.entries(preferencesFor(profile)).map(
     ([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`,
   );
@@ -60,7 +71,7 @@ export async function withFirefox(use: (tab: FirefoxTab) => Promise<void>): Prom
     });
     socket = new WebSocket(`${url}/session`);
     await once(socket, 'open');
-    await use(await firstTab(socket));
+    await use(await firstTab(socket, authority === undefined));
   } finally {
     socket?.terminate();
     firefox.kill('SIGKILL');
@@ -69,7 +80,7 @@ export async function withFirefox(use: (tab: FirefoxTab) => Promise<void>): Prom
   }
 }
 
-async function firstTab(socket: WebSocket): Promise<FirefoxTab> {
+async function firstTab(socket: WebSocket, acceptInsecureCerts: boolean): Promise<FirefoxTab> {
   let lastId = 0;
   const call = async <T = void>(method: string, params: object): Promise<T> => {
     const id = ++lastId;
@@ -82,7 +93,7 @@ async function firstTab(socket: WebSocket): Promise<FirefoxTab> {
     }
     throw new Error(`${method}: Firefox did not respond`);
   };
-  await call('session.new', { capabilities: { alwaysMatch: { acceptInsecureCerts: true } } });
+  await call('session.new', { capabilities: { alwaysMatch: { acceptInsecureCerts } } });
   const { context } = await call<{ context: string }>('browsingContext.create', { type: 'tab' });
   const perform = (type: string, actions: readonly object[]) =>
     call('input.performActions', { context, actions: [{ type, id: type, actions }] });
@@ -95,8 +106,23 @@ async function firstTab(socket: WebSocket): Promise<FirefoxTab> {
       },
       { timeout: 60, every: 500, what: xpath },
     );
+  await call('browsingContext.setViewport', { context, viewport: { width: 1440, height: 1200 } });
+  const script = { target: { context }, awaitPromise: true };
   return {
     find,
+    select: async (xpath, value) =>
+      call('script.callFunction', {
+        ...script,
+        functionDeclaration:
+          "(select, value) => { select.value = value; select.dispatchEvent(new Event('change', { bubbles: true })); }",
+        arguments: [
+          { sharedId: await find(`${xpath}[.//option[@value="${value}"]]`) },
+          { type: 'string', value },
+        ],
+      }),
+    evaluate: async (expression) =>
+      (await call<{ result?: { value?: unknown } }>('script.evaluate', { ...script, expression })).result
+        ?.value,
     goto: (url) => call('browsingContext.navigate', { context, url, wait: 'interactive' }),
     click: async (xpath) =>
       perform('pointer', [

@@ -166,7 +166,7 @@ function authorityFindings({ paths }: Parts, now: number): Finding[] {
   return [
     finding('node-authority-expiry', remainingMs < 7 * dayMs ? 'danger' : 'warning', text, {
       evidence: msg`[certificate.validUntil] Valid until ${expiryOf(authority)}`,
-      remedy: msg`[certificate.authorityRemedy] While all nodes are online, remove ${certificateFiles(paths.pki).ca} and restart Ryokan. Then import the new file into the clients that trusted the old one.`,
+      remedy: msg`[certificate.authorityRemedy] Run 'pvenode cert reissue --authority 1' on the node. Then import the new ${certificateFiles(paths.pki).ca} into the clients that trusted the old one.`,
     }),
   ];
 }

@@ -130,7 +130,17 @@ export const certificateReissue = defineMethod({
   extension: true,
   description:
     "Issues the node's own certificate for its current names and addresses. The fingerprint changes once all nodes are online and no migration or replication is running.",
-  params: nodeOnly,
+  params: Type.Object({
+    node: Node(),
+    authority: Optional(
+      Type.Boolean({
+        default: false,
+        description:
+          "Also replace the node's certificate authority with one that has a unique name. Clients that have imported the old one need the new one.",
+      }),
+    ),
+    force: force('Replace the authority although paired sites trust it. They have to be paired again.'),
+  }),
   returns: Null(),
   permission: modifyNode,
   proxyTo: 'node',

@@ -2,14 +2,15 @@
  * Creates the node's TLS certificates with openssl on first start: a private CA, which later lets nodes trust
  * each other, and a server certificate for this host's names and addresses. Keys are readable only by root.
  */
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createPrivateKey, randomBytes, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { ensureDir, readTextIfPresent, writeFileAtomic } from '../../host/files.ts';
 import { fullHostName } from '../../host/net/host-name.ts';
 import { ownAddresses } from './cluster-certificates.ts';
-import { createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
+import { type Authority, createAuthority, createKey, expiresWithin, issueCertificate } from './issuing.ts';
 import { keepBrokenLinks } from './linked-files.ts';
 
 export interface NodeCertificate {
@@ -20,6 +21,7 @@ export interface NodeCertificate {
   readonly fingerprint: string;
 }
 
+/** The name of each authority starts with this. Older authorities have nothing after it. */
 const caName = 'Ryokan node authority';
 const caDays = 3650;
 /** Browsers reject a lifetime of more than 397 days (CA/Browser Forum), which includes the day of backdating. */
@@ -32,7 +34,7 @@ export async function loadCertificate(folder: string, node: string): Promise<Nod
   await ensureDir(folder, { mode: 0o700 });
   const files = certificateFiles(folder);
   const needsAuthority = !isPair(files.ca, files.caKey);
-  if (needsAuthority) await makeAuthority(folder, files);
+  if (needsAuthority) await makeAuthority(folder, node);
   const isFromLostAuthority =
     needsAuthority && !isUserCertificate(folder, readTextIfPresent(files.cert) ?? '');
   if (!isPair(files.cert, files.key) || isFromLostAuthority || isDueForRenewal(folder))
@@ -45,6 +47,25 @@ export async function reissueIdentity(folder: string, node: string): Promise<voi
   await keepBrokenLinks(folder, certificateFiles(folder));
   await keepUserFiles(folder, certificateFiles(folder));
   await issueIdentity(folder, node);
+}
+
+/**
+ * Replaces the authority and the identity. `ca.pem` is missing until the last step, so the daemon never serves a mix
+ * of both generations, and starts again from scratch after a crash.
+ */
+export async function replaceAuthority(folder: string, node: string): Promise<void> {
+  const files = certificateFiles(folder);
+  const authority = await newAuthority(folder, node);
+  const identity = await newIdentity(folder, node, authority);
+  await keepBrokenLinks(folder, files);
+  await keepUserFiles(folder, files);
+  for (const path of [files.ca, files.caKey]) {
+    const text = readTextIfPresent(path);
+    if (text) await writeFileAtomic(`${path}.replaced`, text, { mode: 0o600 });
+  }
+  await rm(files.ca, { force: true });
+  await writePair(files.cert, files.key, identity);
+  await writePair(files.ca, files.caKey, authority);
 }
 
 /**
@@ -137,16 +158,27 @@ function isPair(cert: string, key: string): boolean {
   }
 }
 
-async function makeAuthority(folder: string, files: Files): Promise<void> {
-  const { cert, key } = await createAuthority(folder, { commonName: caName, days: caDays });
-  await writeFileAtomic(files.caKey, key, { mode: 0o600 });
-  await writeFileAtomic(files.ca, cert, { mode: 0o644 });
+async function writePair(certPath: string, keyPath: string, { cert, key }: Authority): Promise<void> {
+  await writeFileAtomic(keyPath, key, { mode: 0o600 });
+  await writeFileAtomic(certPath, cert, { mode: 0o644 });
 }
 
-/** Replaces `node.pem` and `node.key` with a new certificate from the node's CA. */
-export async function issueIdentity(folder: string, node: string): Promise<void> {
+/**
+ * Firefox finds an issuer by its name, and offers no exception if a trusted authority of that name has another key.
+ * The name has a random part, because a reinstalled node keeps its own.
+ */
+const newAuthority = (folder: string, node: string): Promise<Authority> =>
+  createAuthority(folder, {
+    commonName: `${caName} ${node.slice(0, 29)} ${randomBytes(6).toString('hex')}`,
+    days: caDays,
+  });
+
+async function makeAuthority(folder: string, node: string): Promise<void> {
   const files = certificateFiles(folder);
-  const authority = { cert: readFileSync(files.ca, 'utf8'), key: readFileSync(files.caKey, 'utf8') };
+  await writePair(files.ca, files.caKey, await newAuthority(folder, node));
+}
+
+async function newIdentity(folder: string, node: string, authority: Authority) {
   const key = createKey();
   const cert = await issueCertificate(folder, authority, {
     commonName: node,
@@ -155,8 +187,14 @@ export async function issueIdentity(folder: string, node: string): Promise<void>
     altNames: subjectAltNames(node),
     usages: ['serverAuth'],
   });
-  await writeFileAtomic(files.key, key, { mode: 0o600 });
-  await writeFileAtomic(files.cert, cert, { mode: 0o644 });
+  return { cert, key };
+}
+
+/** Replaces `node.pem` and `node.key` with a new certificate from the node's CA. */
+export async function issueIdentity(folder: string, node: string): Promise<void> {
+  const files = certificateFiles(folder);
+  const authority = { cert: readFileSync(files.ca, 'utf8'), key: readFileSync(files.caKey, 'utf8') };
+  await writePair(files.cert, files.key, await newIdentity(folder, node, authority));
 }
 
 /**

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { createAuthority, createKey, issueCertificate } from './issuing.ts';
-import { loadCertificate } from './node-certificate.ts';
+import { loadCertificate, replaceAuthority } from './node-certificate.ts';
 import { readServedCertificate, ServedCertificate } from './served-certificate.ts';
 
 let folder: string;
@@ -39,6 +39,27 @@ test('issues certificates that are still valid when a clock in local time is set
   await loadCertificate(folder, 'pve1');
   for (const name of ['ca.pem', 'node.pem'])
     expect(Date.parse(new X509Certificate(read(name)).validFrom)).toBeLessThan(Date.now() - 14 * 3600_000);
+});
+
+test.each(['pve1', 'n'.repeat(63)])('gives each authority of the node %s a name of its own', async (node) => {
+  await loadCertificate(folder, node);
+  const first = new X509Certificate(read('ca.pem')).subject;
+  rmSync(join(folder, 'ca.pem'));
+  await loadCertificate(folder, node);
+  expect(new X509Certificate(read('ca.pem')).subject).not.toBe(first);
+});
+
+test('serves a replaced authority once all nodes are online, and keeps a copy of the old one', async () => {
+  const served = await ServedCertificate.open(folder, 'pve1');
+  const [old, authority] = [served.fingerprint, read('ca.pem')];
+  await replaceAuthority(folder, 'pve1');
+  await served.reconcile(users(true, false));
+  expect(published()).toBe(old);
+  await served.reconcile(users());
+  expect(read('ca.pem.replaced')).toBe(authority);
+  expect(served.cert).toContain(read('ca.pem'));
+  expect(new X509Certificate(served.cert).verify(new X509Certificate(read('ca.pem')).publicKey)).toBe(true);
+  expect(new X509Certificate(served.cert).issuer).not.toBe(new X509Certificate(authority).subject);
 });
 
 test('reloads a renewed certificate before it publishes and announces it', async () => {

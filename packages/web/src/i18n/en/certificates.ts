@@ -10,6 +10,10 @@ export const certificates = {
   'certs.alias': 'Alias domain',
   'certs.aliasHelp': 'Only needed if _acme-challenge is a CNAME to another domain.',
   'certs.authority': 'Certificate authority',
+  'certs.authorityBody':
+    "Browsers and clients that have imported this authority trust the node's own certificate.",
+  'certs.authoritySharedName':
+    'Other nodes have an authority of the same name. A Firefox that trusts one of them blocks the others. Renew this authority to give it a unique name.',
   'certs.chain': 'Certificate chain',
   'certs.chainHelp': 'The certificate and its intermediate certificates, in PEM format.',
   'certs.challenge': 'Challenge',
@@ -75,6 +79,9 @@ export const certificates = {
   'certs.removePluginTitle': "Remove plugin '{{name}}'?",
   'certs.removeTitle': 'Remove the custom certificate?',
   'certs.renew': 'Renew now',
+  'certs.renewAuthority': 'Renew authority',
+  'certs.renewAuthorityBody':
+    'The node gets a new authority and a new certificate. Browsers warn again until you import the new authority, and with HSTS they cannot connect until then. Clients that trust the old authority or pin the fingerprint need the new one. In a cluster, the change waits until all nodes are online.',
   'certs.renewBody':
     'Orders a new certificate for the current domains. Certificate authorities limit how often you can do this.',
   'certs.renewal': 'Renewal',

@@ -10,6 +10,9 @@ export const certificates = {
   'certs.alias': 'エイリアスドメイン',
   'certs.aliasHelp': '_acme-challenge を CNAME で別のドメインに委任している場合に指定します。',
   'certs.authority': '認証局',
+  'certs.authorityBody': 'この認証局を登録したブラウザやクライアントは、ノード自身の証明書を信頼します。',
+  'certs.authoritySharedName':
+    'ほかのノードの認証局と名前が同じです。そのうち 1 つを信頼している Firefox では、ほかのノードを開けません。認証局を更新すると、固有の名前になります。',
   'certs.chain': '証明書チェーン',
   'certs.chainHelp': 'サーバ証明書と中間証明書を PEM 形式で入力します。',
   'certs.challenge': 'チャレンジ',
@@ -76,6 +79,9 @@ export const certificates = {
   'certs.removePluginTitle': 'プラグイン「{{name}}」を削除しますか?',
   'certs.removeTitle': 'カスタム証明書を削除しますか?',
   'certs.renew': '今すぐ更新',
+  'certs.renewAuthority': '認証局を更新',
+  'certs.renewAuthorityBody':
+    'ノードの認証局と証明書を作り直します。新しい認証局を登録するまで、ブラウザには再び警告が表示され、HSTS が有効な場合は接続できません。古い認証局を信頼しているクライアントや、フィンガープリントを固定しているクライアントでは、設定の更新が必要です。クラスタでは、すべてのノードがオンラインになってから切り替わります。',
   'certs.renewBody': '現在のドメインで新しい証明書を取得します。認証局は発行回数を制限しています。',
   'certs.renewal': '更新',
   'certs.renewalAt': '自動 ({{time}} 以降)',

@@ -33,10 +33,11 @@ import {
   type WebCertificate,
   webCertificateLock,
 } from '../../../certificates/web-certificate.ts';
-import { reissueIdentity } from '../../../cluster/pki/node-certificate.ts';
+import { reissueIdentity, replaceAuthority } from '../../../cluster/pki/node-certificate.ts';
 import { readServedCertificate } from '../../../cluster/pki/served-certificate.ts';
 import { skipInDryRun } from '../../../config-store/dry-run.ts';
 import type { Services } from '../../../node/services.ts';
+import { partnerNames } from '../../../sites/documents.ts';
 import { childrenOf } from '../../directory.ts';
 import type { HandlerTable } from '../../handler-table.ts';
 
@@ -90,11 +91,18 @@ export function certificateHandlers(table: HandlerTable, services: Services): vo
   );
   table.on(
     certificateReissue,
-    async () => {
-      await locks.with(webCertificateLock, () => reissueIdentity(paths.pki, services.settings.node));
+    async (params) => {
+      assertNoSiteIsCutOff(services, params);
+      const reissue = params.authority ? replaceAuthority : reissueIdentity;
+      await locks.with(webCertificateLock, () => reissue(paths.pki, services.settings.node));
       return null;
     },
-    { plan: () => void skipInDryRun('issue a new node certificate') },
+    {
+      plan(params) {
+        assertNoSiteIsCutOff(services, params);
+        skipInDryRun(`issue a new node certificate${params.authority ? ' from a new authority' : ''}`);
+      },
+    },
   );
   for (const [method, assertAllowed] of [
     [certificateOrder, assertReplaceable],
@@ -111,6 +119,18 @@ export function certificateHandlers(table: HandlerTable, services: Services): vo
     check: () => void requireWebCertificate(paths.pki),
     run: (_params, task) => revokeCertificate(services, task),
   });
+}
+
+/** A paired site pins the authority, and stops copying backups when it changes. */
+function assertNoSiteIsCutOff(
+  { store }: Services,
+  { authority, force }: ParamsOf<typeof certificateReissue>,
+) {
+  const sites = authority && !force ? partnerNames(store) : [];
+  if (sites.length > 0)
+    throw new ParameterError({
+      authority: msg`[certificate.authorityPinned] paired sites trust the current authority, and may lose their connection: ${sites.join(', ')}. Run 'pvenode cert reissue --authority 1 --force 1', and then pair them again with 'ryokan site invite' and 'ryokan site pair'`,
+    });
 }
 
 function parseUpload(

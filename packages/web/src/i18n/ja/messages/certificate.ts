@@ -9,8 +9,10 @@ export const certificate = {
   'certificate.apiRequired': 'DNS プラグインにはプロバイダの指定が必要です。',
   'certificate.authorityExpired': 'このノードの認証局の有効期限が切れています。',
   'certificate.authorityExpires': 'このノードの認証局の有効期限は、あと {0} 日で切れます。',
+  'certificate.authorityPinned':
+    'ペアリング済みのサイトが現在の認証局を信頼しているため、接続できなくなるおそれがあります: {0}。「pvenode cert reissue --authority 1 --force 1」を実行してから、「ryokan site invite」と「ryokan site pair」でペアリングし直してください。',
   'certificate.authorityRemedy':
-    'すべてのノードがオンラインのときに {0} を削除し、Ryokan を再起動してください。その後、古いファイルを信頼していたクライアントに新しいファイルを登録してください。',
+    'ノードで「pvenode cert reissue --authority 1」を実行してください。その後、古い認証局を信頼していたクライアントに新しい {0} を登録してください。',
   'certificate.browserKey':
     'Chrome などのブラウザは、この種類の鍵では接続できません。RSA か、P-256 または P-384 の ECDSA を使ってください。',
   'certificate.browserUsage':

@@ -15,6 +15,7 @@ import { useCall } from '../../../api/query.ts';
 import { type ApiRequest, requestOf } from '../../../api/request.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
+import { AuthorityDownload } from '../../../components/console/authority-download.tsx';
 import { Facts, Panel } from '../../../components/facts.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { Loading } from '../../../components/feedback/loading.tsx';
@@ -45,6 +46,7 @@ export default function CertificatesPage({ node }: NodeTabProps) {
       {(rows) => {
         const custom = rows.find(({ source }) => source !== undefined);
         const own = rows.find(({ filename }) => filename === 'pve-ssl.pem');
+        const authority = rows.find(({ filename }) => filename === 'pve-root-ca.pem');
         return (
           <div className="ry-summary ry-certificates">
             <CustomPanel node={node} custom={custom} />
@@ -64,6 +66,7 @@ export default function CertificatesPage({ node }: NodeTabProps) {
               <p>{t('certs.ownBody')}</p>
               {own ? <CertificateFacts certificate={own} /> : null}
             </Panel>
+            {authority ? <AuthorityPanel node={node} authority={authority} mayModify={mayModify} /> : null}
             {unused ? (
               <Panel
                 title={t('certs.saved')}
@@ -82,6 +85,32 @@ export default function CertificatesPage({ node }: NodeTabProps) {
         );
       }}
     </Loaded>
+  );
+}
+
+function AuthorityPanel(props: { node: string; authority: Certificate; mayModify: boolean }) {
+  const t = useT();
+  const { node, authority } = props;
+  const actions = (
+    <>
+      <AuthorityDownload pem={authority.pem} />
+      {props.mayModify ? (
+        <ChangeButton
+          label={t('certs.renewAuthority')}
+          body={t('certs.renewAuthorityBody')}
+          request={requestOf(certificateReissue, { node, authority: true })}
+        />
+      ) : null}
+    </>
+  );
+  return (
+    <Panel title={t('certs.authority')} actions={actions}>
+      <p>{t('certs.authorityBody')}</p>
+      {authority.subject.endsWith('CN=Ryokan node authority') ? (
+        <p>{t('certs.authoritySharedName')}</p>
+      ) : null}
+      <CertificateFacts certificate={authority} />
+    </Panel>
   );
 }
 
