@@ -1,9 +1,10 @@
 /** A teacher who is not an administrator creates a class from a roster file, runs it and removes it. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { writeXlsx } from 'hucre';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openBrowser, openPage } from '../support/browser/browser.ts';
+import { accessibilityFindings, openBrowser, openPage } from '../support/browser/browser.ts';
 import { projectRoot, startNode, type TestNode } from '../support/node/node.ts';
 
 let node: TestNode;
@@ -46,6 +47,42 @@ afterAll(async () => {
   await browser?.close();
   await node?.stop();
 });
+
+test('a teacher chooses the sheet, the header, a column and the rows of a workbook', async () => {
+  const rows = [['Wer', 'Kennung'], ['Ann Lee', 's1'], ['Bo Kim', 's2'], ['Cy Ito', 's3'], ['Mittelwert']];
+  // The answer of the sandbox is longer than one line of its output may be.
+  const notes = Array.from({ length: 2000 }, (_, at) => [`A note about the exercise number ${at}`]);
+  const workbook = await writeXlsx({
+    sheets: [
+      { name: 'Notes', rows: notes },
+      { name: 'Kurs', rows },
+    ],
+  });
+  await page.goto(`${node.url}/datacenter/classes`);
+  await button('New class').click();
+  await page.locator('#class-poolid').fill('school/x');
+  await chooseRoster(Buffer.from(workbook.subarray(0, 2000)));
+  await page.getByText(/workbook cannot be read/).waitFor();
+  await chooseRoster(Buffer.from(workbook));
+  await page.getByLabel('Sheet').selectOption('Kurs');
+  await page.getByLabel('Header row').selectOption('1');
+  await page.locator('#class-login-column').selectOption('2');
+  await page.getByLabel('Full name').selectOption('1');
+  await page.getByText(/Row 5 may not be a member/).waitFor();
+  await screenshot('mapping');
+  expect(await accessibilityFindings(page)).toEqual([]);
+  await button('Skip this row').click();
+  await page.getByLabel('Row 3: s2@pve Bo Kim').click();
+  await page.getByText('Members: 2.').waitFor();
+  await page.getByRole('dialog').getByRole('button', { name: 'Create', exact: true }).click();
+  await page.getByText('2 of 2 ready').waitFor();
+  const admin = await node.admin();
+  expect(await admin.get('/cluster/classes/members?poolid=school/x')).toMatchObject([
+    { userid: 's1@pve', name: 'Ann Lee' },
+    { userid: 's3@pve', name: 'Cy Ito' },
+  ]);
+  await admin.run('POST', `${node.path}/classes/remove`, { poolid: 'school/x' });
+}, 200_000);
 
 test('a teacher creates a class, sees the screen of a member and removes the class', async () => {
   await page.goto(`${node.url}/datacenter/classes`);

@@ -220,7 +220,8 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'name notes phys-bits reported-model flags size snapname ssh-public-keys tags text timezone affinity ' +
     'delete revert file force-cpu migration_network checksum content login-prefix roster firstname ' +
     'lastname email keys tokenid privs schedule rehearsal-schedule remove-vanished cputype expire ' +
-    'retention',
+    'retention roster-sheet login-column number-column email-column name-column family-column ' +
+    'given-column skip-rows keep-rows',
   'a rule of the firewall that the caller may change, with names that it may use':
     'cidr action dest dport group icmp-type iface log_ratelimit macro proto rename source sport',
   'the caller itself: its login, password, session or second factor':

@@ -20,10 +20,16 @@ function onProgress(fraction: number): void {
   void writeLine({ progress: fraction });
 }
 
+/** Even with every character escaped, a piece stays below the line length that `run` accepts. */
+const pieceLength = 8192;
+
 try {
-  await writeLine({
-    answer: await handleQuery(JSON.parse(process.argv[2] ?? '') as ParserRequest, onProgress),
-  });
+  const answer = JSON.stringify(
+    await handleQuery(JSON.parse(process.argv[2] ?? '') as ParserRequest, onProgress),
+  );
+  for (let at = 0; at < answer.length; at += pieceLength)
+    await writeLine({ piece: answer.slice(at, at + pieceLength) });
+  await writeLine({ done: true });
 } catch (error) {
   await writeLine({ problem: textOf(error) });
 }

@@ -177,13 +177,14 @@ function withSettings(before: ClassPlan | undefined, request: ClassRequest): Cla
 async function memberSource(
   { store }: GuestServices,
   stored: StoredClass | undefined,
-  { roster, 'roster-encoding': encoding, group, 'login-prefix': prefix, delete: removed = '' }: ClassRequest,
+  request: ClassRequest,
 ): Promise<Pick<ClassPlan, 'group' | 'roster'>> {
+  const { roster, group, 'login-prefix': prefix, delete: removed = '' } = request;
   if (roster === undefined ? group === undefined && !stored : group !== undefined)
     throw new ParameterError({ group: msg`[class.sourceRequired] specify either a group or a roster file` });
   if (roster === undefined) return group === undefined ? {} : { group, roster: undefined };
   const chosen = prefix ?? (splitList(removed).includes('login-prefix') ? '' : undefined);
-  const { members, errors } = await previewRoster(store, stored, { base64: roster, encoding }, chosen);
+  const { members, errors } = await previewRoster(store, stored, { ...request, roster }, chosen);
   const [first] = errors;
   if (first)
     throw new ParameterError({

@@ -1,13 +1,13 @@
 /** Checks a roster file against a class and the existing accounts. */
 
-import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
+import type { RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { readUserConfig } from '../access/access-documents.ts';
 import type { UserConfigView } from '../access/user-config.ts';
 import type { ConfigStore } from '../config-store/store.ts';
 import type { StoredClass } from './documents.ts';
 import { isCreatedAccount, plannedUsers } from './ownership.ts';
-import { parseRoster, type RosterError } from './roster/parse-roster.ts';
+import { parseRoster, type RosterProblem } from './roster/parse-roster.ts';
 
 /** Includes the names that only the ACL still has, because a new account would inherit those entries. */
 export function takenUserIds({ users, acl }: UserConfigView): Set<string> {
@@ -22,10 +22,10 @@ export const accountTaken = (user: string) =>
 export async function previewRoster(
   store: ConfigStore,
   stored: StoredClass | undefined,
-  file: { readonly base64: string; readonly encoding: RosterEncoding | undefined },
+  file: RosterOptions & { readonly roster: string },
   prefix = stored?.plan['login-prefix'] ?? '',
 ) {
-  const roster = await parseRoster(Buffer.from(file.base64, 'base64'), file.encoding);
+  const roster = await parseRoster(Buffer.from(file.roster, 'base64'), file);
   const config = readUserConfig(store);
   const taken = takenUserIds(config);
   const own = new Set(
@@ -39,7 +39,7 @@ export async function previewRoster(
     realm !== 'pve'
       ? msg`[class.otherRealm] A roster creates accounts only in the realm 'pve', not in '${realm}'. Use a group for existing users`
       : isNew && taken.has(user) && accountTaken(user);
-  const errors: RosterError[] = [...roster.errors];
+  const errors: RosterProblem[] = [...roster.errors];
   for (const member of rows) {
     const { row } = member;
     const problem = problemOf(member);
@@ -47,9 +47,10 @@ export async function previewRoster(
   }
   const listed = new Set(rows.map(({ user }) => user));
   return {
+    ...roster,
     members: rows.filter((row) => !problemOf(row)),
-    leaving: stored ? plannedUsers(config, stored.plan).filter((user) => !listed.has(user)) : [],
-    ignored: roster.ignored,
+    leaving:
+      stored && rows.length > 0 ? plannedUsers(config, stored.plan).filter((user) => !listed.has(user)) : [],
     errors: errors.sort((a, b) => (a.row ?? 0) - (b.row ?? 0)),
   };
 }

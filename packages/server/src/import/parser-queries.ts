@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
+import { readWorkbook } from '../classes/roster/workbook.ts';
 import { imageFormatOf, withImageBytes } from '../storage/images/untrusted-image.ts';
 import { checkArchive, openArchive } from '../storage/sources/import/archive.ts';
 import { detectTruncation } from '../storage/sources/import/image-end.ts';
@@ -24,6 +25,8 @@ export async function handleQuery(
       return withImageBytes(parserInput, query.range, async (image) => ({
         end: await detectTruncation(image, query.format),
       }));
+    case 'workbook':
+      return readWorkbook(await readFile(parserInput));
     case 'ova': {
       const { members, descriptor, manifest } = await openArchive(parserInput);
       const machine = recognizeMachine(parseOvf(descriptor));

@@ -1,7 +1,8 @@
 /** API methods for classes: stored plans that give each member an account, a pool, guests and a network. */
 import { defineMethod } from '../../method.ts';
-import { ClassCeiling, classSettings, maxClassImages, rosterEncodings } from '../../schema/pools/class.ts';
+import { ClassCeiling, classSettings, maxClassImages } from '../../schema/pools/class.ts';
 import { quotaEnd, quotaLimits } from '../../schema/pools/quota.ts';
+import { RosterOptions } from '../../schema/pools/roster.ts';
 import { Bit, Enum, Format, Node, Null, type Static, StorageId, Texts, Type } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
@@ -23,11 +24,8 @@ const roster = Type.String({
   maxLength: (maxRosterFileBytes / 3) * 4,
   confidential: true,
   description:
-    'Roster file in base64. Each row gets a new account. Replaces the group or the earlier roster.',
+    'Roster file (CSV or .xlsx) in base64. Each row gets a new account. Replaces the group or the earlier roster.',
 });
-const rosterEncoding = Optional(
-  Enum(rosterEncodings, { description: 'Encoding of the roster file. By default, it is detected.' }),
-);
 
 const {
   container,
@@ -111,6 +109,33 @@ export const classLogins = defineMethod({
   needsRecentLogin: true,
 });
 
+const rosterRows = Type.Array(Type.Object({ row: Type.Integer(), text: Type.String() }));
+const rosterProblems = Type.Array(
+  Type.Object({
+    row: Optional(Type.Integer()),
+    message: Type.String(),
+    texts: Texts(),
+    question: Optional(Bit('`keep-rows` makes the row a member.')),
+  }),
+);
+const column = Optional(Type.Integer());
+const rosterLayout = Type.Object(
+  {
+    sheets: Type.Array(Type.String(), { description: 'Empty unless the file is a workbook.' }),
+    sheet: Optional(Type.String()),
+    'header-row': Type.Integer({ description: '0 if there is no header.' }),
+    columns: Type.Array(
+      Type.Object({ column: Type.Integer(), heading: Type.String(), example: Type.String() }),
+    ),
+    fields: Type.Object(
+      { login: column, number: column, email: column, name: column, family: column, given: column },
+      { description: 'The column of each field, counted from 1.' },
+    ),
+    rows: rosterRows,
+  },
+  { description: 'How the file was read. Absent if it cannot be split into rows.' },
+);
+
 export const classPreview = defineMethod({
   id: 'classes.preview',
   verb: 'POST',
@@ -120,7 +145,7 @@ export const classPreview = defineMethod({
   params: Type.Object({
     poolid,
     roster,
-    'roster-encoding': rosterEncoding,
+    ...RosterOptions.properties,
     'login-prefix': classSettings['login-prefix'],
   }),
   returns: Type.Object({
@@ -128,10 +153,10 @@ export const classPreview = defineMethod({
       Type.Object({ row: Type.Integer(), userid: Type.String(), name: Type.String(), new: Bit() }),
     ),
     leaving: Type.Array(Type.String(), { description: 'Present members whom the file does not list.' }),
-    ignored: Type.Array(Type.Object({ row: Type.Integer(), text: Type.String() })),
-    errors: Type.Array(
-      Type.Object({ row: Optional(Type.Integer()), message: Type.String(), texts: Texts() }),
-    ),
+    ignored: rosterRows,
+    errors: rosterProblems,
+    warnings: rosterProblems,
+    layout: Optional(rosterLayout),
   }),
   permission,
   dryRun: 'documents',
@@ -149,7 +174,7 @@ export const classApply = defineMethod({
     poolid,
     create: Optional(Type.Boolean({ description: 'Fail if the class exists, instead of changing it.' })),
     roster: Optional(roster),
-    'roster-encoding': rosterEncoding,
+    ...RosterOptions.properties,
     image: Optional(
       Type.Array(Type.String({ pattern: '\\S.*', maxLength: 8192 }), {
         maxItems: maxClassImages,

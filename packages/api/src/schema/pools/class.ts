@@ -55,6 +55,3 @@ export const ClassCeiling = Type.Object({
   'forward-ssh': Optional(Type.Boolean({ description: 'Ports of the node may be forwarded to SSH.' })),
 });
 export type ClassCeiling = Static<typeof ClassCeiling>;
-
-export const rosterEncodings = ['utf-8', 'shift_jis', 'windows-1252', 'utf-16le', 'utf-16be'] as const;
-export type RosterEncoding = (typeof rosterEncodings)[number];

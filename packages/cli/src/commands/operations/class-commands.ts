@@ -7,6 +7,7 @@ import type {
   classPreview,
   classRemoval,
 } from '@ryokan/api/methods/guests/classes.ts';
+import { columnLetter, RosterOptions, rosterFields } from '@ryokan/api/schema/pools/roster.ts';
 import type { ParamValues } from '../../arguments.ts';
 import { ApiError, exitCode, LocalError, UsageError } from '../../errors.ts';
 import { type LocalCommand, specOf } from '../../local-command.ts';
@@ -73,7 +74,7 @@ function classCommand(verb: string, definition: Definition): LocalCommand {
     paramHelp: {
       as: { description: "Act with the permissions of this user, such as the class's teacher." },
       ...(asks ? { yes: { description: 'Do not ask.' } } : {}),
-      ...(takesRoster ? { roster: { description: 'CSV file with one member per row.' } } : {}),
+      ...(takesRoster ? { roster: { description: 'CSV or .xlsx file with one member per row.' } } : {}),
     },
     plain: true,
     run(own, parsed) {
@@ -124,13 +125,24 @@ const dateOf = ({ output }: Session, end: unknown): string =>
 
 async function readPreview({ api }: Session, params: ParamValues): Promise<Preview> {
   const own = Object.entries(params).filter(([name]) =>
-    ['poolid', 'roster', 'roster-encoding', 'login-prefix'].includes(name),
+    ['poolid', 'roster', 'login-prefix', ...Object.keys(RosterOptions.properties)].includes(name),
   );
   return (await api.call('POST', '/cluster/classes/preview', Object.fromEntries(own))).data as Preview;
 }
 
+/** Returns the options that read the file as the preview has, so that the user sees which one to change. */
+function optionsOf({ sheet, 'header-row': header, columns, fields }: NonNullable<Preview['layout']>): string {
+  const mapped = rosterFields.flatMap((field) => {
+    const found = columns.find(({ column }) => column === fields[field]);
+    return found ? `--${field}-column ${columnLetter(found.column)} (${found.heading || found.example})` : [];
+  });
+  return [...(sheet ? [`--roster-sheet ${sheet}`] : []), `--header-row ${header}`, ...mapped].join(', ');
+}
+
 /** Prints a preview, and throws if the roster has errors. */
-async function showPreview(session: Session, { members, leaving, ignored, errors }: Preview): Promise<void> {
+async function showPreview(session: Session, preview: Preview): Promise<void> {
+  const { members, leaving, ignored, errors, warnings, layout } = preview;
+  if (layout?.rows.length) note(session, `Read with ${printable(optionsOf(layout))}`);
   if (session.output.format === 'text' && !session.output.quiet)
     await printRows(session, members, ['ROW', 'LOGIN', 'NAME', 'ACCOUNT'], (row) => [
       String(row.row),
@@ -140,7 +152,7 @@ async function showPreview(session: Session, { members, leaving, ignored, errors
     ]);
   for (const { row, text } of ignored) note(session, `Row ${row} is not a member: ${printable(text)}`);
   for (const user of leaving) note(session, `${user} is no longer listed, and loses access.`);
-  for (const { message } of errors) session.system.err(`${printable(message)}\n`);
+  for (const { message } of [...warnings, ...errors]) session.system.err(`${printable(message)}\n`);
   if (errors.length > 0) throw new ApiError(400, 'the roster has errors, so nothing was changed');
 }
 
@@ -234,7 +246,7 @@ export const classCommands: readonly LocalCommand[] = [
     args: ['poolid'],
     required: ['roster'],
     description:
-      'Shows the members that a roster file gives a class, and the row of each error. Changes nothing.',
+      'Shows how a roster file is read, the members that it gives a class, and the row of each error. Changes nothing.',
     async run({ session, params }) {
       const preview = await readPreview(session, params);
       session.system.out(

@@ -1,7 +1,7 @@
 /** Turns a roster file into text. Spreadsheet programs do not record the encoding of a CSV file in most cases. */
 import { decodeText } from '@ryokan/api/decode-text.ts';
 import { RyokanError } from '@ryokan/api/errors.ts';
-import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
+import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
 import { msg } from '@ryokan/api/text.ts';
 
 /** The encodings that jschardet may choose from, by the names that it reports. */
@@ -16,19 +16,11 @@ const encodingsByName: Readonly<Record<string, RosterEncoding>> = {
   'Windows-1252': 'windows-1252',
 };
 
-/** ZIP (.xlsx, .ods, .numbers), OLE (.xls, and encrypted .xlsx), and the XML and HTML formats of Excel. */
-const workbook = /^(?:PK\p{Cc}{2}|\xd0\xcf\p{Cc}\xe0|(?:\xef\xbb\xbf)?\s*<(?:\?xml|!doctype|html|table))/iu;
-
 /** Any bytes are valid in Windows-1252, but Western words do not look like this. */
 const garbledWestern = /\P{ASCII}{4}|(?<![A-Za-z])\P{ASCII}{2}(?![a-z])|[ƒ\x80-\x9f]/u;
 
 /** Throws if the file is not text in the chosen encoding, or else in the detected one. */
 export async function decodeRoster(bytes: Uint8Array, chosen?: RosterEncoding): Promise<string> {
-  if (workbook.test(Buffer.from(bytes).toString('latin1', 0, 1024)))
-    throw new RyokanError(
-      'parameter',
-      msg`[roster.workbook] the file is a workbook, not a CSV file. In Excel, choose File > Save As and the file type 'CSV UTF-8'`,
-    );
   const encoding = chosen ?? (await detectEncoding(bytes));
   const text = decodeText(bytes, encoding);
   const isGarbled = !chosen && encoding === 'windows-1252' && garbledWestern.test(text);

@@ -1,33 +1,22 @@
-/** Finds the header of a roster and the meaning of its columns, in English or Japanese. */
-import {
-  type Columns,
-  type Field,
-  filledCells,
-  isRowCounter,
-  isTitle,
-  looksLikeEmail,
-  looksLikeNumber,
-  type Row,
-} from './row.ts';
+/** Proposes the header of a roster by the headings that it knows, in English or Japanese. */
+import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
+import { filledCells, isTitle, looksLikeEmail, looksLikeNumber, type Row } from './row.ts';
 
-export interface Header {
-  /** Index of the first row below the header. */
-  readonly end: number;
-  readonly cells: readonly string[];
-  readonly columns: Columns;
-}
-
-/** `id` is a student number or a row counter. `reading` is the name in kana or Latin letters. */
-type Heading = Field | 'id' | 'reading';
+/**
+ * `id` is a student number or a row counter. `userId` is a login or an internal number. `reading` is the name in
+ * kana or Latin letters.
+ */
+export type Heading = RosterField | 'id' | 'userId' | 'reading';
 
 const headings: readonly (readonly [Heading, RegExp])[] = [
+  ['userId', /^(?:(?:user|account|ユーザー?|アカウント|利用者)id|uid|user|account)$/],
   [
     'login',
-    /^(?:(?:login|logon|user|account)(?:name|id)?|uid|(?:ログイン|ユーザー?|アカウント|利用者)(?:名|id)?)$/,
+    /^(?:(?:sis)?log[io]n(?:name|id)?|(?:user|account|userprincipal)name|ログイン(?:名|id)?|(?:ユーザー?(?:プリンシパル)?|アカウント|利用者)名?)$/,
   ],
   [
     'number',
-    /^(?:(?:student|member|employee|staff|matriculation|registration|roll|id)(?:id|no|number|code)(?:number)?|(?:学籍|学生証?|生徒|受講[者生]|社員|職員|会員)(?:番号|no|id|コード)|学番)$/,
+    /^(?:(?:student|member|employee|staff|matriculation|registration|roll|id)(?:id|no|number|code)(?:number)?|(?:学籍|学生証?|生徒|受講[者生]|社員|職員|会員)(?:番号|no|id|コード)|学番|sisuserid|orgdefinedid)$/,
   ],
   ['id', /^(?:id|no|nr|number|番号|出席番号)$/],
   [
@@ -48,7 +37,7 @@ const headings: readonly (readonly [Heading, RegExp])[] = [
 
 const searchedRows = 20;
 
-function headingOf(cell: string): Heading | undefined {
+export function headingOf(cell: string): Heading | undefined {
   if (cell.length > 60) return undefined;
   // The parts cover notes and translations, as in 'Name (required)' and '氏名 / Name'.
   for (const part of [cell, ...cell.split(/[/([]|(?<=\P{ASCII}) (?=[A-Za-z])/u)]) {
@@ -62,22 +51,26 @@ function headingOf(cell: string): Heading | undefined {
 const countHeadings = ({ cells }: Row): number =>
   cells.some(looksLikeEmail) ? 0 : new Set(cells.map(headingOf).filter(Boolean)).size;
 
-/** Returns undefined if the file has no header. */
-export function findHeader(rows: readonly Row[]): Header | undefined {
+/** Returns the index of the last row of the header, or -1 if there is none. */
+export function findHeader(rows: readonly Row[]): number {
   const [best] = rows
     .slice(0, searchedRows)
     .map((row, at) => ({ row, at, count: countHeadings(row) }))
     .filter(({ row, at, count }) => count > 1 || (count === 1 && startsTable(row, rows.slice(0, at))))
     .sort((a, b) => b.count - a.count);
-  if (!best) return undefined;
+  if (!best) return -1;
   // Merged cells spread a header over two rows, such as 氏名 above 姓 and 名.
   const next = rows[best.at + 1];
   const hasSecondRow = next && countHeadings(next) > 1 && filledCells(next).every(headingOf);
-  const [upper, lower] = hasSecondRow ? [best.row, next] : [rows[best.at - 1], best.row];
-  const cells = lower.cells.map((cell, at) => cell || (upper?.cells[at] ?? ''));
-  const end = best.at + (hasSecondRow ? 2 : 1);
-  return { end, cells, columns: columnsOf(cells, rows.slice(end)) };
+  return best.at + (hasSecondRow ? 1 : 0);
 }
+
+/** Returns the cells of a header row, in which a cell that is merged with the one above is empty. */
+export const headingsAt = (rows: readonly Row[], at: number): string[] =>
+  rows[at]?.cells.map((cell, column) => {
+    const above = rows[at - 1]?.cells[column] ?? '';
+    return cell || (headingOf(above) ? above : '');
+  }) ?? [];
 
 /** A single known word can also be a member, such as the login 'student'. */
 function startsTable(row: Row, above: readonly Row[]): boolean {
@@ -87,32 +80,4 @@ function startsTable(row: Row, above: readonly Row[]): boolean {
   return (
     filledCells(previous).length < filledCells(row).length || /\P{ASCII}|^[Nn]ame$/u.test(row.cells.join(''))
   );
-}
-
-function columnsOf(cells: readonly string[], body: readonly Row[]): Columns {
-  const found = cells.map(headingOf);
-  const columns = new Map<Field, number>();
-  const add = (field: Field, at: number) => {
-    if (at >= 0 && !columns.has(field)) columns.set(field, at);
-  };
-  for (const [at, heading] of found.entries())
-    if (heading && heading !== 'id' && heading !== 'reading') add(heading, at);
-  const valuesOf = (at: number) =>
-    body.slice(0, 999).flatMap(({ cells }) => cells[at]?.match(/^[\w.-]+$/) ?? []);
-  const isIdentifier = (at: number) => !isRowCounter(valuesOf(at).filter((value) => !/^total$/i.test(value)));
-  add(
-    'number',
-    found.findIndex((heading, at) => heading === 'id' && isIdentifier(at)),
-  );
-  if (!columns.has('family') && !columns.has('given')) add('name', found.indexOf('reading'));
-  // In a file that has nothing else, even short numbers are the members.
-  if (columns.size === 0) add('number', found.indexOf('id'));
-  return columns;
-}
-
-/** Returns a heading of a used column that occurs twice, as when two lists are side by side. */
-export function repeatedHeading({ cells, columns }: Header): string | undefined {
-  return [...columns]
-    .flatMap(([field, at]) => (field === 'email' ? [] : (cells[at] ?? [])))
-    .find((cell) => cells.indexOf(cell) !== cells.lastIndexOf(cell));
 }

@@ -1,8 +1,8 @@
 /** Turns one row of a roster into a member. */
 import { createHash } from 'node:crypto';
+import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
-import { writesFamilyFirst } from './infer-columns.ts';
-import type { Columns, Field, Row } from './row.ts';
+import { type Columns, excerpt, type Row, writesFamilyFirst } from './row.ts';
 
 export interface RosterMember {
   /** The row in the spreadsheet, counted from 1. */
@@ -21,14 +21,11 @@ export interface RosterMember {
 const maxLoginLength = 40;
 const maxNameLength = 100;
 const loginPattern = /^[a-z\d][a-z\d._-]{0,39}$/;
-/** The `email` format of the API, which the account has to pass. */
-const emailPattern = /^[\w+~-]+(?:\.[\w+~-]+)*@[a-zA-Z\d-]+(?:\.[a-zA-Z\d-]+)+$/;
-
-export const excerpt = (text: string): string => text.replace(/^(.{60}).+/su, '$1…');
+const emailPattern = /^[\w'+~-]+(?:\.[\w'+~-]+)*@[a-zA-Z\d-]+(?:\.[a-zA-Z\d-]+)+$/;
 
 /** Returns the member, or the reason why the row is not one. */
 export function memberOf({ number: row, cells }: Row, columns: Columns): RosterMember | Text {
-  const value = (field: Field) => cells[columns.get(field) ?? -1] ?? '';
+  const value = (field: RosterField) => cells[columns.get(field) ?? -1] ?? '';
   const damage = [...columns.keys()].map((field) => damageOf(row, field, value(field))).find(Boolean);
   if (damage) return damage;
   const name = displayName(value('name'), value('family'), value('given'));
@@ -44,14 +41,14 @@ export function memberOf({ number: row, cells }: Row, columns: Columns): RosterM
   const [, given = value('login'), realm] =
     /^([^@]+)@(?:([A-Za-z][\w-]+)|[\w.-]+)$/.exec(value('login')) ?? [];
   const sources = [
-    ['login', given.toLowerCase()],
+    ['login', given.toLowerCase().replaceAll("'", '')],
     ['number', number.toLowerCase().replaceAll(' ', '').replaceAll('/', '-')],
-    ['email', email && toLogin(email.slice(0, email.indexOf('@')), /[^a-z\d._-]+/g)],
+    ['email', email && toLogin(email.replace(/'|@.*/g, ''), /[^a-z\d._-]+/g)],
     ['name', name && loginOfName(name)],
   ] as const;
   const [loginSource, login] = sources.find(([, text]) => text) ?? [];
   if (!loginSource || !login)
-    return msg`[roster.noMember] Row ${row} has no name, student number, login or email address. Add one, or delete the row`;
+    return msg`[roster.noMember] Row ${row} has no name, student number, login or email address. Add one, or skip the row (--skip-rows)`;
   if (!loginPattern.test(login))
     return msg`[roster.login] Row ${row}: '${excerpt(given || number)}' cannot be a login. Use up to ${maxLoginLength} letters (a-z), digits, dots, hyphens and underscores, and start with a letter or digit`;
   return {
@@ -66,7 +63,7 @@ export function memberOf({ number: row, cells }: Row, columns: Columns): RosterM
 }
 
 /** Detects values that the spreadsheet destroyed before or while it saved the file. */
-function damageOf(row: number, field: Field, value: string): Text | undefined {
+function damageOf(row: number, field: RosterField, value: string): Text | undefined {
   if (/^#(?:N\/A|[A-Z/0]+[!?]|#+)$/.test(value))
     return msg`[roster.errorValue] Row ${row} has the spreadsheet error ${excerpt(value)}. Correct the cell`;
   if ((field === 'number' || field === 'login') && /^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(value))

@@ -1,10 +1,10 @@
-import type { RosterEncoding } from '@ryokan/api/schema/pools/class.ts';
+import type { RosterEncoding } from '@ryokan/api/schema/pools/roster.ts';
 import { seededRandom } from '@ryokan/api/testing/random.fixture.ts';
 import { describe, expect, it } from 'vitest';
 import { maxRosterBytes, maxRosterMembers, parseRoster } from './parse-roster.ts';
 
 const read = (file: string | Uint8Array, encoding?: RosterEncoding) =>
-  parseRoster(typeof file === 'string' ? Buffer.from(file) : file, encoding);
+  parseRoster(typeof file === 'string' ? Buffer.from(file) : file, { 'roster-encoding': encoding });
 const errorsOf = async (file: string | Uint8Array, encoding?: RosterEncoding) =>
   (await read(file, encoding)).errors.map(({ row, message }) => [row, message.id]);
 
@@ -114,7 +114,6 @@ describe('parseRoster', () => {
   });
 
   it.each([
-    ['an .xlsx file', Buffer.from('504b030414000600', 'hex'), undefined, 'workbook'],
     ['an .xls file', Buffer.from('d0cf11e0a1b11ae1', 'hex'), undefined, 'workbook'],
     ['an image', Buffer.from('89504e470d0a1a0a0000000d49484452', 'hex'), undefined, 'encoding'],
     ['EUC-JP', Buffer.from('bbe1ccbe0abbb3c5c420c2c0cfba0abab4c6a320b2d6bbd2', 'hex'), undefined, 'encoding'],
@@ -122,7 +121,7 @@ describe('parseRoster', () => {
     ['a header alone', 'Name,Email\n,\n', undefined, 'empty'],
     ['an unclosed quote', 'Name,Email\nAnn,\n"Bo,\nCy,', 3, 'quote'],
     ['two stray quotes', 'Name,Email\n"Ann,\nBo,\n"Cy,', 2, 'quote'],
-    ['two lists side by side', 'No,氏名,No,氏名\n1,山田,2,佐藤', 1, 'repeatedColumn'],
+    ['two lists side by side', 'No,氏名,No,氏名\n1,山田,2,佐藤', undefined, 'severalColumns'],
     ['namesakes', '山田 太郎\n山田太郎', 2, 'duplicate'],
     ['too many bytes', new Uint8Array(maxRosterBytes + 1), undefined, 'tooLarge'],
     ['too many members', 'ann\n'.repeat(maxRosterMembers + 1), undefined, 'tooManyMembers'],

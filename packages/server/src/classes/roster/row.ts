@@ -1,14 +1,16 @@
 /** The rows of a roster, and the forms that their cells can have. */
+import type { RosterField } from '@ryokan/api/schema/pools/roster.ts';
 
 export interface Row {
   /** Counted from 1, as in a spreadsheet: blank rows count, and line breaks inside a cell do not. */
   readonly number: number;
   readonly cells: readonly string[];
+  /** Only a workbook can hide a row. */
+  readonly isHidden?: boolean;
 }
 
-export type Field = 'login' | 'number' | 'email' | 'name' | 'family' | 'given';
 /** The index of the column that holds each field. */
-export type Columns = ReadonlyMap<Field, number>;
+export type Columns = ReadonlyMap<RosterField, number>;
 
 /** Returns one line without full-width ASCII, invisible characters or the markers that keep a cell text in Excel. */
 export function cleanCell(cell: string): string {
@@ -24,11 +26,39 @@ export function cleanCell(cell: string): string {
   );
 }
 
+/** Cleans the cells, and drops the rows that are then blank. */
+export const cleanRows = (rows: readonly Row[]): Row[] =>
+  rows.map((row) => ({ ...row, cells: row.cells.map(cleanCell) })).filter(({ cells }) => cells.some(Boolean));
+
+/** Brightspace ends each row with a cell `#`, and keeps IDs text with a leading `#`, which otherwise starts a comment. */
+export function withoutTextMarks(rows: readonly Row[]): Row[] {
+  const marksAll = rows.length > 1 && rows.slice(1).every(({ cells }) => /^#[a-z\d]/i.test(cells[0] ?? ''));
+  return rows.map((row) =>
+    marksAll || filledCells(row).at(-1) === '#'
+      ? { ...row, cells: row.cells.map((cell) => cell.replace(/^#(?![A-Z/0]+[!?]$|N\/A$|#)/, '')) }
+      : row,
+  );
+}
+
+export const excerpt = (text: string): string => text.replace(/^(.{60}).+/su, '$1…');
+
+export const rowText = (row: Row): string => excerpt(filledCells(row).join(', '));
+
+/** Returns true if at least half of the items pass the test. */
+export const mostly = <Item>(items: readonly Item[], test: (item: Item) => boolean): boolean =>
+  items.length > 0 && items.filter(test).length * 2 >= items.length;
+
 export const filledCells = ({ cells }: Row): string[] => cells.filter(Boolean);
 
 export const looksLikeEmail = (cell: string): boolean => /^[^\s@]+@[^\s@.]+\.[^\s@]+$/.test(cell);
 
 export const looksLikeNumber = (cell: string): boolean => /^[A-Za-z-]{0,4}\d[\w-]*$/.test(cell);
+
+/** GUIDs, hashes and the 21 digits of a Google account, which no member knows. */
+export const isInternalId = (cell: string): boolean => /^\{?[\da-f][\da-f-]{19,}\}?$/i.test(cell);
+
+export const writesFamilyFirst = (name: string): boolean =>
+  /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}]/u.test(name);
 
 /** Short numbers count the rows or the seats. They change when a member joins, so they identify no one. */
 export const isRowCounter = (values: readonly string[]): boolean =>
@@ -38,10 +68,4 @@ export const isTitle = (row: Row): boolean =>
   filledCells(row).length === 1 &&
   /名簿|一覧|リスト|クラス|年度|演習|講座|\d ?[年組]|\b(?:roster|class|course|list|students|members)(?: |$)| \d+(?: |$)|: /i.test(
     filledCells(row).join(),
-  );
-
-/** Matches totals below the table, and comments. */
-export const isRemark = (row: Row): boolean =>
-  /^(?:(?:Total|TOTAL|Sum|合計|総計|小計|計|以上|人数)(?:$|[ :]*\d|:)|#(?![A-Z/0]+[!?]?$)|※|```)/.test(
-    filledCells(row)[0] ?? '',
   );

@@ -2,8 +2,8 @@
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { CsvError, parse } from 'csv-parse/sync';
-import { findHeader } from './header.ts';
-import { cleanCell, type Row } from './row.ts';
+import { findHeader, headingOf, headingsAt } from './header.ts';
+import { cleanRows, type Row } from './row.ts';
 
 const maxRows = 10_000;
 const sampleRows = 50;
@@ -18,11 +18,7 @@ export function readTable(text: string): Row[] {
   const declaration = /^"?sep=(.)"?[,;\t ]*(?:\r\n|\r|\n|$)/i.exec(text);
   const body = withoutBlankEnd(text.slice(declaration?.[0].length ?? 0));
   const { records, isBroken } = split(body, declaration?.[1] ?? detectSeparator(body), maxRows + 1);
-  if (records.length > maxRows)
-    throw new RyokanError(
-      'parameter',
-      msg`[roster.tooManyRows] the file has more than ${maxRows} rows. Keep only the rows of this class`,
-    );
+  assertRowCount(records.length);
   // An opening quote that is closed by a quote in a later row swallows the rows between them.
   const swallowing = records.findIndex((cells) => cells.some((cell) => /^"[^"\r\n]*[\r\n]/.test(cell)));
   if (!isBroken && swallowing < 0) return toRows(records);
@@ -32,6 +28,14 @@ export function readTable(text: string): Row[] {
     msg`[roster.quote] row ${row}: a quotation mark has no matching one. Remove it, or add the other`,
     { context: { row } },
   );
+}
+
+export function assertRowCount(count: number): void {
+  if (count > maxRows)
+    throw new RyokanError(
+      'parameter',
+      msg`[roster.tooManyRows] the file has more than ${maxRows} rows. Keep only the rows of this class`,
+    );
 }
 
 /** Excel saves formatted empty rows as separators, sometimes thousands of them. */
@@ -65,9 +69,7 @@ function split(text: string, delimiter: string, limit: number): { records: strin
 }
 
 const toRows = (records: readonly string[][]): Row[] =>
-  records
-    .map((cells, at) => ({ number: at + 1, cells: cells.map(cleanCell) }))
-    .filter(({ cells }) => cells.some(Boolean));
+  cleanRows(records.map((cells, at) => ({ number: at + 1, cells })));
 
 function detectSeparator(text: string): string {
   const sample = text.slice(0, 16_384);
@@ -86,10 +88,10 @@ function detectSeparator(text: string): string {
 
 /** Counts the known headings, and the rows that have the width of the table. */
 function fitOf(rows: readonly Row[]): { headings: number; rows: number } {
-  const header = findHeader(rows);
+  const header = headingsAt(rows, findHeader(rows));
   const widths = rows.map(({ cells }) => cells.length);
   const rowsOfWidth = (width: number) => widths.filter((other) => other === width).length;
-  if (!header)
+  if (header.length === 0)
     return { headings: 0, rows: Math.max(0, ...widths.filter((width) => width > 1).map(rowsOfWidth)) };
-  return { headings: header.columns.size, rows: rowsOfWidth(header.cells.length) };
+  return { headings: new Set(header.map(headingOf).filter(Boolean)).size, rows: rowsOfWidth(header.length) };
 }

@@ -6,7 +6,7 @@ import {
   classPreview,
 } from '@ryokan/api/methods/guests/classes.ts';
 import { launchOptions } from '@ryokan/api/methods/guests/launch.ts';
-import { type RosterEncoding, rosterEncodings } from '@ryokan/api/schema/pools/class.ts';
+import type { RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
 import { useState } from 'react';
 import { useOnlineNodeNames } from '../../api/hooks.ts';
 import { usePathsWith } from '../../api/privileges.ts';
@@ -21,16 +21,9 @@ import { type Check, FormDialog } from '../../forms/form-dialog.tsx';
 import { useT } from '../../i18n/index.ts';
 import { LimitFields } from '../quotas/quota-dialogs.tsx';
 import { RosterField } from './roster-field.tsx';
+import { RosterPreview } from './roster-preview.tsx';
 
 type Form = EditForm<typeof classApply>;
-
-const encodingNames: Record<RosterEncoding, string> = {
-  'utf-8': 'UTF-8',
-  shift_jis: 'Shift JIS',
-  'windows-1252': 'Windows-1252',
-  'utf-16le': 'UTF-16 LE',
-  'utf-16be': 'UTF-16 BE',
-};
 
 export function ClassDialog(props: {
   saved: ClassSummary | undefined;
@@ -49,14 +42,13 @@ export function ClassDialog(props: {
   const roster = source === 'roster' ? form.text('roster').value : '';
   const group = source === 'group' ? form.text('group').value.trim() : '';
   const prefix = form.text('login-prefix').value.trim() || undefined;
-  const encoding = rosterEncodings.find(
-    (name) => roster !== '' && name === form.text('roster-encoding').value,
-  );
+  const [options, setOptions] = useState<RosterOptions>({});
   const hasPreview = roster !== '' && poolid !== '';
+  // `everyMs` keeps the last preview while the next one loads.
   const preview = useCall(
     classPreview,
-    { poolid, roster, 'roster-encoding': encoding, 'login-prefix': prefix },
-    { enabled: hasPreview, staleTime: 0 },
+    { poolid, roster, ...options, 'login-prefix': prefix },
+    { enabled: hasPreview, staleTime: 0, everyMs: 0 },
   );
   const keepsRoster = source === 'roster' && saved !== undefined && saved.group === undefined;
   const hasErrors = hasPreview && (preview.data?.errors.length ?? 0) > 0;
@@ -81,7 +73,7 @@ export function ClassDialog(props: {
         poolid,
         create: saved ? undefined : true,
         roster: roster || undefined,
-        'roster-encoding': encoding,
+        ...(roster === '' ? {} : options),
         group: group || undefined,
         ...(source === 'group' ? { 'login-prefix': undefined } : {}),
       })}
@@ -131,20 +123,18 @@ export function ClassDialog(props: {
       {source === 'roster' ? (
         <RosterField
           required={!keepsRoster}
-          preview={hasPreview ? preview.data : undefined}
-          {...form.text('roster')}
+          leaving={(hasPreview && preview.data?.leaving) || []}
+          value={roster}
+          onChange={(file) => {
+            // Row and column numbers belong to one file.
+            setOptions({});
+            form.text('roster').onChange(file);
+          }}
         />
       ) : null}
-      {roster === '' ? null : (
-        <SelectField
-          id="class-roster-encoding"
-          label={t('classes.encoding')}
-          help={t('classes.encodingHelp')}
-          empty={t('classes.automatic')}
-          choices={encodingNames}
-          {...form.text('roster-encoding')}
-        />
-      )}
+      {hasPreview && preview.data ? (
+        <RosterPreview preview={preview.data} options={options} onChange={setOptions} />
+      ) : null}
       {hasPreview && preview.error ? <ErrorNotice error={preview.error} /> : null}
       {nodes.length > 1 ? (
         <SelectField

@@ -1,12 +1,9 @@
-/** Chooses a roster file, and shows what the node reads from it. */
+/** Chooses a roster file. */
 import { Button } from '@patternfly/react-core';
-import type { ResultOf } from '@ryokan/api/method.ts';
-import { type classPreview, maxRosterFileBytes } from '@ryokan/api/methods/guests/classes.ts';
-import { textIn } from '@ryokan/api/text.ts';
+import { maxRosterFileBytes } from '@ryokan/api/methods/guests/classes.ts';
 import { useRef, useState } from 'react';
 import { Field } from '../../forms/fields.tsx';
 import { useT } from '../../i18n/index.ts';
-import { localized } from '../../i18n/messages.ts';
 
 /** The node detects the encoding, so it gets the bytes as they are. */
 async function base64Of(file: File): Promise<string> {
@@ -18,12 +15,13 @@ export function RosterField(props: {
   required: boolean;
   value: string;
   onChange: (base64: string) => void;
-  preview: ResultOf<typeof classPreview> | undefined;
+  /** The present members whom the file does not list. */
+  leaving: readonly string[];
 }) {
   const t = useT();
   const picker = useRef<HTMLInputElement>(null);
   const [file, setFile] = useState<File>();
-  const { members = [], leaving = [], ignored = [], errors = [] } = props.preview ?? {};
+  const { leaving } = props;
   const choose = async (chosen: File) => {
     setFile(chosen);
     props.onChange(chosen.size > maxRosterFileBytes ? '' : await base64Of(chosen));
@@ -55,25 +53,6 @@ export function RosterField(props: {
           target.value = '';
         }}
       />
-      {props.preview ? (
-        <section className="ry-class-list" tabIndex={0} aria-label={t('classes.preview')}>
-          <ul>
-            {errors.map((error) => (
-              <li key={error.message}>
-                <strong>{localized(textIn(error, 'message') ?? error.message)}</strong>
-              </li>
-            ))}
-            {ignored.map(({ row, text }) => (
-              <li key={row} className="ry-subtle">
-                {t('classes.ignoredRow', { row: String(row), text })}
-              </li>
-            ))}
-            {members.map(({ row, userid, name }) => (
-              <li key={row}>{t('classes.memberRow', { row: String(row), userid, name })}</li>
-            ))}
-          </ul>
-        </section>
-      ) : null}
     </Field>
   );
 }

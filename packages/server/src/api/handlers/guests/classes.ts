@@ -38,6 +38,7 @@ import {
   resetMembers,
 } from '../../../classes/removal.ts';
 import { listClasses, loginsCsv, memberRows } from '../../../classes/report.ts';
+import type { RosterProblem } from '../../../classes/roster/parse-roster.ts';
 import { type ClassRun, withClassLock } from '../../../classes/run.ts';
 import { clusterClient } from '../../../cluster/rpc/cluster-client.ts';
 import { reportConsequences, skipInDryRun } from '../../../config-store/dry-run.ts';
@@ -74,29 +75,29 @@ function queryHandlers(table: HandlerTable, services: Services): void {
     const host = isRemote ? /^([\w.-]+)(?::\d+)?$/.exec(call.host ?? '')?.[1] : undefined;
     return { csv: loginsCsv(services, target, namedMembers(store, target, member), { host, language }) };
   });
-  table.on(
-    classPreview,
-    async ({ poolid, roster, 'roster-encoding': encoding, 'login-prefix': prefix }, call) => {
-      authorizeClass(call, poolid);
-      const { members, leaving, ignored, errors } = await previewRoster(
-        store,
-        readClass(services, poolid),
-        { base64: roster, encoding },
-        prefix,
-      );
-      return {
-        members: members.map(({ row, user, name, isNew }) => ({
-          row,
-          userid: user,
-          name,
-          new: isNew ? (1 as const) : (0 as const),
-        })),
-        leaving,
-        ignored: [...ignored],
-        errors: errors.map(({ row, message }) => ({ row, ...withTexts({ message }) })),
-      };
-    },
-  );
+  table.on(classPreview, async (params, call) => {
+    const { poolid, 'login-prefix': prefix } = params;
+    authorizeClass(call, poolid);
+    const preview = await previewRoster(store, readClass(services, poolid), params, prefix);
+    const described = ({ row, message, isQuestion }: RosterProblem) => ({
+      row,
+      ...withTexts({ message }),
+      question: isQuestion ? (1 as const) : undefined,
+    });
+    return {
+      members: preview.members.map(({ row, user, name, isNew }) => ({
+        row,
+        userid: user,
+        name,
+        new: isNew ? (1 as const) : (0 as const),
+      })),
+      leaving: preview.leaving,
+      ignored: [...preview.ignored],
+      errors: preview.errors.map(described),
+      warnings: preview.warnings.map(described),
+      layout: preview.layout,
+    };
+  });
   table.on(classRemoval, (scope, call) => {
     const { items, digest } = planRemoval(store, managedClass(services, call, scope.poolid), scope);
     return { items, digest };

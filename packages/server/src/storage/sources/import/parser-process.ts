@@ -12,20 +12,22 @@ import type { ByteRange } from '../../images/untrusted-image.ts';
 import type { TarMember } from './tar-index.ts';
 
 /**
- * A request to verify an archive, detect the format or the truncation of a disk image, or read the VM description
- * from an OVA or OVF.
+ * A request to verify an archive, detect the format or the truncation of a disk image, read the VM description
+ * from an OVA or OVF, or read the cells of a roster's workbook.
  */
 export type ParserRequest =
   | { readonly ask: 'archive'; readonly only?: string }
   | { readonly ask: 'missing-end'; readonly format: ImportableFormat; readonly range?: ByteRange }
   | { readonly ask: 'format'; readonly name: string; readonly range?: ByteRange }
   | { readonly ask: 'ova' }
-  | { readonly ask: 'ovf' };
+  | { readonly ask: 'ovf' }
+  | { readonly ask: 'workbook' };
 
-/** One JSON line of parser output. The last line holds either `answer` or `problem`. */
+/** One JSON line of parser output. The pieces add up to the answer in JSON. The last line is `done` or `problem`. */
 export type ParserLine =
   | { readonly progress: number }
-  | { readonly answer: unknown }
+  | { readonly piece: string }
+  | { readonly done: true }
   | { readonly problem: AnyText | WireText };
 
 /** Path of the input file inside the sandbox. */
@@ -36,6 +38,8 @@ export interface ParserOptions {
   /** Called with the fraction completed, from 0 to 1. */
   readonly onProgress?: (fraction: number) => void;
 }
+
+const maxAnswerLength = 8 * 1024 * 1024;
 
 const script = installedPath('import-parser.js');
 
@@ -53,9 +57,11 @@ export async function queryParser(
     ...['--max-old-space-size=256', '/program/parser.mjs', JSON.stringify(request)],
   ]);
   let last: ParserLine | undefined;
+  let answer = '';
   const onLine = (line: string, stream: 'stdout' | 'stderr') => {
     if (stream === 'stderr') return;
-    last = parseLine(line);
+    last = parseObject(line) as ParserLine | undefined;
+    if (last && 'piece' in last && answer.length <= maxAnswerLength) answer += last.piece;
     if (last && 'progress' in last) onProgress?.(Math.min(1, Math.max(0, Number(last.progress) || 0)));
   };
   try {
@@ -72,7 +78,8 @@ export async function queryParser(
     });
   }
   const end = last as ParserLine | undefined;
-  if (end && 'answer' in end) return end.answer;
+  const parsed = end && 'done' in end ? parseObject(answer) : undefined;
+  if (parsed) return parsed;
   throw new RyokanError('unsupported', end && 'problem' in end ? problemText(end.problem) : unreadable);
 }
 
@@ -87,11 +94,11 @@ function problemText(problem: unknown): AnyText {
   return text && JSON.stringify(text).length <= 2000 ? text : String(text ?? problem).slice(0, 500);
 }
 
-/** Parses a line of parser output. Returns undefined if it is not a JSON object. */
-function parseLine(line: string): ParserLine | undefined {
+/** Parses output of the parser. Returns undefined if it is not a JSON object. */
+function parseObject(json: string): object | undefined {
   try {
-    const value: unknown = JSON.parse(line);
-    return typeof value === 'object' && value !== null ? (value as ParserLine) : undefined;
+    const value: unknown = JSON.parse(json);
+    return typeof value === 'object' && value !== null ? value : undefined;
   } catch {
     return undefined;
   }

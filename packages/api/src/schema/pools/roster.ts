@@ -1,0 +1,57 @@
+/** The options that say how a roster file is read. For each that is omitted, the node proposes a value. */
+import { Enum, type Static, Type } from '../types.ts';
+
+const Optional = Type.Optional;
+
+export const rosterEncodings = ['utf-8', 'shift_jis', 'windows-1252', 'utf-16le', 'utf-16be'] as const;
+export type RosterEncoding = (typeof rosterEncodings)[number];
+
+export const rosterFields = ['login', 'number', 'email', 'name', 'family', 'given'] as const;
+export type RosterField = (typeof rosterFields)[number];
+
+/** The value of a column option that leaves its field empty. */
+export const noColumn = 'none';
+
+const column = (content: string) =>
+  Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: 200,
+      description: `Column of the roster with the ${content}: its heading, letter or number, or \`${noColumn}\`.`,
+    }),
+  );
+
+const rows = (description: string) =>
+  Optional(
+    Type.String({
+      pattern: '\\d{1,5}(?:-\\d{1,5})?(?:,\\d{1,5}(?:-\\d{1,5})?)*',
+      maxLength: 20_000,
+      description: `${description}, such as 2,7-9.`,
+    }),
+  );
+
+export const RosterOptions = Type.Object({
+  'roster-encoding': Optional(
+    Enum(rosterEncodings, { description: 'Encoding of the roster file. By default, it is detected.' }),
+  ),
+  'roster-sheet': Optional(
+    Type.String({ maxLength: 100, description: 'Name of the sheet with the members, in a workbook.' }),
+  ),
+  'header-row': Optional(
+    Type.Integer({ minimum: 0, description: 'Row of the roster with the headings, or 0 if it has none.' }),
+  ),
+  'login-column': column('logins'),
+  'number-column': column('student numbers'),
+  'email-column': column('email addresses'),
+  'name-column': column('full names'),
+  'family-column': column('family names'),
+  'given-column': column('given names'),
+  'skip-rows': rows('Rows of the roster that are not members'),
+  'keep-rows': rows('Rows of the roster that are members although the preview skips or questions them'),
+});
+export type RosterOptions = Static<typeof RosterOptions>;
+
+/** Returns the name that a spreadsheet gives the column, which is counted from 1. */
+export const columnLetter = (column: number): string =>
+  (column > 26 ? columnLetter(Math.floor((column - 1) / 26)) : '') +
+  String.fromCharCode(65 + ((column - 1) % 26));

@@ -1,0 +1,71 @@
+/** Recognizes the rows that are clearly not members, and questions those that may not be. */
+import type { RosterOptions } from '@ryokan/api/schema/pools/roster.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import type { RosterMember } from './member.ts';
+import { type Columns, filledCells, isInternalId, isTitle, mostly, type Row, rowText } from './row.ts';
+
+const totalOrComment =
+  /^(?:(?:Total|TOTAL|Sum|合計|総計|小計|計|以上|人数)(?:$|[ :]*\d|:)|#(?![A-Z/0]+[!?]?$)|※|```)/;
+/** The rows that the grade books of Canvas and Moodle add. */
+const gradeBookRow =
+  /^(?:Points Possible|Manual Posting|Muted|Student, Test|(?:Overall|Group) average|(?:全|グループ)?平均)$/i;
+
+/** Matches totals, comments, and the rows that an Excel filter hides. */
+export function isRemark(row: Row): boolean {
+  const first = filledCells(row)[0] ?? '';
+  return row.isHidden === true || totalOrComment.test(first) || gradeBookRow.test(first);
+}
+
+/** Without a header, a title is recognized by its words, or as a lone cell that a blank row sets apart. */
+export function countTitleRows(rows: readonly Row[]): number {
+  const isTable = rows.filter((row) => filledCells(row).length > 1).length * 2 > rows.length;
+  const first = rows.findIndex((row, at) => {
+    const isSetApart = filledCells(row).length === 1 && rows[at + 1]?.number !== row.number + 1;
+    return !isTitle(row) && !(isTable && isSetApart);
+  });
+  return first < 0 ? rows.length : first;
+}
+
+/** Questions a first row that lacks what all other rows have, as headings in an unknown language do. */
+export function headerDoubt([first, ...others]: readonly Row[], fields: Columns): Text | undefined {
+  if (!first || others.length < 2) return undefined;
+  const differs = (index: number) => (trait: RegExp) =>
+    first.cells[index] &&
+    !trait.test(first.cells[index]) &&
+    others.every(({ cells }) => trait.test(cells[index] ?? ''));
+  return [...fields.values()].some((index) => [/@/, /\d/, /[a-z] [a-z]/i].some(differs(index)))
+    ? msg`[roster.maybeHeader] Row ${first.number} differs from the other rows: ${rowText(first)}. Choose it as the header (--header-row), or keep it as a member (--keep-rows)`
+    : undefined;
+}
+
+/** Returns the field that gives most of the members their login. */
+export function usualSource(members: readonly RosterMember[]): RosterMember['loginSource'] | undefined {
+  const sources = members.map(({ loginSource }) => loginSource);
+  return (['login', 'number', 'email', 'name'] as const).find((source) =>
+    mostly(sources, (other) => other === source),
+  );
+}
+
+/** Returns a test for the members that differ from the others as a total, a note or a test account would. */
+export function doubtfulAmong(
+  rows: readonly Row[],
+  members: readonly RosterMember[],
+  fields: Columns,
+  options: RosterOptions,
+): (row: Row, member: RosterMember) => boolean {
+  const hasBothParts = ({ cells }: Row) =>
+    (['family', 'given'] as const).every((field) => cells[fields.get(field) ?? -1]);
+  const hasDigit = ({ number = '' }: RosterMember) => /\d/.test(number);
+  const [usual, splitsNames, numbersHaveDigits] = [
+    usualSource(members),
+    mostly(rows, hasBothParts),
+    mostly(members, hasDigit),
+  ];
+  return (row, member) => {
+    const { login, loginSource } = member;
+    if (loginSource === 'name')
+      return usual === 'login' || usual === 'number' || (splitsNames && !hasBothParts(row));
+    if (loginSource === 'number' && numbersHaveDigits && !hasDigit(member)) return true;
+    return isInternalId(login) && options[`${loginSource}-column`] === undefined;
+  };
+}

@@ -1,0 +1,175 @@
+/** Shows how the node reads a roster file, and lets the teacher change the sheet, the header, the columns and the rows. */
+import { Button, Checkbox } from '@patternfly/react-core';
+import type { ResultOf } from '@ryokan/api/method.ts';
+import type { classPreview } from '@ryokan/api/methods/guests/classes.ts';
+import {
+  columnLetter,
+  noColumn,
+  type RosterEncoding,
+  type RosterOptions,
+  rosterFields,
+} from '@ryokan/api/schema/pools/roster.ts';
+import { textIn } from '@ryokan/api/text.ts';
+import { SelectField } from '../../forms/fields.tsx';
+import { useT } from '../../i18n/index.ts';
+import { localized } from '../../i18n/messages.ts';
+
+type Preview = ResultOf<typeof classPreview>;
+type Layout = NonNullable<Preview['layout']>;
+
+interface Props {
+  readonly preview: Preview;
+  /** Only what the teacher has chosen. The node proposes the rest. */
+  readonly options: RosterOptions;
+  readonly onChange: (options: RosterOptions) => void;
+}
+
+const encodingNames: Record<RosterEncoding, string> = {
+  'utf-8': 'UTF-8',
+  shift_jis: 'Shift JIS',
+  'windows-1252': 'Windows-1252',
+  'utf-16le': 'UTF-16 LE',
+  'utf-16be': 'UTF-16 BE',
+};
+const offeredHeaderRows = 30;
+
+const messageOf = (problem: Preview['errors'][number]) =>
+  localized(textIn(problem, 'message') ?? problem.message);
+
+export function RosterPreview(props: Props) {
+  const t = useT();
+  const { preview, options, onChange } = props;
+  const { layout } = preview;
+  const hasRows = layout !== undefined && layout.rows.length > 0;
+  return (
+    <>
+      <div className="ry-form-grid ry-form-pairs">
+        {layout?.sheets.length ? (
+          <SelectField
+            id="class-roster-sheet"
+            label={t('classes.sheet')}
+            choices={layout.sheets}
+            value={options['roster-sheet'] ?? layout.sheet ?? ''}
+            onChange={(sheet) => onChange({ 'roster-sheet': sheet })}
+          />
+        ) : (
+          <SelectField<RosterEncoding | ''>
+            id="class-roster-encoding"
+            label={t('classes.encoding')}
+            help={t('classes.encodingHelp')}
+            empty={t('classes.automatic')}
+            choices={encodingNames}
+            value={options['roster-encoding'] ?? ''}
+            onChange={(encoding) => onChange({ ...options, 'roster-encoding': encoding || undefined })}
+          />
+        )}
+        {hasRows ? <LayoutFields {...props} layout={layout} /> : null}
+      </div>
+      {hasRows ? <p className="ry-subtle">{t('classes.columnsHelp')}</p> : null}
+      <Problems {...props} />
+      {hasRows ? <Rows {...props} layout={layout} /> : null}
+    </>
+  );
+}
+
+function LayoutFields({ layout, options, onChange }: Props & { layout: Layout }) {
+  const t = useT();
+  const columns = layout.columns.map(({ column, heading, example }) => ({
+    value: String(column),
+    label: `${columnLetter(column)}: ${heading && example ? `${heading} (${example})` : heading || example}`,
+  }));
+  const rows = layout.rows.slice(0, offeredHeaderRows).map(({ row, text }) => ({
+    value: String(row),
+    label: t('classes.row', { row: String(row), text }),
+  }));
+  return (
+    <>
+      <SelectField
+        id="class-header-row"
+        label={t('classes.headerRow')}
+        choices={[{ value: '0', label: t('classes.noHeader') }, ...rows]}
+        value={String(options['header-row'] ?? layout['header-row'])}
+        onChange={(row) => onChange({ ...options, 'header-row': Number(row) })}
+      />
+      {rosterFields.map((field) => (
+        <SelectField
+          key={field}
+          id={`class-${field}-column`}
+          label={t(`classes.column.${field}`)}
+          choices={[{ value: noColumn, label: t('classes.noColumn') }, ...columns]}
+          value={options[`${field}-column`] ?? String(layout.fields[field] ?? noColumn)}
+          onChange={(column) => onChange({ ...options, [`${field}-column`]: column })}
+        />
+      ))}
+    </>
+  );
+}
+
+const rowsOf = (list: string | undefined) => list?.split(',').map(Number) ?? [];
+
+function withRow(options: RosterOptions, row: number, isMember: boolean): RosterOptions {
+  const changed = (list: string | undefined, isAdded: boolean) =>
+    [...rowsOf(list).filter((other) => other !== row), ...(isAdded ? [row] : [])].join() || undefined;
+  return {
+    ...options,
+    'skip-rows': changed(options['skip-rows'], !isMember),
+    'keep-rows': changed(options['keep-rows'], isMember),
+  };
+}
+
+function Problems({ preview: { errors, warnings }, options, onChange }: Props) {
+  const t = useT();
+  if (errors.length + warnings.length === 0) return null;
+  return (
+    <section className="ry-class-list" tabIndex={0} aria-label={t('classes.problems')}>
+      <ul>
+        {errors.map(({ row, ...error }) => (
+          <li key={error.message}>
+            <strong>{messageOf(error)}</strong>{' '}
+            {row === undefined ? null : (
+              <Button variant="link" isInline onClick={() => onChange(withRow(options, row, false))}>
+                {t('classes.skipRow')}
+              </Button>
+            )}{' '}
+            {row !== undefined && error.question ? (
+              <Button variant="link" isInline onClick={() => onChange(withRow(options, row, true))}>
+                {t('classes.keepRow')}
+              </Button>
+            ) : null}
+          </li>
+        ))}
+        {warnings.map((warning) => (
+          <li key={warning.message}>{messageOf(warning)}</li>
+        ))}
+      </ul>
+    </section>
+  );
+}
+
+function Rows({ preview, layout, options, onChange }: Props & { layout: Layout }) {
+  const t = useT();
+  const members = new Map(preview.members.map((member) => [member.row, member]));
+  const ignored = new Set(preview.ignored.map(({ row }) => row));
+  const [skipped, kept] = [new Set(rowsOf(options['skip-rows'])), new Set(rowsOf(options['keep-rows']))];
+  const labelOf = ({ row, text }: Layout['rows'][number]) => {
+    const member = members.get(row);
+    if (member) return t('classes.memberRow', { row: String(row), userid: member.userid, name: member.name });
+    return t(ignored.has(row) ? 'classes.ignoredRow' : 'classes.row', { row: String(row), text });
+  };
+  return (
+    <section className="ry-class-list" tabIndex={0} aria-label={t('classes.preview')}>
+      <p className="ry-subtle">{t('classes.memberCount', { members: String(members.size) })}</p>
+      {layout.rows
+        .filter(({ row }) => row !== layout['header-row'])
+        .map((entry) => (
+          <Checkbox
+            key={entry.row}
+            id={`class-row-${entry.row}`}
+            label={labelOf(entry)}
+            isChecked={kept.has(entry.row) || !(skipped.has(entry.row) || ignored.has(entry.row))}
+            onChange={(_, isMember) => onChange(withRow(options, entry.row, isMember))}
+          />
+        ))}
+    </section>
+  );
+}
