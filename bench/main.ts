@@ -26,6 +26,7 @@ import { idle, idleSideBySide } from './idle.ts';
 import { guestImport } from './import.ts';
 import { application } from './launch/application.ts';
 import { demo } from './launch/demo.ts';
+import { exec } from './launch/exec.ts';
 import { launch } from './launch/launch.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
@@ -56,6 +57,7 @@ const benches: Readonly<Record<string, Bench>> = {
   launch,
   application,
   demo,
+  exec,
   class: classCreation,
   migration,
   transfer,

@@ -293,7 +293,7 @@ Guests (NAME is the name or VMID of a VM or container, on any node):
   list [NAME]               Lists the guests, or shows how to connect to one
   launch IMAGE NAME         Creates and starts a guest; see 'image list'
   start|stop|restart NAME   stop shuts down cleanly
-  ssh NAME [-- COMMAND]     Logs in, or runs a command
+  ssh|exec|cp NAME ...      Logs in, runs a command, or copies files
   console|logs NAME         Opens the text console, or shows the log of an app
   snapshot|backup NAME      Takes a snapshot, or a backup
   remove|restore NAME       Deletes a guest, or restores it from its backup

@@ -53,7 +53,8 @@ const rules: readonly Rule[] = [
     appliesTo: (path) => /^packages\/(?:server|admin)\//.test(path) && !isTestCode(path),
     matches: containing(/\bdetached: true/),
     advice: 'use launch() from host/process/launch.ts',
-    exceptions: ['host/process/launch.ts', ...fencing],
+    // A command in a container needs its own session, but does not outlive its caller.
+    exceptions: ['host/process/launch.ts', 'guests/lxc/lifecycle/attach.ts', ...fencing],
   },
   {
     appliesTo: isServerCode,

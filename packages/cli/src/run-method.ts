@@ -7,6 +7,7 @@ import { assertRequiredParams, type ParamValues, type ParsedArguments } from './
 import type { CommandSpec } from './command.ts';
 import { commandOf } from './command.ts';
 import { certificateParams } from './commands/certificate-params.ts';
+import { findGuest } from './commands/everyday/find-guest.ts';
 import { printHaAdvice } from './commands/ha-advice.ts';
 import { assertMoveNotBlocked } from './commands/ha-commands.ts';
 import { promptForJoin } from './commands/join-prompts.ts';
@@ -35,6 +36,7 @@ export async function runMethod(
   const spec = commandOf(session.manifest, method);
   assertRequiredParams(spec, parsed);
   const params = await readParams(session, spec, parsed);
+  if (spec.words === 'ryokan port-forward add') await resolveGuest(session, params);
   fillImplied(session, spec, params);
   const { path, rest } = fillPath(method.path, params, spec.words);
   if (spec.words === 'vzdump' && rest.stdout === '1') return backUpToStdout(session, params, path, rest);
@@ -54,6 +56,13 @@ export async function runMethod(
   const code = await showResponse(session, method, data, presenterOf(method.command ?? ''), params);
   const hasBlockers = spec.words === 'pveceph plan' && isRecord(data) && !data.ready;
   return hasBlockers ? exitCode.refused : code;
+}
+
+/** Accepts a name as `vmid`, and defaults to the guest's node. */
+async function resolveGuest(session: Session, params: ParamValues): Promise<void> {
+  const { vmid, node } = await findGuest(session, String(params.vmid));
+  params.vmid = String(vmid);
+  params.node ??= node;
 }
 
 /** Asks only a user at a terminal. A script gets the warning in the task log. */

@@ -16,7 +16,7 @@ export interface ConsoleProxyResponse {
 /**
  * Opens the WebSocket for a `vncproxy` or `termproxy` response. `path` is the API path of the guest or node.
  */
-async function openWebSocket(
+export async function openWebSocket(
   session: ApiSession,
   path: string,
   proxy: ConsoleProxyResponse,

@@ -12,6 +12,7 @@ export * from './backup/backup-restore.ts';
 export * from './ceph/pools.ts';
 export * from './ceph/filesystems.ts';
 export * from './guests/bulk-action.ts';
+export * from './guests/guest-exec.ts';
 export * from './cluster/cluster.ts';
 export * from './cluster/acme.ts';
 export * from './cluster/cluster-config.ts';

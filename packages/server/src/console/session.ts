@@ -1,6 +1,7 @@
 /** A console session, and what it connects. */
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { Privilege } from '@ryokan/api/privileges.ts';
 import type { Caller } from '../access/caller.ts';
 
 /** The subset of `Caller` needed to recheck the console owner's session and permissions. */
@@ -16,6 +17,8 @@ export interface ConsoleTarget {
    * previous one.
    */
   readonly exclusive?: string;
+  /** The privileges that the owner must keep. Defaults to the console privilege of the path. */
+  readonly privileges?: readonly Privilege[];
 }
 
 export interface ConsoleSession {

@@ -15,8 +15,11 @@ import { recordUnexpected } from '../host/unexpected-errors.ts';
 import type { ConsoleCaller, ConsoleSession, ConsoleTarget } from './session.ts';
 import { SpiceTickets } from './spice-tickets.ts';
 
-const authorizationCheck = (caller: ConsoleCaller, path: string) => () =>
-  caller.isStillValid() && caller.can(path, [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);
+const authorizationCheck =
+  (caller: ConsoleCaller, path: string, { privileges }: ConsoleTarget) =>
+  () =>
+    caller.isStillValid() &&
+    caller.can(path, privileges ?? [path.startsWith('/nodes/') ? 'Sys.Console' : 'VM.Console']);
 
 const firstPort = 5900;
 const lastPort = 5999;
@@ -56,7 +59,7 @@ export class ConsoleSessions {
       target,
       onEnd,
       ticket,
-      isStillAuthorized: authorizationCheck(caller, path),
+      isStillAuthorized: authorizationCheck(caller, path, target),
     };
     const timer = setTimeout(() => this.drop(port), unusedTimeoutMs);
     timer.unref();
@@ -84,7 +87,7 @@ export class ConsoleSessions {
     }
     clearTimeout(entry.timer);
     this.sessions.delete(port);
-    entry.session.isStillAuthorized = authorizationCheck(caller, path);
+    entry.session.isStillAuthorized = authorizationCheck(caller, path, entry.session.target);
     return this.tokenFor(entry.session);
   }
 
@@ -93,7 +96,7 @@ export class ConsoleSessions {
    * ended or the console permission was revoked.
    */
   tunnel(caller: ConsoleCaller, path: string, target: ConsoleTarget): string {
-    const isStillAuthorized = authorizationCheck(caller, path);
+    const isStillAuthorized = authorizationCheck(caller, path, target);
     if (!isStillAuthorized())
       throw new RyokanError(
         'forbidden',

@@ -3,6 +3,7 @@ import { closeSync, constants, openSync } from 'node:fs';
 import { Duplex } from 'node:stream';
 import { StringDecoder } from 'node:string_decoder';
 import type { IPty } from '@lydell/node-pty';
+import { signalExitCodeBase } from '../guests/exec/command.ts';
 import { withUmask } from '../host/process/exec.ts';
 import type { ConsoleTarget } from './session.ts';
 import type { Resizable } from './term-protocol.ts';
@@ -41,14 +42,18 @@ function keepOpenUntilExit(pty: IPty): void {
  * Runs a program on a pseudoterminal. Writes and resizes are ignored after the program exits, because its
  * file descriptor is closed and may have been reused.
  */
-export async function openTerminal(program: string, args: readonly string[]): Promise<Duplex & Resizable> {
+export async function openTerminal(
+  program: string,
+  args: readonly string[],
+  cwd = '/root',
+): Promise<Duplex & Resizable & { readonly exitCode: Promise<number> }> {
   // Load the native module lazily, so that it uses no memory until the first shell is opened.
   const { spawn } = await import('@lydell/node-pty');
   const options = {
     name: 'xterm-256color',
     cols: 80,
     rows: 24,
-    cwd: '/root',
+    cwd,
     env: {
       TERM: 'xterm-256color',
       PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
@@ -96,6 +101,9 @@ export async function openTerminal(program: string, args: readonly string[]): Pr
     if (!stream.destroyed) stream.push(null);
   });
   return Object.assign(stream, {
+    exitCode: new Promise<number>((resolve) =>
+      pty.onExit(({ exitCode, signal }) => resolve(signal ? signalExitCodeBase + signal : exitCode)),
+    ),
     resize: (columns: number, rows: number) => whileOpen(() => pty.resize(columns, rows)),
   });
 }

@@ -97,19 +97,19 @@ function relay(path: string, token: string, webSocket: WebSocket): void {
       target.once('drain', () => webSocket.resume());
     }
   });
-  terminateWhenUnresponsive(webSocket);
+  terminateWhenUnresponsive(webSocket, () => webSocket.isPaused || target.isPaused());
   webSocket.on('close', () => target.destroy());
   webSocket.on('error', () => target.destroy());
 }
 
 /**
  * Terminates the WebSocket if a ping goes unanswered. A serial port supports only one console at a time, so a
- * dead connection must not keep holding it.
+ * dead connection must not keep holding it. While `isBlocked`, the ping or its answer waits behind data that is not read yet.
  */
-function terminateWhenUnresponsive(webSocket: WebSocket): void {
+function terminateWhenUnresponsive(webSocket: WebSocket, isBlocked: () => boolean): void {
   let alive = true;
   const timer = every('the ping of a console', pingIntervalMs, () => {
-    if (!alive) return webSocket.terminate();
+    if (!alive && !isBlocked()) return webSocket.terminate();
     alive = false;
     webSocket.ping();
   });

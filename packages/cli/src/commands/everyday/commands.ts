@@ -3,6 +3,8 @@
 import type { LocalCommand } from '../../local-command.ts';
 import { applicationCommands } from './application.ts';
 import { consoleCommand } from './console.ts';
+import { cpCommand } from './copy/cp.ts';
+import { execCommand } from './exec.ts';
 import { listCommand } from './list.ts';
 import { powerCommands } from './power.ts';
 import { protectCommands } from './protect.ts';
@@ -16,6 +18,8 @@ export const everydayCommands: readonly LocalCommand[] = [
   withTrashList(listCommand),
   ...powerCommands,
   sshCommand,
+  execCommand,
+  cpCommand,
   consoleCommand,
   ...applicationCommands,
   ...protectCommands,

@@ -108,10 +108,16 @@ export const sshCommand: LocalCommand = {
       throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, spec.words);
     const guest = await findGuest(session, name);
     const connection = await waitForConnection(session, guest, timeout ? Number(timeout) : undefined);
-    const { state, address, message } = connection;
+    const { state, address, message, missing } = connection;
     if (state === 'stopped')
       throw new ApiError(500, `${guestLabel(guest)} is stopped. Start it with 'ryokan start ${guest.vmid}'`);
-    const fallback = `'ryokan console ${guest.vmid}' works without a network`;
+    const exec = `'ryokan exec ${guest.vmid} -- ${guest.type === 'lxc' ? 'sh' : 'COMMAND'}'`;
+    if (state === 'running' && missing === 'ssh')
+      throw new ApiError(
+        500,
+        `${guestLabel(guest)} is an application without an SSH server. Open a shell with ${exec}, or read its output with 'ryokan logs ${guest.vmid}'`,
+      );
+    const fallback = `${exec} and 'ryokan console ${guest.vmid}' work without a network`;
     if (address === undefined) throw new ApiError(500, `${guestLabel(guest)}: ${message} ${fallback}`);
     const user = singleParam(parsed, 'user') ?? typedUser ?? connection.user;
     const identity = singleParam(parsed, 'identity');

@@ -25,6 +25,7 @@ import { prometheusHandler } from './cluster/prometheus.ts';
 import { firewallDiagnosticHandlers } from './firewall/diagnostics.ts';
 import { firewallHandlers } from './firewall/firewall.ts';
 import { bulkIndexHandlers } from './guests/bulk-action.ts';
+import { execHandlers } from './guests/exec.ts';
 import { repairHandlers } from './guests/guest-repair.ts';
 import { placementHandlers } from './guests/placement.ts';
 import { snapshotJobHandlers } from './guests/snapshot-jobs.ts';
@@ -96,6 +97,7 @@ export function daemonHandlers(table: HandlerTable, services: QemuDaemonServices
   packageHandlers(table, services);
   guestNetworkHandlers(table, services);
   guestConnectionHandlers(table, services);
+  execHandlers(table, services);
   sdnNodeHandlers(table, services);
   nodeNetworkHandlers(table, services);
   trialHandlers(table, services);

@@ -6,6 +6,7 @@ import type { StorageCapabilities, VolumeFormat } from '../../storage/core/drive
 import type { TrashRecord } from '../../storage/trash/entries.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 import type { UndoTable } from '../../tasks/undo.ts';
+import type { CommandRunner } from '../exec/command.ts';
 import type { ConfigChange, ConfigProperties, GuestConfigFile } from './config/config-file.ts';
 import type { HotplugProblems } from './config/hotplug-result.ts';
 import type { CloneSize } from './copy/clone-size.ts';
@@ -67,6 +68,7 @@ export interface GuestDriver {
   readonly cloning: CloneOperations;
   readonly lifecycle: Lifecycle;
   readonly permissions: PermissionRules;
+  readonly commands: CommandRunner;
   /** Asks a running guest for its network interfaces. Rejects if a VM has no responding guest agent. */
   interfaces(services: GuestServices, vmid: number): Promise<readonly GuestInterface[]>;
   /** Registers the undos that only tasks of this guest type record. */
@@ -114,6 +116,8 @@ export interface ConfigRules {
   invalidKeys(properties: ConfigProperties, isStrict: boolean): string[];
   /** Throws 'parameter' if the raw lines, which have no schema, cannot work. Only containers have such lines. */
   assertRawLinesValid?(properties: ConfigProperties, vmid: number): void;
+  /** Returns true if the guest runs one program from an image instead of an operating system. Containers only. */
+  isApplication?(properties: ConfigProperties): boolean;
   /** Returns the name to show for a guest whose config has none. */
   defaultName(vmid: number): string;
   /** Returns the type-specific fields for guest lists. May throw if a value is invalid. */

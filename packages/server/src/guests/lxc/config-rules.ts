@@ -8,6 +8,7 @@ import type { ConfigProperties } from '../core/config/config-file.ts';
 import { parseSize } from '../core/config/disk-size.ts';
 import type { ConfigRules, GuestDisk } from '../core/driver.ts';
 import type { ConfigSummary } from '../core/summary.ts';
+import { isApplication } from './application/kind.ts';
 import { defaultHostname, invalidContainerKeys, requireLxcConfig } from './config.ts';
 import { inSnapshot, isVolumeKey, referencesVolume, volumeOf } from './config-change.ts';
 import { assertIdmapValid } from './ids.ts';
@@ -35,6 +36,7 @@ export const containerConfigRules: ConfigRules = {
   assertValid: requireLxcConfig,
   invalidKeys: invalidContainerKeys,
   assertRawLinesValid: assertIdmapValid,
+  isApplication,
   defaultName: defaultHostname,
   summarize,
   keepInternalKeys: (_before, after) => after,

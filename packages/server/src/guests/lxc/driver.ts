@@ -5,6 +5,7 @@ import { containerConfigRules } from './config-rules.ts';
 import { containerCloning } from './copy/clone.ts';
 import { containerVolumes } from './copy/volume-operations.ts';
 import { containerInterfaces } from './interfaces.ts';
+import { containerCommands } from './lifecycle/attach.ts';
 import { assertContainerRemovable } from './lifecycle/destroy.ts';
 import { freezeContainer } from './lifecycle/freeze.ts';
 import { kill, requireRunningContainer, shutDown, stopContainer } from './lifecycle/power.ts';
@@ -37,6 +38,7 @@ export const lxcDriver: GuestDriver = {
     },
   },
   permissions: containerPermissions,
+  commands: containerCommands,
   interfaces: ({ paths }, vmid) => containerInterfaces(paths, vmid),
   registerUndos: containerUndos,
 };

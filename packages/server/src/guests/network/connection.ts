@@ -82,14 +82,21 @@ export class GuestConnections {
     if (!hasSsh) return { ...known, state: 'running', lacks: 'ssh' };
     await watchGuestAddresses(this.services, vmid);
     const found = await findLoginAddress(this.services, vmid);
-    if (!found) return { ...known, state: 'waiting' };
+    // Hardly any application will ever respond, so nobody should wait for it.
+    const unanswered = guest.driver.config.isApplication?.(config.properties)
+      ? ({ state: 'running', lacks: 'ssh' } as const)
+      : ({ state: 'waiting' } as const);
+    if (!found) return { ...known, ...unanswered };
     const { address, source } = found;
     const privateNetwork = this.privateNetworkOf(found);
     // A user can configure any address, and must not be able to probe other hosts through the node.
     const mayProbe =
       source === 'lease' || ((source === 'neighbor' || privateNetwork) && sharesSubnet(interfaces, found));
-    const state = mayProbe ? ((await this.responds(vmid, address)) ? 'ready' : 'waiting') : 'running';
-    return { ...known, state, address, privateNetwork };
+    const located = { ...known, address, privateNetwork };
+    if (!mayProbe) return { ...located, state: 'running' };
+    return (await this.responds(vmid, address))
+      ? { ...located, state: 'ready' }
+      : { ...located, ...unanswered };
   }
 
   /** A bridge without an uplink is not private if the node routes public addresses to it, as at many hosting providers. */

@@ -1,6 +1,7 @@
 /** The guest driver for VMs. */
 
 import type { GuestDriver } from '../core/driver.ts';
+import { vmCommands } from './agent/exec/commands.ts';
 import { agentInterfaces } from './agent/interfaces.ts';
 import { vmConfigRules } from './config-rules.ts';
 import { vmCloning } from './copy/clone.ts';
@@ -45,6 +46,7 @@ export const qemuDriver: GuestDriver = {
     },
   },
   permissions: vmPermissions,
+  commands: vmCommands,
   interfaces: agentInterfaces,
   registerUndos: vmUndos,
 };

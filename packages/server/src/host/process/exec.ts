@@ -244,7 +244,7 @@ export function withUmask<T>(umask: number | undefined, start: () => T): T {
  * Streams `source` to stdin. Returns silently if the program closes stdin early, because its exit status
  * reports the reason.
  */
-async function pipeToStdin(source: AsyncIterable<Buffer>, stdin: Writable): Promise<void> {
+export async function pipeToStdin(source: AsyncIterable<Buffer>, stdin: Writable): Promise<void> {
   for await (const bytes of source) {
     if (stdin.destroyed) return;
     if (!stdin.write(bytes)) {

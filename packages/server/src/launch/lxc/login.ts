@@ -5,10 +5,9 @@ import { msg } from '@ryokan/api/text.ts';
 import { guestLock } from '../../guests/core/guest-lock.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { assertGuestUnlocked, readGuest } from '../../guests/core/guest-store.ts';
-import { containerCgroup } from '../../guests/lxc/cgroup.ts';
+import { GuestCommandTimeout, runInGuest } from '../../guests/exec/run.ts';
 import { resetIdentity } from '../../guests/lxc/copy/clone.ts';
 import { isRunning } from '../../guests/lxc/lifecycle/process.ts';
-import { run } from '../../host/process/exec.ts';
 import type { TaskContext } from '../../tasks/task.ts';
 
 interface Login {
@@ -56,22 +55,16 @@ export function setContainerPassword(
     const { properties } = readGuest(store, 'lxc', settings.node, vmid).file;
     assertGuestUnlocked(properties, 'lxc');
     if (!isRunning(paths, vmid)) return resetIdentity(services, vmid, properties, task, { password });
-    // A process that is attached to a frozen container freezes too.
-    if (containerCgroup(vmid, settings.controlGroup).frozen())
-      throw new RyokanError(
-        'state',
-        msg`[launch.passwordWhilePaused] CT ${vmid} is paused. Resume it and repeat the action`,
-      );
-    const container = ['--name', String(vmid), '--lxcpath', paths.lxcRun];
-    await run('lxc-attach', [...container, '--clear-env', '--', '/bin/sh', '-c', passwordScript], {
-      input: `${password}\n`,
-      timeout: chpasswdTimeoutMs,
-    }).catch((cause: unknown) => {
-      throw new RyokanError(
-        'failed',
-        msg`[launch.chpasswdFailed] the password could not be changed in CT ${vmid} while it is running. Shut the container down and repeat the action`,
-        { cause },
-      );
-    });
+    const options = { input: `${password}\n`, timeout: chpasswdTimeoutMs };
+    const result = await runInGuest(services, vmid, ['/bin/sh', '-c', passwordScript], options).catch(
+      (error: unknown) => {
+        if (!(error instanceof GuestCommandTimeout)) throw error;
+      },
+    );
+    if (result?.code === 0) return;
+    throw new RyokanError(
+      'failed',
+      msg`[launch.chpasswdFailed] the password could not be changed in CT ${vmid} while it is running. Shut the container down and repeat the action`,
+    );
   });
 }

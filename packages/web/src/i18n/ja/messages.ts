@@ -25,6 +25,7 @@ import { console } from './messages/console.ts';
 import { conversion } from './messages/conversion.ts';
 import { disk } from './messages/disk.ts';
 import { diskRecovery } from './messages/disk-recovery.ts';
+import { exec } from './messages/exec.ts';
 import { firewall } from './messages/firewall.ts';
 import { form } from './messages/form.ts';
 import { format } from './messages/format.ts';
@@ -97,6 +98,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...config,
   ...disk,
   ...ups,
+  ...exec,
   ...firewall,
   ...form,
   ...format,

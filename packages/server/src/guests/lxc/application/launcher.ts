@@ -31,8 +31,8 @@ import {
 import { seedVolumes } from './seed-volumes.ts';
 import { watchStart } from './watch.ts';
 
-const folderInContainer = '/dev/.ryokan';
-const launcherName = 'ryokan-init';
+export const folderInContainer = '/dev/.ryokan';
+export const launcherName = 'ryokan-init';
 const launcherCommand = `${folderInContainer}/${launcherName} ${folderInContainer}/settings`;
 
 /** Docker's defaults, on which images rely that listen on port 80 or ping without being root. */

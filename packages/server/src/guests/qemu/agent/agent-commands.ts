@@ -1,23 +1,28 @@
 /** Guest agent operations that need more than a single request: processes, files and file system freezing. */
 import type { AgentCallOptions, AgentSession } from './agent-client.ts';
 
-/** Starts a program in the guest and returns its guest PID. The output is captured for `execStatus`. */
+/** Timeout for a request or response with much data. The agent buffers up to 16 MiB of output per stream. */
+const dataTimeoutMs = 60_000;
+
+/** Starts a program in the guest and returns its guest PID. With `capture`, `execStatus` returns the output. */
 export async function execInGuest(
   agent: AgentSession,
   command: readonly string[],
-  input: string | undefined,
+  input: string | Buffer | undefined,
+  capture = true,
 ): Promise<number> {
   const [path = '', ...args] = command;
-  const { pid } = await agent.call<{ pid: number }>('guest-exec', {
+  const request = {
     path,
     arg: args,
-    'capture-output': true,
+    'capture-output': capture,
     ...(input === undefined ? {} : { 'input-data': Buffer.from(input).toString('base64') }),
-  });
-  return pid;
+  };
+  const options = Buffer.isBuffer(input) ? { timeout: dataTimeoutMs } : {};
+  return (await agent.call<{ pid: number }>('guest-exec', request, options)).pid;
 }
 
-interface ExecResponse {
+export interface ExecResponse {
   readonly exited: boolean;
   readonly exitcode?: number;
   readonly signal?: number;
@@ -38,14 +43,15 @@ export interface ExecStatus {
   'err-truncated'?: 0 | 1;
 }
 
-/** Timeout for a response that includes output. The agent buffers up to 16 MiB per stream. */
-const outputTimeoutMs = 60_000;
+/** Like `execStatus`, in the format of the agent. */
+export const execResponse = (agent: AgentSession, pid: number): Promise<ExecResponse> =>
+  agent.call<ExecResponse>('guest-exec-status', { pid }, { timeout: dataTimeoutMs });
 
 /**
  * Returns the status of a program started by `execInGuest`. The agent reports an exited program only once.
  */
 export async function execStatus(agent: AgentSession, pid: number): Promise<ExecStatus> {
-  const response = await agent.call<ExecResponse>('guest-exec-status', { pid }, { timeout: outputTimeoutMs });
+  const response = await execResponse(agent, pid);
   const status: ExecStatus = { exited: bit(response.exited) };
   if (response.exitcode !== undefined) status.exitcode = response.exitcode;
   if (response.signal !== undefined) status.signal = response.signal;
@@ -105,15 +111,16 @@ export async function readGuestFile(
   }
 }
 
-async function readChunk(
+export async function readChunk(
   agent: AgentSession,
   handle: number,
   count: number,
 ): Promise<{ bytes: Buffer; eof: boolean }> {
-  const response = await agent.call<{ 'buf-b64': string; eof: boolean }>('guest-file-read', {
-    handle,
-    count,
-  });
+  const response = await agent.call<{ 'buf-b64': string; eof: boolean }>(
+    'guest-file-read',
+    { handle, count },
+    { timeout: dataTimeoutMs },
+  );
   return { bytes: Buffer.from(response['buf-b64'], 'base64'), eof: response.eof };
 }
 

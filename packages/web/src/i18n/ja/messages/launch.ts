@@ -83,7 +83,6 @@ export const launch = {
     'このノードには使用できるブリッジがありません。ブリッジとその SDN.Use を管理者に依頼してください。',
   'launch.waitingForBackup': 'テンプレート {0} のバックアップの完了を待っています',
   'launch.cloneKept': '作成途中のゲスト {0} を削除できませんでした: {1}',
-  'launch.passwordWhilePaused': 'CT {0} は一時停止中です。再開してから、もう一度実行してください。',
   'launch.chpasswdFailed':
     '実行中の CT {0} でパスワードを変更できませんでした。コンテナをシャットダウンしてから、もう一度実行してください。',
   'launch.loginWhileRunning':
