@@ -49,6 +49,7 @@ beforeEach(async () => {
   vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
   await writeFile(join(folder, 'calls'), '');
   for (const name of ['lvmconfig', 'udevadm']) await install(name);
+  await install('pvs', `echo '${JSON.stringify({ report: [{ pv: [] }] })}'`);
   for (const name of ['lvcreate', 'lvremove', 'lvrename', 'lvchange', 'blkdiscard']) await fake(name);
 });
 afterEach(async () => {
