@@ -46,7 +46,7 @@ export async function withDecompressed<T>(
     const ended = once(child, 'close').then(
       ([code, killedBy]) => {
         if (code === 0) return undefined;
-        return code === null ? notFinished(program, String(killedBy)) : unreadable(stderr);
+        return code === null ? notFinished(program, String(killedBy)) : damagedArchive(stderr);
       },
       (error: unknown) => notFinished(program, messageOf(error)),
     );
@@ -73,7 +73,7 @@ export async function withDecompressed<T>(
   }
 }
 
-const unreadable = (stderr: string) =>
+export const damagedArchive = (stderr: string) =>
   new RyokanError(
     'failed',
     msg`[backup.unpackFailed] the backup is damaged and cannot be decompressed: ${stderr.trim().split('\n').at(-1) ?? ''}. Restore another backup`,

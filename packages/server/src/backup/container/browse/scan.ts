@@ -3,10 +3,11 @@
 import { open } from 'node:fs/promises';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import { compressionOf, decompressCommand } from '../../../host/archive-compression.ts';
-import { run } from '../../../host/process/exec.ts';
+import { ExecError, run } from '../../../host/process/exec.ts';
 import { sandboxed } from '../../../host/process/sandbox.ts';
 import { ByteReader } from '../../../util/byte-reader.ts';
 import { readTar, type TarMember } from '../../../util/tar-stream/tar-reader.ts';
+import { damagedArchive } from '../../core/decompress.ts';
 import { filesUnreadable } from '../../core/files/image-program.ts';
 import { TimeSlices } from '../../core/files/time-slices.ts';
 import type { PathInBackup } from '../../core/strategy.ts';
@@ -82,6 +83,13 @@ export async function explainFailure<T>(signal: AbortSignal, work: () => Promise
   }
 }
 
+/** The sandbox and a failed read end with the same exit codes as a decompressor that has found damage. */
+const isDamageReport = (error: unknown): error is ExecError =>
+  error instanceof ExecError &&
+  /premature end|unexpected end|ends unexpectedly|corrupt|checksum|crc error|invalid compressed data|decoding error \(36\) : (?!allocation|frame requires)/i.test(
+    error.stderr,
+  );
+
 /** Passes the decompressed archive to `work`. */
 export async function readArchiveFile(
   path: string,
@@ -101,6 +109,8 @@ export async function readArchiveFile(
     const onData = (bytes: Buffer) => tar.write(bytes);
     await run(program, args, { stdin: file.fd, onData, signal, waitForExitOnAbort: true });
     await tar.finish();
+  } catch (error) {
+    throw isDamageReport(error) ? damagedArchive(error.stderr) : error;
   } finally {
     await tar.close();
     await file.close();
