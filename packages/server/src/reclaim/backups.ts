@@ -8,6 +8,7 @@ import { adoptionOf, backupsInUse } from '../backup/core/guest-state.ts';
 import { ownershipOf } from '../backup/core/ownership.ts';
 import { versionOf } from '../backup/keep/backup-facts.ts';
 import { ownerKey } from '../backup/keep/backup-identity.ts';
+import { type Depth, findLack } from '../backup/keep/completeness.ts';
 import { inspectBackups } from '../backup/keep/inspection.ts';
 import { latestWithLostChunks } from '../backup/keep/lost-chunks.ts';
 import { backupOf } from '../backup/keep/prune.ts';
@@ -99,6 +100,32 @@ export async function attributeBackups(
   return backups;
 }
 
+/**
+ * Like `attributeBackups`, but a backup that makes older ones of its guest dispensable is only the last usable one if it
+ * is complete. Rejects if that cannot be determined.
+ */
+export async function attributeConfirmed(
+  services: GuestServices,
+  volumes: readonly Volume[],
+  read: Awaited<ReturnType<typeof readBackups>>,
+  depth: Depth,
+): Promise<AttributedBackup[]> {
+  const unchecked = new Map(volumes.map((volume) => [volume.volid, volume]));
+  const incomplete = new Set(volumes.map(({ volid }) => volid).filter((volid) => read.incomplete.has(volid)));
+  for (;;) {
+    const backups = await attributeBackups(services, volumes, { ...read, incomplete });
+    const before = incomplete.size;
+    for (const { volid, isLast, ctime } of backups) {
+      const volume = unchecked.get(volid);
+      if (!volume || !isLast || !backups.some((other) => !other.isLast && other.ctime <= ctime)) continue;
+      unchecked.delete(volid);
+      if (await findLack(services.storage, { volid, version: versionOf(volume) }, depth))
+        incomplete.add(volid);
+    }
+    if (incomplete.size === before) return backups;
+  }
+}
+
 /** `volumes` are the backups on the storage that the caller may remove. */
 export async function uncoveredBackups(
   services: GuestServices,
@@ -122,7 +149,10 @@ export async function uncoveredBackups(
       isPruned &&
       caller.can(`/storage/${storage}`, ['Datastore.Allocate']) &&
       caller.can(`/vms/${vmid}`, ['VM.Backup']);
-    const backups = await attributeBackups(services, group, read);
+    const unconfirmed = await attributeBackups(services, group, read);
+    const backups = unconfirmed.some((backup) => whyUncovered(backup, isPruned, hasServer))
+      ? await attributeConfirmed(services, group, read, 'changed-files')
+      : unconfirmed;
     for (const { volid } of group) {
       const problem = read.problems.get(volid);
       if (problem !== undefined) skip(volid, problem);

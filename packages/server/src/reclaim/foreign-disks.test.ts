@@ -62,7 +62,7 @@ function reclaim(acceptsUnknown: boolean): Promise<void> {
   });
   const caller = { can: () => true, authorize() {} };
   const context = { ...bed.services, nodes: ['pve1'], caller, clientFor: () => client };
-  return assertReclaimable(context, bed.services.storage, volid, acceptsUnknown);
+  return assertReclaimable(context, bed.services, volid, acceptsUnknown);
 }
 
 /** Opens the image as the QEMU of Proxmox VE does, without file locks. */

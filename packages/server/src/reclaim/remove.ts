@@ -1,6 +1,6 @@
 /** Removes a listed volume through the ordinary API methods, so that their permission checks and guards apply. */
 
-import { RyokanError } from '@ryokan/api/errors.ts';
+import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { lxcConfigGet, lxcConfigSet } from '@ryokan/api/methods/lxc/lxc.ts';
 import { qemuConfigGet, qemuConfigSet } from '@ryokan/api/methods/qemu/qemu.ts';
 import { volumeDelete } from '@ryokan/api/methods/storage/storage.ts';
@@ -14,6 +14,7 @@ import { requireGuestOwner } from '../guests/core/guest-store.ts';
 import { assertDiskIdle, assertLongIdle } from '../storage/deletion/disk-activity.ts';
 import { findVolumeUsers } from '../storage/deletion/volume-users.ts';
 import type { TaskContext } from '../tasks/task.ts';
+import { type AttributedBackup, attributeConfirmed, readBackups } from './backups.ts';
 import { type ReclaimContext, reclaimReport } from './report.ts';
 
 const notReclaimable = (volid: string, obstacle?: AnyText) =>
@@ -27,11 +28,11 @@ const notReclaimable = (volid: string, obstacle?: AnyText) =>
 /** The list that the user has seen may be outdated. */
 export async function assertReclaimable(
   context: ReclaimContext,
-  storages: GuestServices['storage'],
+  services: GuestServices,
   volid: string,
   acceptsUnknown = false,
 ): Promise<void> {
-  await rereadBackups(storages, volid);
+  await rereadBackups(services, volid);
   const { items, unknown, unchecked } = await reclaimReport(context, { only: parseVolumeId(volid).storage });
   if (items.some(({ name }) => name === volid)) return;
   const item = unknown?.find(({ name }) => name === volid);
@@ -39,7 +40,7 @@ export async function assertReclaimable(
     const obstacle = unchecked.find(({ name }) => name === volid);
     throw notReclaimable(volid, obstacle && textIn(obstacle, 'reason'));
   }
-  if (item.kind === 'unknown-disk') await assertLongIdle(storages, volid);
+  if (item.kind === 'unknown-disk') await assertLongIdle(services.storage, volid);
   if (!acceptsUnknown)
     throw new RyokanError(
       'state',
@@ -47,8 +48,12 @@ export async function assertReclaimable(
     );
 }
 
-/** Corrects the index, on which the report relies, for the backups that have the same VMID as `volid`. */
-async function rereadBackups(storages: GuestServices['storage'], volid: string): Promise<void> {
+/**
+ * Corrects the index, on which the report relies, for the backups that have the same VMID as `volid`. Rejects if `volid`
+ * has become the last usable backup of its guest through a loss that the report does not look for.
+ */
+async function rereadBackups(services: GuestServices, volid: string): Promise<void> {
+  const { storage: storages } = services;
   const { storage, name } = parseVolumeId(volid);
   const parsed = tryParseVolumeName(name);
   if (parsed?.kind !== 'file' || parsed.content !== 'backup' || parsed.vmid === undefined) return;
@@ -57,6 +62,16 @@ async function rereadBackups(storages: GuestServices['storage'], volid: string):
   const options = { rereads: true, skipsChunks: true, signal: new AbortController().signal };
   const problem = (await inspectBackups(storages, storage, listed, options)).problems.get(volid);
   if (problem !== undefined) throw notReclaimable(volid, problem);
+  const read = await readBackups(services, storage, volumes, options.signal);
+  const backups = await attributeConfirmed(services, volumes, read, 'chunks').catch((error: unknown) => {
+    throw notReclaimable(volid, textOf(error));
+  });
+  const isLastIn = (all: readonly AttributedBackup[]) => all.some((one) => one.volid === volid && one.isLast);
+  if (isLastIn(backups) && !isLastIn(await attributeConfirmed(services, volumes, read, 'changed-files')))
+    throw notReclaimable(
+      volid,
+      msg`[reclaim.newerIncomplete] The newer backups of its guest are incomplete.`,
+    );
 }
 
 /** The caller must have called `assertReclaimable`. */

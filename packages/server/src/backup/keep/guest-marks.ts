@@ -4,6 +4,7 @@ import type { AnyText } from '@ryokan/api/text.ts';
 import type { GuestType } from '../../guests/core/guest-store.ts';
 import type { GuestIdentity } from '../../guests/core/identity.ts';
 import type { Volume } from '../../storage/core/manager.ts';
+import { groupBy } from '../../util/group-by.ts';
 import type { Adoption } from '../core/guest-state.ts';
 import type { JobRules } from '../core/job-rules.ts';
 import type { BackupOrigin } from '../core/origin.ts';
@@ -55,7 +56,9 @@ export interface MarkedBackup extends RetentionCandidate {
   /** See `VolumeInfo.version`. */
   readonly version?: string | undefined;
   /** Why the backup cannot be read. */
-  readonly unreadable?: string | undefined;
+  readonly unreadable?: AnyText | undefined;
+  /** What is missing from a backup that retention has found incomplete. */
+  readonly lack?: AnyText;
   readonly spreadsDamage?: boolean | undefined;
   /** Why the backup's guest could not be determined. Such a backup is kept. */
   readonly problem?: AnyText;
@@ -71,6 +74,12 @@ export interface MarkedBackup extends RetentionCandidate {
   readonly mayBeInUse?: true;
 }
 
+export interface GuestMarks {
+  readonly marked: MarkedBackup[];
+  /** The backups that justify the removals: the newest intact one that each job keeps of a guest that loses any. */
+  readonly successors: MarkedBackup[];
+}
+
 interface GuestRecords {
   readonly ownership: Ownership | undefined;
   readonly rules: JobRules | undefined;
@@ -84,7 +93,7 @@ export function markPerGuest(
   { sameGuestAs, guest, selects, cause = { kind: 'request' } }: PruneFilter,
   { identities, origins, copyMarks, problems, incomplete }: Inspection,
   { ownership, rules = noJobs, adoption }: GuestRecords,
-): MarkedBackup[] {
+): GuestMarks {
   // The backup of `sameGuestAs` says nothing about the guests of another VMID.
   const model = backups.find(({ volid }) => volid === sameGuestAs);
   const target = sameGuestAs === undefined ? guest : model && identities.get(model.volid);
@@ -131,7 +140,14 @@ export function markPerGuest(
       adoption?.volumes.includes(volid),
     ),
   ]);
-  return backups.map((backup) => {
+  const losers = new Set(covered.filter(({ volid }) => expired.has(volid)).map(({ owner }) => owner));
+  const counted = covered.filter(
+    ({ volid, owner, damaged, mark }) =>
+      owner !== undefined && losers.has(owner) && !damaged && mark !== 'protected' && !expired.has(volid),
+  );
+  const series = groupBy(counted, ({ owner, origin }) => `${owner} ${origin && (origin.job ?? '')}`);
+  const successors = [...series.values()].map((kept) => kept.reduce((a, b) => (b.ctime > a.ctime ? b : a)));
+  const marked = backups.map((backup): MarkedBackup => {
     if (backup.mark === 'protected') return backup;
     const problem = problems.get(backup.volid);
     const owner = ownerOf(backup);
@@ -147,4 +163,5 @@ export function markPerGuest(
       ...(isSpared && job !== undefined ? { keptForJob: job } : {}),
     };
   });
+  return { marked, successors };
 }

@@ -14,10 +14,20 @@ import { mapConcurrent } from '../../util/map-concurrent.ts';
 import { withOperationCache } from '../../util/operation-cache.ts';
 import { guestTypeOf } from '../core/source.ts';
 import { versionOf } from './backup-facts.ts';
-import { type MarkedBackup, markPerGuest, type PruneFilter, type UpcomingBackup } from './guest-marks.ts';
+import { confirmedMarks, findLack } from './completeness.ts';
+import {
+  type GuestMarks,
+  type MarkedBackup,
+  markPerGuest,
+  type PruneFilter,
+  type UpcomingBackup,
+} from './guest-marks.ts';
 import { type InspectionOptions, inspectBackups, maxConcurrentBackups } from './inspection.ts';
 
 export type { PruneFilter };
+
+/** Number of guests whose kept backups are checked at the same time. */
+const maxConcurrentChecks = 8;
 
 /** The operations that retention needs. The folder of `vzdump --dumpdir` provides them too. */
 export type BackupStorages = Pick<StorageManager, 'list' | 'remove' | 'path' | 'driver' | 'backupIndex'>;
@@ -100,7 +110,7 @@ async function listAndMark(
     inspection.identities.set(volid, identity);
     inspection.origins.set(volid, origin);
   }
-  const revised = new Map<string, MarkedBackup>();
+  const markers: ((lacking: ReadonlySet<string>) => GuestMarks)[] = [];
   for (const [id, group] of groupBy(candidates, (backup) => backup.vmid)) {
     const adoption = id === undefined ? undefined : filter.adoptionOf?.(id);
     const identities = [
@@ -116,9 +126,32 @@ async function listAndMark(
         .filter((volid) => upcoming.has(volid))
         .reverse(),
     );
-    for (const backup of markPerGuest(group, retention, ofGuest, inspection, { ownership, rules, adoption }))
-      revised.set(backup.volid, backup);
+    markers.push((lacking) => {
+      const incomplete =
+        lacking.size > 0 ? new Set([...inspection.incomplete, ...lacking]) : inspection.incomplete;
+      return markPerGuest(
+        group,
+        retention,
+        ofGuest,
+        { ...inspection, incomplete },
+        { ownership, rules, adoption },
+      );
+    });
   }
+  const previewDepth = vmid === undefined ? 'changed-files' : 'files';
+  const check = async (backup: MarkedBackup) => {
+    const { volid } = backup;
+    // A deduplicated backup confirms its chunks when it finishes.
+    const isNew = filter.cause?.kind === 'backup' && volid === filter.sameGuestAs && isDeduplicated(volid);
+    if (isNew || upcoming.has(volid)) return undefined;
+    return findLack(storages, backup, rereads ? 'chunks' : previewDepth);
+  };
+  const revised = new Map<string, MarkedBackup>();
+  await mapConcurrent(markers.length, maxConcurrentChecks, async (index) => {
+    signal.throwIfAborted();
+    for (const backup of await confirmedMarks(markers[index] as (typeof markers)[number], check))
+      revised.set(backup.volid, backup);
+  });
   const inUse = new Set(filter.inUse?.map((volid) => parseVolumeId(volid).name));
   return marked
     .filter(({ volid }) => !upcoming.has(volid))
@@ -213,6 +246,11 @@ export async function pruneBackups(
     if (unreadable)
       task.warn(
         msg`[backup.pruneUnreadable] No backup of this guest is pruned, because '${volid}' cannot be read: ${unreadable}. Repair the storage or remove that backup`,
+      );
+  for (const { volid, lack } of marked)
+    if (lack !== undefined)
+      task.warn(
+        msg`[backup.pruneIncomplete] Retention does not count the backup '${volid}', because it is incomplete: ${lack}. Back the guest up again, or remove that backup`,
       );
   for (const { volid } of marked.filter(({ spreadsDamage }) => spreadsDamage))
     task.warn(

@@ -7,8 +7,8 @@ import { dirname } from 'node:path';
 import { dataPaths } from '../../host/paths.ts';
 import { openSqlite, type SqliteDatabase, sqliteCode } from '../../host/sqlite.ts';
 
-/** `state` is what a listing shows. `config` is what the guest's config says, optionally as another node has read it. */
-export type EntryKind = 'state' | 'config' | `config on ${string}`;
+/** See README.md. `config on` is what another node has read. */
+export type EntryKind = 'state' | 'complete' | 'size' | 'config' | `config on ${string}`;
 
 /** Returns what is recorded for this version of a backup. */
 export type IndexLookup<Value> = (name: string, version: string | undefined) => Value | undefined;

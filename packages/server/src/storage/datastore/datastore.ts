@@ -194,6 +194,8 @@ export interface StoredBackup extends ChunkLocation {
   condemn?(digest: string): Promise<void>;
   /** Returns true if the backup needs a chunk that was condemned for any backup and has not been stored again. */
   hasLostChunk?(): Promise<boolean>;
+  /** Returns one of the chunks that no longer exists, without reading the others. Not implemented by a server. */
+  findGoneChunk?(digests: readonly string[]): Promise<string | undefined>;
   /** Records the result of a verification. */
   noteVerification?(state: 'ok' | 'failed', upid: string): Promise<void>;
   close(): void;

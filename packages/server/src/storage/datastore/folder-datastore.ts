@@ -31,7 +31,7 @@ import {
   uuidOf,
   zerosDigest,
 } from './index-file.ts';
-import { folderContents } from './integrity/folder-contents.ts';
+import { findGoneChunk, folderContents } from './integrity/folder-contents.ts';
 import { findLostData } from './integrity/lost-data.ts';
 import {
   addMasterBlob,
@@ -355,6 +355,10 @@ class FolderBackup implements StoredBackup {
 
   condemn(digest: string): Promise<void> {
     return this.store.quarantine(digest);
+  }
+
+  findGoneChunk(digests: readonly string[]): Promise<string | undefined> {
+    return findGoneChunk(this.store, digests);
   }
 
   hasLostChunk(): Promise<boolean> {

@@ -59,12 +59,7 @@ export function reclaimHandlers(table: HandlerTable, services: Services): void {
   table.onTask(reclaimVolume, {
     taskId: removalTaskId,
     check: (params, call) =>
-      assertReclaimable(
-        contextOf(call),
-        services.storage,
-        volumeIdOf(params).volid,
-        params['unknown-origin'],
-      ),
+      assertReclaimable(contextOf(call), services, volumeIdOf(params).volid, params['unknown-origin']),
     async plan(params, call) {
       const { volid } = volumeIdOf(params);
       if (isLeftoverId(volid))

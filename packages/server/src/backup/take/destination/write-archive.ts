@@ -1,7 +1,7 @@
 /** Writes the backup of a guest as an archive. */
 import { basename, dirname, join } from 'node:path';
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
-import { parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
+import { parseVolumeId, parseVolumeName } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { GuestServices } from '../../../guests/core/guest-services.ts';
 import { withDiskPriority } from '../../../host/process/ionice.ts';
@@ -14,6 +14,7 @@ import type { BackupGuest } from '../../core/job-selection.ts';
 import type { BackupSettings } from '../../core/options.ts';
 import { TargetSpace } from '../../core/space/target-space.ts';
 import type { WriteRequest } from '../../core/strategy.ts';
+import { recordWholeArchive } from '../../keep/archive-end.ts';
 import type { BackupStorages } from '../../keep/prune.ts';
 import { markedBackups } from '../../keep/prune.ts';
 import { backupStrategies } from '../../strategies.ts';
@@ -63,7 +64,11 @@ export async function writeArchive(
   const output = await space.guard(0, () => CompressedFile.create(staged, compressOptions(request), space));
   const size = await fillArchive(services, request, output, task);
   task.log(msg`[backup.archiveSize] archive file size: ${readableSize(size)}`);
-  return storages.adopt(storage, 'backup', basename(path), staged, task);
+  const volid = await storages.adopt(storage, 'backup', basename(path), staged, task);
+  const index = storages.backupIndex?.(storage);
+  // Without the record, retention relies on the log.
+  if (index) await recordWholeArchive(path, parseVolumeId(volid).name, index).catch(() => {});
+  return volid;
 }
 
 export const compressOptions = ({ guest, settings }: WriteRequest): CompressOptions => ({

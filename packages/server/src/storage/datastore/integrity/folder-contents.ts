@@ -1,7 +1,9 @@
 /** Looks for lost data in a datastore directory. */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { mapConcurrent } from '../../../util/map-concurrent.ts';
+import { minBlobBytes } from '../blob.ts';
+import { canOpen } from '../chunk-files.ts';
 import { ChunkStore } from '../chunk-store.ts';
 import { ignoreMissing, unlessDamaged } from '../damage.ts';
 import { DigestSet } from '../digest-set.ts';
@@ -10,6 +12,28 @@ import { digestPattern, namesIn } from '../space/references.ts';
 import type { CheckedStore } from './lost-data.ts';
 
 const concurrency = 4;
+const lookupConcurrency = 16;
+
+/** Implements `StoredBackup.findGoneChunk`. */
+export async function findGoneChunk(
+  store: ChunkStore,
+  digests: readonly string[],
+): Promise<string | undefined> {
+  const owner = (await store.chunkOwner()) ?? store;
+  const isLocal = await owner.isLocal();
+  let gone: string | undefined;
+  await mapConcurrent(digests.length, lookupConcurrency, async (number) => {
+    if (gone !== undefined) return;
+    const digest = digests[number] as string;
+    const path = owner.path(digest);
+    // On a share, `stat` alone may answer from the cache.
+    const file = isLocal || (await canOpen(path)) ? await stat(path).catch(ignoreMissing) : undefined;
+    // `blob` also finds a chunk that garbage collection has moved aside.
+    const size = file?.size ?? (await store.blob(digest).catch(unlessDamaged))?.length ?? 0;
+    if (size <= minBlobBytes) gone = digest;
+  });
+  return gone;
+}
 
 export function folderContents(root: string, signal: AbortSignal | undefined): CheckedStore {
   const store = new ChunkStore(root);

@@ -15,7 +15,7 @@ import {
   decodeManifest,
   isVerificationFailed,
   lostDataField,
-  type Manifest,
+  type ManifestEntry,
   manifestFile,
   requireValidIndex,
 } from '../manifest.ts';
@@ -80,6 +80,35 @@ export async function findLostData(
   return result;
 }
 
+interface BackupContents {
+  /** Returns undefined if the file does not exist. */
+  read(filename: string): Promise<Buffer | undefined>;
+  /** Returns true for a file that need not be read. */
+  isCleared?(filename: string): boolean;
+  findGoneChunk(index: Buffer): Promise<string | undefined>;
+}
+
+const isIndex = (filename: string): boolean => /\.[fd]idx$/.test(filename);
+
+/** Returns the name of a file or the digest of a chunk that a backup lacks. Rejects if a read fails. */
+export async function findLoss(
+  entries: readonly ManifestEntry[],
+  { read, isCleared, findGoneChunk }: BackupContents,
+): Promise<string | undefined> {
+  for (const { filename } of entries) {
+    if (isCleared?.(filename)) continue;
+    const file = await read(filename);
+    if (!file) return filename;
+    try {
+      const digest = isIndex(filename) && (await findGoneChunk(requireValidIndex(entries, filename, file)));
+      if (digest) return digest;
+    } catch (error) {
+      return unlessDamaged(error) ?? filename;
+    }
+  }
+  return undefined;
+}
+
 class BackupCheck {
   private readonly goneChunks = new Map<string, Promise<boolean>>();
 
@@ -110,7 +139,11 @@ class BackupCheck {
     // A corrupt manifest and a failed verification already show in the list of backups.
     if (!manifest || isVerificationFailed(manifest)) return undefined;
     const wasMarked = manifest.unprotected?.[lostDataField] === true;
-    const loss = await this.findLoss(name, manifest, files);
+    const loss = await findLoss(manifest.files, {
+      read,
+      isCleared: (file) => files.has(file) && !(isIndex(file) && this.isSuspect(`${name}/${file}`)),
+      findGoneChunk: (index) => this.findGoneChunk(index),
+    });
     if (loss === undefined && !wasMarked) return undefined;
     // The backup may have been removed, and its chunks collected, during the check.
     if (!(await read(manifestFile))?.equals(blob)) return undefined;
@@ -120,25 +153,6 @@ class BackupCheck {
     if (loss === undefined) return 'repaired';
     // A verification has already reported a chunk that is in quarantine.
     return this.quarantined.has(loss) ? 'known' : 'found';
-  }
-
-  /** Returns the name of a file or the digest of a chunk that the backup lacks. */
-  private async findLoss(name: string, manifest: Manifest, files: Files): Promise<string | undefined> {
-    for (const { filename } of manifest.files) {
-      const path = `${name}/${filename}`;
-      const isIndex = /\.[fd]idx$/.test(filename);
-      if (files.has(filename) && !(isIndex && this.isSuspect(path))) continue;
-      const file = await this.store.read(path);
-      if (!file) return filename;
-      try {
-        const digest =
-          isIndex && (await this.findGoneChunk(requireValidIndex(manifest.files, filename, file)));
-        if (digest) return digest;
-      } catch (error) {
-        return unlessDamaged(error) ?? filename;
-      }
-    }
-    return undefined;
   }
 
   private async findGoneChunk(index: Buffer): Promise<string | undefined> {

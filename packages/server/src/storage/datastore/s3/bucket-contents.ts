@@ -14,6 +14,9 @@ import type { StoredObject } from './responses.ts';
 /** Each check can hold an index in memory. */
 const concurrency = 16;
 
+export const isChunkGone = async ({ client, prefix }: BucketPlace, digest: string): Promise<boolean> =>
+  ((await client.get(prefix + chunkKey(digest)))?.length ?? 0) <= minBlobBytes;
+
 export function bucketContents(
   bucket: BucketPlace &
     Pick<IndexSource, 'indexCache'> &
@@ -48,7 +51,6 @@ export function bucketContents(
       return (path) => keys?.has(prefix + path) ?? true;
     },
     read: (path) => client.get(prefix + path),
-    isChunkGone: async (digest) =>
-      ((await client.get(prefix + chunkKey(digest)))?.length ?? 0) <= minBlobBytes,
+    isChunkGone: (digest) => isChunkGone(bucket, digest),
   };
 }

@@ -49,7 +49,7 @@ import {
   withoutManifest,
 } from '../snapshots.ts';
 import type { BucketOptions } from './bucket-access.ts';
-import { bucketContents } from './bucket-contents.ts';
+import { bucketContents, isChunkGone } from './bucket-contents.ts';
 import { BucketLock, type LockWait } from './bucket-lock.ts';
 import { ChunkLookup } from './chunk-lookup.ts';
 import { isWriteRefused, maxConcurrentRequests, type ObjectStore } from './client.ts';
@@ -204,6 +204,12 @@ export class BucketDatastore implements Datastore {
         if (blob || !(await this.client.has(this.options.prefix + copy)))
           await this.put(copy, blob ?? Buffer.alloc(0));
         if (blob) await this.client.remove(this.options.prefix + chunkKey(digest));
+      },
+      findGoneChunk: async (digests) => {
+        // Only a download proves the loss. It rejects for a chunk that is merely archived.
+        for (const digest of await this.chunkLookup().findMissing(digests))
+          if (await isChunkGone({ client: this.client, prefix: this.options.prefix }, digest)) return digest;
+        return undefined;
       },
       hasLostChunk: () => this.lostChunkChecks(() => hasLostChunk(this, { files, index })),
       noteVerification: (state, upid) => this.updateManifest(name, verificationRecord(state, upid)),

@@ -12,6 +12,7 @@ export const reclaim = {
     'ゲスト {0} には、期限のない未使用のディスクが {1} 個あります。確認して削除するには次を実行してください: pvesm reclaimable',
   'reclaim.earlierGuest': 'この VMID を使っていた別のゲストのものです。',
   'reclaim.noRetention': 'このノードとストレージには、このゲストに適用される保持ポリシーがありません。',
+  'reclaim.newerIncomplete': 'このゲストの新しいバックアップは不完全です。',
   'reclaim.notArchive': 'ファイルをバックアップとして読み取れません。',
   'reclaim.notListed':
     '「{0}」は現在このノードで解放できる項目ではないため、削除しませんでした。最新の一覧は次で確認できます: pvesm reclaimable',
