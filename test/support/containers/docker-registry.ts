@@ -21,6 +21,8 @@ export interface DockerRegistry {
   readonly host: string;
   /** Uploads an OCI archive as `name`, such as `library/postgres:17`, and returns the full reference. */
   push(archive: string, name: string, skopeoOptions?: readonly string[]): Promise<string>;
+  /** Returns the completed requests, such as `GET /v2/`. */
+  requests(): readonly string[];
   stop(): Promise<void>;
 }
 
@@ -38,10 +40,14 @@ export async function startDockerRegistry(options: DockerRegistryOptions = {}): 
     await rm(folder, { recursive: true, force: true });
   };
   const lines: string[] = [];
+  const requests: string[] = [];
   const host = await new Promise<string | undefined>((resolve) => {
     void closed.then(() => resolve(undefined));
     createInterface(server.stderr).on('line', (line) => {
       if (lines.length < 20) lines.push(line);
+      const request =
+        /msg="response completed".* http.request.method=(\w+).* http.request.uri="?([^"\s]+)/.exec(line);
+      if (request) requests.push(`${request[1]} ${request[2]}`);
       const address = /listening on (127\.0\.0\.1:\d+)/.exec(line)?.[1];
       if (address) resolve(address);
     });
@@ -53,6 +59,7 @@ export async function startDockerRegistry(options: DockerRegistryOptions = {}): 
   return {
     host,
     stop,
+    requests: () => requests,
     async push(archive, name, skopeoOptions = []) {
       const [program = '', ...args] = [
         ...[...enter, 'skopeo', '--insecure-policy', 'copy', '--quiet', '--dest-tls-verify=false'],

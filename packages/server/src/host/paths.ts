@@ -14,6 +14,7 @@
  *     renumbering.json        new addresses of the cluster members, until the cluster has recorded them
  *     upgrade-steps.json      the data upgrades that have run; see upgrade/README.md
  *     guest-known-hosts       SSH host keys of guests, which `ryokan ssh` has recorded
+ *     known-images.json       the images behind the digests of registries, which spares checks a pull
  *     ha-freeze.json          the last freeze of the HA guests
  *     initial-admin-password  mode 0600
  *     reserve                 32 MiB that are released for the databases when the disk is full

@@ -101,7 +101,9 @@ export const imageCheck = defineMethod({
   returns: Type.Object({
     reference: Type.String(),
     current: Optional(Type.String({ description: 'ID of the image that the container has, if known.' })),
-    latest: Type.String({ description: 'ID of the image in the registry.' }),
+    latest: Optional(
+      Type.String({ description: 'ID of the image in the registry, if it is known without a pull.' }),
+    ),
     newer: Bit('The registry has another image than the container.'),
   }),
   permission: { perm: '/vms/{vmid}', privs: ['VM.Audit'] },

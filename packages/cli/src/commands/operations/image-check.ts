@@ -8,10 +8,13 @@ import type { Session } from '../../session.ts';
 import { findGuest, type GuestRow, guestLabel, guestPath, listGuests } from '../everyday/find-guest.ts';
 import { printRows } from '../template-commands.ts';
 
-async function hasReference({ api }: Session, guest: GuestRow): Promise<boolean> {
+/** Returns the option that names the guest's image and its version, or undefined if that is not from a registry. */
+async function imageOf({ api }: Session, guest: GuestRow): Promise<string | undefined> {
   const { data } = await api.call('GET', `${guestPath(guest)}/config`, {});
   const source = String((data as Record<string, unknown>)['oci-image'] ?? '');
-  return /^(?:reference=)?[^=,]+(?:,|$)|,reference=/.test(source);
+  return /^(?:reference=)?[^=,]+(?:,|$)|,reference=/.test(source)
+    ? source.replace(/,check=\w+/, '')
+    : undefined;
 }
 
 export const imageCheckCommand: LocalCommand = {
@@ -33,13 +36,18 @@ export const imageCheckCommand: LocalCommand = {
       ? [await findGuest(session, typed)]
       : (await listGuests(session)).filter(({ type, template }) => type === 'lxc' && !template);
     const rows: Record<string, unknown>[] = [];
+    const results = new Map<string, ResultOf<typeof imageCheck>>();
     let hasFailed = false;
     for (const guest of guests) {
       try {
-        if (!typed && !(await hasReference(session, guest))) continue;
+        const image = typed ? '' : await imageOf(session, guest);
+        if (image === undefined) continue;
         const path = guestPath({ ...guest, type: 'lxc' });
-        const { data } = await session.api.call('GET', `${path}/image-check`, {});
-        rows.push({ vmid: guest.vmid, name: guest.name, ...(data as ResultOf<typeof imageCheck>) });
+        if (!results.has(image)) {
+          const { data } = await session.api.call('GET', `${path}/image-check`, {});
+          results.set(image, data as ResultOf<typeof imageCheck>);
+        }
+        rows.push({ vmid: guest.vmid, name: guest.name, ...results.get(image) });
       } catch (error) {
         if (typed || !(error instanceof ApiError)) throw error;
         session.system.err(`${guestLabel(guest)}: ${messageOf(error)}\n`);

@@ -26,7 +26,7 @@ export async function checkImage(
     );
   const reference = requireReference(source.reference);
   authorizeRegistryQuery(client.caller, node, reference);
-  const latest = await remoteImageId(services, client, reference, signal);
-  const newer: 0 | 1 = latest === source.digest ? 0 : 1;
+  const latest = await remoteImageId(services, client, { reference, current: source.digest }, signal);
+  const newer: 0 | 1 = latest !== undefined && latest === source.digest ? 0 : 1;
   return { reference: formatImageReference(reference), current: source.digest, latest, newer };
 }

@@ -15,6 +15,7 @@ import { mayReadVolume } from '../../core/volume-access.ts';
 import { catalogImages } from '../templates/defaults.ts';
 import type { IncomingServices } from '../uploads/incoming.ts';
 import { readImageInfo } from './image.ts';
+import { rememberImage } from './known-images.ts';
 import { downloadImage, requireReference, resolveImage, shortName } from './pull.ts';
 import type { RegistryClient } from './skopeo.ts';
 
@@ -115,6 +116,10 @@ export async function provideImage(
   const reference = requireReference(request.reference);
   const name = formatImageReference(reference);
   const { signal } = task;
+  const idOf = async (volid: string) => {
+    const options = { scratch: services.paths.run, reservations: services.storage.reservations, signal };
+    return (await readImageInfo(await services.storage.path(volid), options))?.id;
+  };
   const fromCache = async (): Promise<string | undefined> => {
     const [volid] = request.refresh ? [] : await cachedImages(services, client.caller, reference);
     if (volid === undefined) return undefined;
@@ -134,6 +139,7 @@ export async function provideImage(
       const target = { storage, fileName, decompresses: true };
       return downloadImage(services, client, image, target, task);
     }
+    await rememberImage(services.paths, { ...image, id: await idOf(volid) });
     // The tag has moved back to an earlier image.
     if (volid !== versions[0]) await utimes(await services.storage.path(volid), new Date(), new Date());
     task.log(msg`[oci.upToDate] '${volid}' is the current version of the image`);
@@ -146,10 +152,5 @@ export async function provideImage(
     timeout: 7 * 86_400_000,
     signal,
   });
-  const info = await readImageInfo(await services.storage.path(volid), {
-    scratch: services.paths.run,
-    reservations: services.storage.reservations,
-    signal,
-  });
-  return { volid, reference: name, digest: info?.id };
+  return { volid, reference: name, digest: await idOf(volid) };
 }

@@ -17,6 +17,9 @@ import { stagedFileUndo } from '../uploads/undos.ts';
 import { writeArchive } from './archive-writer.ts';
 import { watchDownload } from './download-watch.ts';
 import { damaged, withImageName } from './errors.ts';
+import { digestByHead } from './head-request.ts';
+import { readImageInfo } from './image.ts';
+import { type KnownImage, knownImages, rememberImage } from './known-images.ts';
 import {
   artifactProblem,
   digestOf,
@@ -68,6 +71,7 @@ export interface RemoteImage {
   readonly reference: ImageReference;
   /** Digest of the manifest for this node. Unlike that of an index, it does not change with other platforms. */
   readonly digest: string;
+  readonly indexDigest?: string;
   /** The image ID. Only a manifest has it. */
   readonly id?: string;
   readonly format: 'index' | 'manifest' | 'schema1';
@@ -91,7 +95,12 @@ export function resolveImage(
     });
     const manifest = objectOf(parseJson(bytes, 'the manifest'));
     if ('manifests' in manifest)
-      return { reference, format: 'index', digest: manifestFor(manifest, nodeArchitectures()) };
+      return {
+        reference,
+        format: 'index',
+        indexDigest: digestOf(bytes),
+        digest: manifestFor(manifest, nodeArchitectures()),
+      };
     const problem = artifactProblem(manifest);
     if (problem) throw problem;
     return {
@@ -103,17 +112,31 @@ export function resolveImage(
   });
 }
 
-/** Returns the ID that the image would have after a pull, without downloading it. */
+/**
+ * Returns the ID that the image would have after a pull, or undefined if it is known only to differ from `current`.
+ * It fetches the platform's manifest, which counts as a pull, only if this node has never seen that of `current`.
+ */
 export async function remoteImageId(
   services: RegistryServices,
   client: RegistryClient,
-  reference: ImageReference,
+  { reference, current }: { readonly reference: ImageReference; readonly current: string | undefined },
   signal: AbortSignal,
-): Promise<string> {
-  const { format, digest, id } = await resolveImage(services, client, reference, signal);
-  const manifest =
-    format === 'index' ? await resolveImage(services, client, { ...reference, digest }, signal) : { id };
-  return withImageName(formatImageReference(reference), async () => requireDigest(manifest.id));
+): Promise<string | undefined> {
+  const known = knownImages(services.paths);
+  const head = await digestByHead(services, client, reference, signal);
+  const image: KnownImage =
+    (head &&
+      (head.isIndex
+        ? known.find(({ indexDigest }) => indexDigest === head.digest)
+        : { digest: head.digest })) ??
+    (await resolveImage(services, client, reference, signal));
+  let id = image.id || known.find((other) => other.digest === image.digest && other.id)?.id;
+  if (id === undefined && current !== undefined && !known.some((other) => other.id === current)) {
+    const manifest = await resolveImage(services, client, { ...reference, digest: image.digest }, signal);
+    id = await withImageName(formatImageReference(reference), async () => requireDigest(manifest.id));
+  }
+  await rememberImage(services.paths, { ...image, id });
+  return id;
 }
 
 export interface DownloadTarget {
@@ -128,7 +151,7 @@ export interface DownloadTarget {
 export async function downloadImage(
   services: IncomingServices,
   client: RegistryClient,
-  { reference, digest: expected, format }: RemoteImage,
+  { reference, digest: expected, indexDigest, format }: RemoteImage,
   target: DownloadTarget,
   task: TaskContext,
 ): Promise<string> {
@@ -162,6 +185,8 @@ export async function downloadImage(
     const written = await withImageName(name, () => writeArchive(blobs, archive, options));
     const digest = format === 'schema1' ? expected : written;
     await rm(blobs, { recursive: true });
+    const info = await readImageInfo(archive, { scratch: folder, signal: task.signal });
+    await rememberImage(paths, { digest, indexDigest, id: info?.id });
     // The archive is charged again when it enters the storage.
     await space.release();
     const volid = await storage.adopt(target.storage, 'vztmpl', target.fileName(digest), archive, task);

@@ -37,6 +37,9 @@ export function connectionTo(store: ConfigStore, registry: string, user: Registr
   };
 }
 
+export const basicCredentials = ({ username, password }: NonNullable<RegistryConnection['login']>): string =>
+  Buffer.from(`${username}:${password}`).toString('base64');
+
 /** Omits the passwords. */
 export function listRegistries(store: ConfigStore) {
   return catalog.registry.list(store).map(({ path, text }) => {

@@ -13,7 +13,13 @@ import type { DataPaths } from '../../../host/paths.ts';
 import { ExecError, type RunOptions, type RunResult, run } from '../../../host/process/exec.ts';
 import { nodeMounts, type Sandbox, sandboxed, sandboxNode } from '../../../host/process/sandbox.ts';
 import { stagingPath } from '../uploads/staging.ts';
-import { connectionTo, isLocalRegistry, type RegistryConnection, type RegistryUser } from './registries.ts';
+import {
+  basicCredentials,
+  connectionTo,
+  isLocalRegistry,
+  type RegistryConnection,
+  type RegistryUser,
+} from './registries.ts';
 
 export interface RegistryServices {
   readonly paths: DataPaths;
@@ -75,9 +81,6 @@ export async function runSkopeo(
     throw new RyokanError('failed', text, { cause });
   }
 }
-
-const basicCredentials = ({ username, password }: NonNullable<RegistryConnection['login']>): string =>
-  Buffer.from(`${username}:${password}`).toString('base64');
 
 /** The login is passed as a file without a name on stdin, so that it is in no process list and survives no crash. */
 async function withConnectionFiles<T>(
