@@ -10,6 +10,7 @@ import {
   setGuardShutdown,
 } from '@ryokan/server/cluster/fencing/guard.ts';
 import { requestShutdownOfAll, runningVmids } from '@ryokan/server/guests/running.ts';
+import { setShuttingDown } from '@ryokan/server/ha/kept-running.ts';
 import { abortHeldMounts } from '@ryokan/server/ha/runtime/held-mounts.ts';
 import { recordMissedFinalRuns } from '@ryokan/server/ha/runtime/missed-final-runs.ts';
 import { installedPath } from '@ryokan/server/host/install-layout.ts';
@@ -113,6 +114,12 @@ async function shutDownThroughDaemon(paths: DataPaths, { kind, timeoutSeconds }:
   await client(paths, ['pveversion'], daemonTimeoutSeconds * 1000).catch((error: unknown) => {
     throw new Problem(`the node did not respond within ${daemonTimeoutSeconds} s (${messageOf(error)})`);
   });
+  // An image update that waits for a backup would otherwise begin as soon as that has stopped.
+  try {
+    setShuttingDown(paths, true);
+  } catch (error) {
+    report(error);
+  }
   // A guest can neither migrate nor shut down during a backup.
   await client(paths, ['vzdump', '--stop', '1']).catch(report);
   const timeout = timeoutSeconds === undefined ? [] : ['--timeout', String(timeoutSeconds)];

@@ -28,6 +28,8 @@ const schema = Type.Object({
   /** Volume IDs. The config's `rootfs` says whether the new root is in use. */
   oldRoot: Type.String(),
   newRoot: Type.String(),
+  /** The new root has data from outside the image's volumes. */
+  hasChangedFiles: Optional(Type.Boolean()),
   /** The options that describe the previous image. */
   previous: Type.Record(Type.String(), Type.String()),
   /** The restore point: one of the two is set before the new root is used. */

@@ -3,7 +3,7 @@
 import { defineMethod } from '../../method.ts';
 import { maxReferenceLength } from '../../schema/images/image-reference.ts';
 import { ociImageFields } from '../../schema/lxc-config.ts';
-import { Bit, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
+import { Bit, Enum, Node, StorageId, Type, Vmid } from '../../schema/types.ts';
 
 const Optional = Type.Optional;
 const guest = { node: Node(), vmid: Vmid() };
@@ -41,12 +41,15 @@ export const lxcOutput = defineMethod({
   extension: true,
 });
 
+export const changedFilesPolicies = ['merge', 'prefer-mine', 'prefer-image', 'discard'] as const;
+export type ChangedFilesPolicy = (typeof changedFilesPolicies)[number];
+
 export const lxcUpdateImage = defineMethod({
   id: 'lxc.updateImage',
   verb: 'POST',
   path: '/nodes/{node}/lxc/{vmid}/image',
   description:
-    'Replaces the root file system of an application container with a new image, after a snapshot or backup. Volumes and options are kept. If the new program does not stay up, the previous image and data are restored.',
+    'Replaces the root file system of an application container with a new image, after a snapshot or backup. Volumes, options and changed files are kept. If the new program does not stay up, the previous image and data are restored.',
   params: Type.Object({
     ...guest,
     reference: Optional(
@@ -71,6 +74,13 @@ export const lxcUpdateImage = defineMethod({
         maximum: 3600,
         default: 20,
         description: 'Seconds for which the new program must stay up.',
+      }),
+    ),
+    'changed-files': Optional(
+      Enum(changedFilesPolicies, {
+        default: 'merge',
+        description:
+          'Files that were written outside the volumes are kept. If the new image changes one of them too, merge refuses the update, and prefer-mine and prefer-image choose a version. discard keeps none.',
       }),
     ),
     'keep-data': Optional(

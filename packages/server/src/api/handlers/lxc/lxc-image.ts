@@ -93,6 +93,7 @@ export function lxcImageHandler(table: HandlerTable, services: Services): void {
         backupStorage: params['backup-storage'],
         waitSeconds,
         keepsData,
+        changedFiles: params['changed-files'] ?? 'merge',
         hasShutdownBegun,
       };
       await updateImage(services, request, withSteps(table, services, task));

@@ -51,8 +51,9 @@ export async function planCopy(
 export async function assertSpaceForCopies(
   services: GuestServices,
   plans: readonly CopyPlan[],
+  extra?: { readonly storage: string; readonly bytes: number },
 ): Promise<void> {
-  const needed = new Map<string, number>();
+  const needed = new Map<string, number>(extra && [[extra.storage, extra.bytes]]);
   for (const plan of plans)
     needed.set(plan.storage, (needed.get(plan.storage) ?? 0) + (await spaceForCopy(services, plan)));
   for (const [storage, bytes] of needed) {

@@ -22,7 +22,9 @@ import { allAttributeOptions, extractOptions } from '../../../storage/copy/files
 import type { SpaceReservations } from '../../../storage/core/space-reservations.ts';
 import { defaultMaxEntries, type ImageInfo, withImage } from '../../../storage/sources/oci/image.ts';
 import { stagingPath } from '../../../storage/sources/uploads/staging.ts';
+import { ContainerTree } from '../setup/tree.ts';
 import { type DeferredFile, fillDeferredFiles } from './deferred-files.ts';
+import { fileListName, writeImageFiles } from './image-files.ts';
 import { type ContainerProgram, containerProgram } from './oci-program.ts';
 import {
   backupTooLarge,
@@ -147,7 +149,7 @@ export async function unpackTemplate(options: UnpackOptions): Promise<UnpackedTe
       );
     const unpacked = options.isBackup ? undefined : await unpackImage(name, options);
     if (!unpacked) await unpack();
-    const entries = (await readdir(root)).filter((entry) => entry !== 'lost+found');
+    const entries = (await readdir(root)).filter((entry) => !['lost+found', fileListName].includes(entry));
     if (entries.length === 0) throw unusable(name, 'there is nothing in it');
     options.onProgress?.(1);
     return unpacked ?? {};
@@ -199,6 +201,7 @@ async function unpackImage(name: string, options: UnpackOptions): Promise<Unpack
       options.pace ? paced(content, options.pace) : content,
       (file) => unpackTree(name, file, undefined, options),
     );
+    writeImageFiles(new ContainerTree(options.root, ids), tree.listFiles());
     return info;
   });
   if (!image) return undefined;

@@ -1,6 +1,7 @@
 /** Reserves the volumes that `goBack` creates, on their storages and in the quota of the container's pool. */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { assertSpaceForCopies, planCopy, spaceForCopy } from '../../../guests/core/copy/volume-copy.ts';
 import type { GuestDisk } from '../../../guests/core/driver.ts';
@@ -14,6 +15,12 @@ import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { volumeKind } from '../../../guests/lxc/volumes/volume-value.ts';
 import { isBackedUp, propertiesOf, writableMounts } from './restore-point.ts';
 
+interface StorageNeeds {
+  readonly hasRestorePoint?: boolean;
+  /** The changed files that are still to be copied to the new root. */
+  readonly carried?: { readonly volid: string; readonly bytes: number };
+}
+
 /** The caller must hold the guest lock while it reserves. The reservations outlast that lock, but not the task. */
 export class GoBackSpace {
   private storageReservations: (() => void)[] = [];
@@ -25,7 +32,10 @@ export class GoBackSpace {
   ) {}
 
   /** Throws if the storages lack the space, also for a snapshot that is still due. Replaces the reservations of an earlier call. */
-  async reserveOnStorages(usesBackup: boolean, { hasRestorePoint = false } = {}): Promise<void> {
+  async reserveOnStorages(
+    usesBackup: boolean,
+    { hasRestorePoint = false, carried }: StorageNeeds = {},
+  ): Promise<void> {
     const { services } = this;
     const { vmid } = this.update;
     const disks = this.mountsToCopy(usesBackup);
@@ -43,8 +53,11 @@ export class GoBackSpace {
       const end = services.storage.reservations?.reserve(plan.storage, await spaceForCopy(services, plan));
       if (end) this.storageReservations.push(end);
     }
+    const extra = carried && { storage: parseVolumeId(carried.volid).storage, bytes: carried.bytes };
+    const endExtra = extra && services.storage.reservations?.reserve(extra.storage, extra.bytes);
+    if (endExtra) this.storageReservations.push(endExtra);
     for (const end of earlier) end();
-    await assertSpaceForCopies(services, plans).catch((cause: unknown) => {
+    await assertSpaceForCopies(services, plans, extra).catch((cause: unknown) => {
       throw new RyokanError(
         'no-space',
         msg`[application.noSpaceToGoBack] CT ${vmid} was not updated, because a failed update could not go back: ${textOf(cause)}. Free some space, or move a volume to another storage`,

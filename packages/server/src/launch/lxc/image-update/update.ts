@@ -2,7 +2,7 @@
  * Updates the image of an application container (decision 25):
  *
  * 1. Wait for other backups, unpack the image into a new volume and reserve space to go back, while the program still runs.
- * 2. Shut down, take a snapshot or backup, and make the new volume the root in one config write.
+ * 2. Shut down, take a snapshot or backup, copy the changed files, and make the new volume the root in one config write.
  * 3. Start and watch the new program. If it exits, go back.
  *
  * The snapshot and the backup discard the task's undos when they succeed. From the end of step 1, an `UpdateRecord`
@@ -10,6 +10,7 @@
  */
 
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
+import type { ChangedFilesPolicy } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { ociImageFields } from '@ryokan/api/schema/lxc-config.ts';
 import { formatPropertyString } from '@ryokan/api/schema/property-string.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
@@ -31,10 +32,11 @@ import {
   saveRecord,
   type UpdateRecord,
 } from '../../../guests/image-update-record.ts';
+import { type CarryOver, carryOver, checkCarryOver } from '../../../guests/lxc/application/carry-over.ts';
 import { awaitsRestart } from '../../../guests/lxc/application/exit.ts';
 import { imageSource } from '../../../guests/lxc/application/image-settings.ts';
 import { assertFromImage } from '../../../guests/lxc/application/kind.ts';
-import { carryOverVolumes, unpackNewRoot, volumesInRoot } from '../../../guests/lxc/application/new-root.ts';
+import { unpackNewRoot, volumesInRoot } from '../../../guests/lxc/application/new-root.ts';
 import { requireLxcConfig } from '../../../guests/lxc/config.ts';
 import { lxcDriver } from '../../../guests/lxc/driver.ts';
 import { idRanges } from '../../../guests/lxc/ids.ts';
@@ -55,6 +57,7 @@ import {
   type UpdateServices,
   withImageOptions,
 } from './restore-point.ts';
+import { untilShutdown } from './until-shutdown.ts';
 
 const rules = lxcDriver.config;
 
@@ -66,6 +69,7 @@ export interface UpdateRequest {
   readonly backupStorage: string | undefined;
   readonly waitSeconds: number;
   readonly keepsData: boolean;
+  readonly changedFiles: ChangedFilesPolicy;
   readonly hasShutdownBegun: () => boolean;
 }
 
@@ -127,13 +131,10 @@ function updateReserved(
 ): Promise<void> {
   const { vmid } = request;
   return reserved(services, vmid, task, async () => {
-    if (request.hasShutdownBegun())
-      throw new RyokanError(
-        'state',
-        msg`[application.nodeShutsDown] CT ${vmid} was not updated, because the node is shutting down. Repeat the update afterwards`,
-      );
     const space = new GoBackSpace(services, request);
-    const staged = await locked(services, vmid, task, () => stage(services, request, space, task));
+    const staged = await untilShutdown(request, task, (staging) =>
+      locked(services, vmid, staging, () => stage(services, request, space, staging)),
+    );
     let { record } = staged;
     try {
       record = await switchRoot(services, request, staged, task);
@@ -173,6 +174,17 @@ const ownerOf = (services: GuestServices, vmid: number) => ({
   ids: idRanges(requireLxcConfig(propertiesOf(services, vmid), vmid)),
 });
 
+const carryOverOf = (
+  services: GuestServices,
+  { vmid, changedFiles }: UpdateRequest,
+  newRoot: string,
+): CarryOver => ({
+  owner: ownerOf(services, vmid),
+  properties: propertiesOf(services, vmid),
+  newRoot,
+  policy: changedFiles,
+});
+
 async function stage(
   services: UpdateServices,
   request: UpdateRequest,
@@ -187,7 +199,8 @@ async function stage(
   const wasRestarting = awaitsRestart(services, vmid);
   const { volid, settings } = await unpackNewRoot(ownerOf(services, vmid), properties, archive, task);
   const backup = await plannedBackup(services, vmid, request.backupStorage, task.user);
-  await space.reserveOnStorages(backup !== undefined);
+  const carried = { volid, bytes: await checkCarryOver(carryOverOf(services, request, volid), task) };
+  await space.reserveOnStorages(backup !== undefined, { carried });
   await space.reserveInQuota(backup !== undefined);
   const { uid } = identityOf(properties);
   const record = await saveRecord(services.paths, {
@@ -208,10 +221,11 @@ async function stage(
 
 async function switchRoot(
   services: UpdateServices,
-  { vmid, source, backupStorage }: UpdateRequest,
+  request: UpdateRequest,
   staged: { readonly record: UpdateRecord; readonly settings: string; readonly space: GoBackSpace },
   task: LaunchTask,
 ): Promise<UpdateRecord> {
+  const { vmid, source, backupStorage } = request;
   const { oldRoot, newRoot, wasRunning, previous } = staged.record;
   holdRunningShare(services, vmid, { wasRunning });
   await locked(services, vmid, task, async (guest) => {
@@ -220,12 +234,13 @@ async function switchRoot(
     await configForStart(services, vmid, {}, task);
   });
   const restorePoint = await takeRestorePoint(services, vmid, backupStorage, task);
-  const record = await saveRecord(services.paths, { ...staged.record, ...restorePoint });
+  let record = await saveRecord(services.paths, { ...staged.record, ...restorePoint });
   const check = imageSource(previous).check && source.reference ? { check: true } : {};
   const origin = formatPropertyString(ociImageFields, { ...source, ...check });
   const options = { 'oci-config': staged.settings, ...(origin === '' ? {} : { 'oci-image': origin }) };
   await locked(services, vmid, task, async () => {
-    await carryOverVolumes(ownerOf(services, vmid), propertiesOf(services, vmid), newRoot, task);
+    if (await carryOver(carryOverOf(services, request, newRoot), task))
+      record = await saveRecord(services.paths, { ...record, hasChangedFiles: true });
     // The program may have written more data since, and the backup and the new root have taken space.
     await staged.space.reserveOnStorages(record.backup !== undefined, { hasRestorePoint: true });
     task.signal.throwIfAborted();
@@ -376,6 +391,8 @@ function spareRoot(services: GuestServices, record: UpdateRecord): string | unde
   if (!rules.unusedKeys.some((key) => properties[key] === volid)) return undefined;
   if (isUpdated) return properties.protection === '1' ? undefined : volid;
   const mayHaveData =
-    record.failure !== undefined && record.keepsData && volumesInRoot(properties).length > 0;
+    record.failure !== undefined &&
+    record.keepsData &&
+    (record.hasChangedFiles || volumesInRoot(properties).length > 0);
   return mayHaveData ? undefined : volid;
 }

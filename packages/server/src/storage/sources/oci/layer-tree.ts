@@ -13,6 +13,7 @@ import { readTar } from '../../../util/tar-stream/tar-reader.ts';
 import { tarHeader } from '../../../util/tar-stream/tar-writer.ts';
 import { type Blob, chunkBytes, chunksOf, partsOf, readBlob } from './blob.ts';
 import { asDamage, damaged, ImageProblem } from './errors.ts';
+import { type FileList, type FileVersion, versionOf } from './file-list.ts';
 
 /** Hard links share one inode. */
 interface Inode {
@@ -201,6 +202,13 @@ export class LayerTree {
     return nodes.every((node) => !node || isFolder(node)) ? `/${parts.join('/')}` : undefined;
   }
 
+  /** Like `realFolder`, for a file. */
+  realFile(path: string): string | undefined {
+    const parts = this.resolve(path.split('/'));
+    const hasFolder = this.realFolder(parts.slice(0, -1).join('/')) !== undefined;
+    return hasFolder && !isFolder(this.nodeAt(parts)) ? `/${parts.join('/')}` : undefined;
+  }
+
   /** Yields each directory before its content. */
   private *walk(): Generator<readonly [path: string, inode: Inode]> {
     const pending: [string, TreeNode][] = [['', this.root]];
@@ -210,6 +218,12 @@ export class LayerTree {
       for (const [name, child] of [...children].reverse())
         pending.push([path === '' ? name : `${path}/${name}`, child]);
     }
+  }
+
+  listFiles(): FileList {
+    const files = new Map<string, FileVersion>();
+    for (const [path, { entry, data }] of this.walk()) files.set(path, versionOf(entry, data));
+    return files;
   }
 
   /** Yields the headers and the places of the data, in the order of the stream. */

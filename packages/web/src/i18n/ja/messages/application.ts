@@ -44,6 +44,19 @@ export const application = {
   'application.watches': '新しいプログラムが {0} 秒間動作し続けることを確認します',
   'application.newProgramExited':
     '新しいプログラムが終了しました ({0})。出力は ryokan logs {1} で確認できます。',
+  'application.editsAndEnv':
+    'env ですべての環境変数を置き換えるか、env-set と env-delete で一部を変更するか、どちらかにしてください。',
+  'application.multiLineTooEarly': '複数行の値は、すべてのノードをアップグレードした後に使用できます。',
+  'application.tooManyFiles':
+    'ルートファイルシステムのファイル数が {0} を超えています。先に、データのあるフォルダにマウントポイントを追加してください。',
+  'application.filesConflict':
+    '次のファイルがコンテナと新しいイメージの両方で変更されているため、CT {0} は更新されませんでした: {1}。どちらを使うかを、オプション changed-files (prefer-mine または prefer-image) で指定してください。',
+  'application.filesDoNotFit':
+    '新しいイメージを展開すると、引き継ぐファイル {1} ({2}) の空きがなくなるため、CT {0} は更新されませんでした。ルートファイルシステムを拡張してください。',
+  'application.filesByTime':
+    'このコンテナにはイメージのファイル一覧がないため、引き継ぐファイルを更新日時で判別します。日時の古いファイルは、スナップショットまたはバックアップにのみ残ります。',
+  'application.filesLeft': '次の変更されたファイルは、スナップショットまたはバックアップにのみ残ります: {0}',
+  'application.filesKept': 'ボリュームの外に書き込まれたファイルを引き継ぎます: {0}',
   'application.goesBack': '「{0}」の状態に戻します',
   'application.notGoneBack':
     'CT {0} の更新に失敗し ({1})、元に戻すこともできませんでした: {2}。以前の状態は「{3}」にあります。ロールバックまたはリストアしてください。',

@@ -1,4 +1,4 @@
-import { lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
+import { changedFilesPolicies, lxcUpdateImage } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { isTemplateName } from '@ryokan/api/schema/images/template-name.ts';
 import { requestOf } from '../../../../api/request.ts';
 import type { Guest } from '../../../../api/rows.ts';
@@ -16,6 +16,13 @@ interface Props {
   readonly onClose: () => void;
 }
 
+const policyLabels = {
+  merge: 'app.filesMerge',
+  'prefer-mine': 'app.filesMine',
+  'prefer-image': 'app.filesImage',
+  discard: 'app.filesDiscard',
+} as const;
+
 export function UpdateDialog({ guest: { node, vmid }, reference = '', onClose }: Props) {
   const t = useT();
   const [{ image, wait }, bind] = useFields({ image: reference, wait: '20' });
@@ -25,6 +32,7 @@ export function UpdateDialog({ guest: { node, vmid }, reference = '', onClose }:
     ...storages.map(({ storage }) => ({ value: storage, label: t('app.restorePointBackup', { storage }) })),
   ];
   const [backupStorage, setBackupStorage] = useChoice(choices.map(({ value }) => value));
+  const [policy, setPolicy] = useChoice(changedFilesPolicies);
   const templates = useVolumes(node, 'vztmpl').volumes.map(({ volid }) => volid);
   const parameter = isTemplateName(image) ? 'ostemplate' : 'reference';
   return (
@@ -39,6 +47,7 @@ export function UpdateDialog({ guest: { node, vmid }, reference = '', onClose }:
         // Without a reference, the node changes nothing if the tag has no newer image.
         [parameter]: image === reference ? undefined : image,
         'backup-storage': backupStorage || undefined,
+        'changed-files': changedFilesPolicies.find((known) => known === policy && known !== 'merge'),
         wait: Number(wait),
       })}
     >
@@ -60,6 +69,13 @@ export function UpdateDialog({ guest: { node, vmid }, reference = '', onClose }:
         value={backupStorage}
         onChange={setBackupStorage}
         choices={choices}
+      />
+      <SelectField
+        id="changed-files"
+        label={t('app.changedFiles')}
+        value={policy}
+        onChange={setPolicy}
+        choices={changedFilesPolicies.map((value) => ({ value, label: t(policyLabels[value]) }))}
       />
       <NumberField {...bind('wait')} label={t('app.wait')} min={0} max={3600} required />
     </FormDialog>
