@@ -176,7 +176,7 @@ test.each([
   ['list', 'cli.cjs'],
 ])('the built program runs %s with %s', async (line, program) => {
   write('dist/ryokan', programScript());
-  standIn('node', 'echo "$*"');
+  standIn('node', '[ "$1" != -- ] || shift; echo "$*"');
   const { stdout } = await run(join(root, 'dist/ryokan'), line.split(' '), { env: { PATH: searchPath() } });
   expect(stdout).toBe(`${join(root, 'dist', program)} ${line}\n`);
 });

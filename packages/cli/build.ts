@@ -61,8 +61,9 @@ async function bundlePrograms({ folder, outdir }: CliBuild) {
     format: 'cjs',
     // Compile `import()` to `require()`, so that Node.js does not have to initialize its ES module loader.
     supported: { 'dynamic-import': false },
-    // The file must be executable because bin/ contains a symlink to it for each command name.
-    banner: { js: `#!/usr/bin/env node\n${versionCheck}\n${networkDefaults}` },
+    // The file must be executable because bin/ contains a symlink to it for each command name. Without `--`,
+    // Node.js takes --env-file for itself.
+    banner: { js: `#!/usr/bin/env -S node --\n${versionCheck}\n${networkDefaults}` },
     plugins: [separateYaml],
   });
   return outputFiles;

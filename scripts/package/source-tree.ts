@@ -67,7 +67,7 @@ function writePrograms(files: string): void {
   // Use Debian's Node.js even if there is another one in /usr/local, as there is after an upgrade from Debian 12.
   replaceIn(join(folder, 'ryokan'), '\nnode=node\n', '\nnode=/usr/bin/node\n');
   for (const name of ['cli.cjs', 'cli-yaml.cjs'])
-    replaceIn(join(folder, name), '#!/usr/bin/env node\n', '#!/usr/bin/node\n');
+    replaceIn(join(folder, name), '#!/usr/bin/env -S node --\n', '#!/usr/bin/node --\n');
   for (const name of installedUnits) {
     const unit = readFileSync(inProject('packaging', name), 'utf8')
       .replaceAll('@RYOKAN@', '/usr/bin/ryokan')

@@ -53,7 +53,7 @@ test('restores a VM, a container and an application from the default job', {
   });
 
   const registry = await startDockerRegistry({ enter: [...node.prefix] });
-  const image = await registry.push(await nginxImage(), 'library/nginx:latest');
+  const image = await registry.push(await nginxImage(), 'team/web:latest');
   await ryokan('launch tiny vm');
   await ryokan('launch tiny box --container');
   await ryokan('pct set 101 --mp0 local:0.05,mp=/data');

@@ -175,6 +175,8 @@ class ArgumentReader implements ParsedArguments {
 }
 
 function lookUp(spec: CommandSpec, name: string): ResolvedOption | undefined {
+  const long = name.length === 1 ? spec.short?.[name] : undefined;
+  if (long) return lookUp(spec, long);
   const own = ownParam(spec.params, name);
   if (own) return { name, def: own, common: false };
   const short = Object.hasOwn(shortOptions, name) ? shortOptions[name] : undefined;

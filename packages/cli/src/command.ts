@@ -15,6 +15,8 @@ export interface CommandSpec {
   /** Parameters that are inferred if omitted: the node, and the storage of a volume. */
   readonly implied: readonly string[];
   readonly open?: boolean;
+  /** Parameters by their one-letter names. */
+  readonly short?: Readonly<Record<string, string>>;
   /** The last positional parameter is another program's command line, so options end at its first word. */
   readonly endsWithCommand?: boolean;
   /** The command starts a task, which the CLI follows. */

@@ -69,6 +69,8 @@ describe('built CLI', () => {
     expect(code).toBe(0);
     expect((await run('pvesh', 'usage', '/nodes')).out).toBe('USAGE: pvesh get /nodes\n');
     expect((await run('dist/cli.cjs', '--version')).out).toBe('ryokan 9.9.9\n');
+    // Node.js must not take this option for itself.
+    expect((await run('dist/cli.cjs', 'qm', 'list', '--env-file', 'x')).err).toContain('unknown option');
     expect((await run('dist/cli.cjs', 'qm', 'help', 'start')).out).toContain('USAGE: qm start <vmid>');
   });
 

@@ -20,15 +20,19 @@ test('launches an application with variables and a volume, and without a login',
     await page.getByRole('link', { name: 'Launch application' }).click();
     await page.fill('#name', 'db');
     await page.fill('#image', 'docker pull postgres');
-    await page.fill('#env', 'A=1\n\nB=two words');
+    await page.fill('#env', 'A=1\n\nB=two words\nKEY="a\nb"');
+    await page.fill('#publish', '8080:80 53/udp');
+    await page.fill('#user', '1000');
     await page.fill('#volume', '/data:8G');
     await page.selectOption('#restart', 'always');
     const sent = await submit(page, 'Launch', 'POST');
-    expect(sent.getAll('env')).toEqual(['A=1', 'B=two words']);
+    expect(sent.getAll('env')).toEqual(['A=1', 'B=two words', 'KEY=a\nb']);
+    expect(sent.getAll('publish')).toEqual(['8080:80', '53/udp']);
     expect(Object.fromEntries(sent)).toMatchObject({
       image: 'postgres:latest',
       volume: '/data:8G',
       restart: 'always',
+      user: '1000',
     });
     expect(sent.has('ssh-public-keys')).toBe(false);
   });

@@ -151,6 +151,7 @@ async function useGuests(): Promise<void> {
   const failing = (name: string, delay: string) =>
     busyboxApplication(lab, name, `${delay} echo "wrong password $PASSWORD"; exit 1`);
   await lab.create(101, { ostemplate: await failing('early', ''), env });
+  await lab.set(101, { 'env-set': `KEY=${marker('firstLine')}\n${marker('secondLine')}` });
   await expect(lab.power(101, 'start')).rejects.toThrow('ryokan logs 101');
   const update = { ostemplate: await failing('late', 'nc -l -p 80 & sleep 1;'), 'backup-storage': 'local' };
   await expect(admin.run('POST', lab.path(100, '/image'), update, 300)).rejects.toThrow('ryokan logs 100');

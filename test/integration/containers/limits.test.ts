@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type ContainerLab, openContainerLab } from '../../support/containers/containers.ts';
+import { busyboxApplication, serve } from '../../support/images/busybox-application.ts';
 
 let lab: ContainerLab;
 
@@ -78,4 +79,16 @@ test('starts a container whose cgroup was left behind', async () => {
   expect(memory()).toBe(String(96 * 1024 ** 2));
   await lab.power(300, 'stop');
   expect(await lab.leftovers(300)).toEqual([]);
+});
+
+test('shows an application its memory limit from the start, and after each change', async () => {
+  const limit = 'cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/memory/memory.limit_in_bytes 2>/dev/null; true';
+  const ostemplate = await busyboxApplication(lab, 'java', `${limit}; ${serve}`);
+  await lab.create(390, { ostemplate, memory: 128, start: 1 });
+  expect((await lab.node.cli('logs', '390')).stdout).toBe(`${128 * 2 ** 20}\n`);
+  for (const memory of [256, 96]) {
+    await lab.set(390, { memory });
+    expect(await lab.inside(390, limit)).toBe(String(memory * 2 ** 20));
+  }
+  await lab.power(390, 'stop');
 });

@@ -217,6 +217,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
   'a text, a number or a switch of the object itself':
     'volume bios cmd-opts comment command cmd restart wait keep-data resume display-name description ' +
     'digest target-digest disk env filename hostname hv-vendor-id idlist input-data key machine memory ' +
+    'env-set env-delete publish ' +
     'name notes phys-bits reported-model flags size snapname ssh-public-keys tags text timezone affinity ' +
     'delete revert file force-cpu migration_network checksum content login-prefix roster firstname ' +
     'lastname email keys tokenid privs schedule rehearsal-schedule remove-vanished cputype expire ' +

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../packages/server/src/host/process/exec.ts';
+import { encodeTarHeader, tarEnd, tarPadding } from '../../../packages/server/src/util/tar.ts';
 import { writeBusyboxTemplate } from './busybox-template.ts';
 import { writeLayout } from './oci-image.ts';
 
@@ -29,16 +30,27 @@ async function layerIn(folder: string): Promise<Buffer> {
   return readFile(`${tree}.tar`);
 }
 
+function layerOf([name, text]: [string, string]): Buffer {
+  const content = Buffer.from(text);
+  const header = encodeTarHeader({ name, type: '0', mode: 0o644, size: content.length });
+  return Buffer.concat([header, content, tarPadding(content.length), tarEnd]);
+}
+
 interface Place {
   /** Scratch directory. */
   readonly folder: string;
   readonly node: { readonly dataDir: string };
 }
 
-/** Returns the volume ID of the template. The image's variable `V` is `name`. */
-export async function busyboxApplication(lab: Place, name: string, script: string): Promise<string> {
+/** Returns the volume ID of the template. The image's variable `V` is `name`. `files` are added to the image. */
+export async function busyboxApplication(
+  lab: Place,
+  name: string,
+  script: string,
+  files: Readonly<Record<string, string>> = {},
+): Promise<string> {
   const layout = join(lab.folder, name);
-  await writeLayout(layout, [await layerIn(lab.folder)], {
+  await writeLayout(layout, [await layerIn(lab.folder), ...Object.entries(files).map(layerOf)], {
     Entrypoint: ['sh', '-c'],
     Cmd: [script],
     Env: ['PATH=/bin', `V=${name}`, 'A=1'],

@@ -8,10 +8,11 @@ node=node
 folder=$(readlink -f -- "$0")
 folder=${folder%/*}
 usages='@USAGES@'
+# Without `--`, Node.js takes --env-file for itself, even after the name of the program.
 case ${1:-} in
   up | serve) ;;
-  '' | -* | help | @COMMANDS@) exec "$node" "$folder/ryokan.js" "$@" ;;
-  *) RYOKAN_USAGES=$usages exec "$node" "$folder/cli.cjs" "$@" ;;
+  '' | -* | help | @COMMANDS@) exec "$node" -- "$folder/ryokan.js" "$@" ;;
+  *) RYOKAN_USAGES=$usages exec "$node" -- "$folder/cli.cjs" "$@" ;;
 esac
 for word; do
   case $word in -h | -help | --help) exec "$node" "$folder/ryokan.js" "$@" ;; esac

@@ -6,7 +6,7 @@
 import { allowLaterMembers } from '../later-members.ts';
 import { allowIdentityMismatch, keepReplaced, removeFirst } from './backup-options.ts';
 import { maxReferenceLength } from './images/image-reference.ts';
-import { variablePattern } from './lxc-formats.ts';
+import { variableNamePattern, variablePattern } from './lxc-formats.ts';
 import { PropertyString } from './property-string.ts';
 import { disk, management, memory, network, option, processor, setting, state } from './traits/declare.ts';
 import { DisplayName, Enum, Format, family, type Static, StorageId, type TObject, Type } from './types.ts';
@@ -220,7 +220,7 @@ const systemFields = {
   ),
   env: setting(
     text(
-      'Environment variables of init: NAME=value in one line, separated by NUL characters. They are added to those of an OCI image.',
+      'Environment variables of init: NAME=value, separated by NUL characters. They are added to those of an OCI image.',
       {
         secret: 'variables',
         pattern: `${variablePattern}(?:\\0${variablePattern})*`,
@@ -241,6 +241,9 @@ export const ociImageFields = Type.Object({
   check: flag('Let the Web UI check for a newer image whenever it shows the container.', { default: false }),
 });
 
+/** USER[:GROUP], as names or numbers. */
+export const accountPattern = '[\\w.-]+(?::[\\w.-]+)?';
+
 export const restartPolicies = ['no', 'on-failure', 'always', 'unless-stopped'] as const;
 
 /** Options for containers that were created from an OCI image. Proxmox VE has none of them. */
@@ -257,7 +260,7 @@ const applicationFields = {
   'run-as': setting(
     text('Replaces the user of the OCI image: USER[:GROUP], as names or numbers.', {
       maxLength: 129,
-      pattern: '[\\w.-]+(?::[\\w.-]+)?',
+      pattern: accountPattern,
     }),
   ),
   workdir: setting(
@@ -333,6 +336,19 @@ export const lxcCreateFields = {
 
 /** Additional parameters for updating a container config. */
 export const lxcUpdateFields = {
+  'env-set': Optional(
+    Type.Array(Type.String({ pattern: variablePattern, maxLength: 32768 }), {
+      maxItems: 1000,
+      secret: true,
+      description: 'Variables to add to env or to change, as NAME=value. The others are kept (extension).',
+    }),
+  ),
+  'env-delete': Optional(
+    Type.Array(Type.String({ pattern: variableNamePattern, maxLength: 1024 }), {
+      maxItems: 1000,
+      description: 'Names of variables to remove from env (extension).',
+    }),
+  ),
   delete: Optional(Format('pve-configid-list', { description: 'Keys to remove.' })),
   revert: Optional(Format('pve-configid-list', { description: 'Keys whose pending change is reverted.' })),
   digest: text('Reject the change if the configuration has a different digest (SHA-1).', { maxLength: 40 }),

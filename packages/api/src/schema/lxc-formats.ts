@@ -36,7 +36,17 @@ defineFormat('pve-ct-timezone', (text) =>
     : notValid(msg`[format.timeZone] time zone such as Asia/Tokyo, or 'host'`),
 );
 
-/** `NAME=value` in a container. Images such as Elasticsearch take settings from names with dots and hyphens. */
-export const variablePattern = '\\w[\\w.-]*=[^\\x00-\\x08\\x0a-\\x1F\\x7F]*';
+/** The name in `NAME=value` in a container. Images such as Elasticsearch take settings from names with dots and hyphens. */
+export const variableNamePattern = '\\w[\\w.-]*';
+export const variablePattern = `${variableNamePattern}=[^\\x00-\\x08\\x0b\\x0c\\x0e-\\x1F\\x7F]*`;
+
+export const variableName = (variable: string): string => variable.split('=', 1)[0] ?? '';
+
+/** Returns one variable per name. As in Docker, the last value counts. */
+export const distinctVariables = (variables: readonly string[]): string[] => [
+  ...new Map(variables.map((variable) => [variableName(variable), variable])).values(),
+];
+
+export const hasLineBreak = (variable: string): boolean => /[\n\r]/.test(variable);
 
 export const isVariable = (text: string): boolean => new RegExp(`^${variablePattern}$`).test(text);

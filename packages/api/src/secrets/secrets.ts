@@ -19,7 +19,7 @@ interface Form {
   readonly masked: (item: string) => string;
 }
 
-const maskVariable = (item: string): string => `${/^[\w.-]+=/.exec(item)?.[0] ?? ''}${mask}`;
+const maskVariable = (item: string): string => `${/^[\w.-]+%?=/.exec(item)?.[0] ?? ''}${mask}`;
 
 /** A mask keeps the syntax of its value, so that clients can still parse it. */
 const forms = {

@@ -19,6 +19,8 @@ export const activeFlags = {
   'implied-topoext': '0.5.0',
   /** The node needs no fields that turn on what every supported node does in a migration or replication. */
   'implied-transfer-options': '0.5.0',
+  /** The node starts a container that has a variable of several lines. */
+  'multi-line-variables': '0.5.0',
   /** The node loads the encrypted saved state of a VM. */
   'encrypted-state': '0.5.0',
   /** The node accepts the option `permanent` in removals. */

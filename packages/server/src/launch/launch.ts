@@ -32,6 +32,7 @@ import { withReadableSource } from './images/private-file.ts';
 import { inspectArchive, isApplicationTemplate } from './lxc/application.ts';
 import { applySwitches } from './lxc/switches.ts';
 import { type LaunchPlan, planLaunch, requireStorage } from './plan.ts';
+import { publishPorts } from './ports.ts';
 import { duplicateNameWarnings } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
 import type { LaunchTask } from './steps.ts';
@@ -78,6 +79,7 @@ async function createAndStart(
     try {
       const vmid = await vmids.assign((vmid) => create({ vmid, name, displayName }).then(() => vmid));
       await applySwitches(services, client.caller, request, vmid, task);
+      await publishPorts(services, plan.ports, vmid, task);
       await start(services, plan, { vmid, name, isApplication }, task);
     } catch (cause) {
       if (index === 0) throw cause;

@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
-import { launchSizes } from '@ryokan/api/methods/guests/launch.ts';
+import { launchSizes, loginNamePattern } from '@ryokan/api/methods/guests/launch.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
@@ -25,6 +25,7 @@ import { cachedBuilds } from './images/cache.ts';
 import { isUrl, settingsOfFile } from './images/files.ts';
 import {
   applicationOptions,
+  assertSourcesUsable,
   isApplicationOffer,
   isApplicationTemplate,
   type PlannedVolume,
@@ -42,6 +43,7 @@ import {
   usablePools,
   usableStorages,
 } from './places.ts';
+import { type PublishedPorts, planPorts } from './ports.ts';
 import type { LaunchRequest, Offer } from './types.ts';
 
 /** An undefined value keeps that of the template. */
@@ -63,6 +65,7 @@ export interface LaunchPlan {
   readonly setsLogin: boolean;
   /** The volumes of the request. Those of an image are known only after its download. */
   readonly volumes: readonly PlannedVolume[];
+  readonly ports?: PublishedPorts | undefined;
 }
 
 type Can = (privilege: Privilege) => boolean;
@@ -106,11 +109,15 @@ export async function planLaunch(
   const setsLogin = canSetLogin(services, caller, offer, can);
   const isRegistry = offer.source.kind === 'registry';
   const isApplication = await isApplicationOffer(services, offer, request);
-  if (request.env || request.restart || request.cmd) authorize('VM.Config.Options');
+  const runsAsUser = isApplication && request.user !== undefined;
+  if (request.env || request.restart || request.cmd || runsAsUser) authorize('VM.Config.Options');
+  if (!isApplication) assertLoginName(request.user);
+  const ports = await planPorts(services, caller, request, { pool, network });
+  if (ports?.rights?.delegated) authorize('VM.Config.Network');
   assertUnused(request, [
     ...(isTemplate ? (['bridge', 'tag', 'nat'] as const) : []),
     ...(setsLogin ? [] : (['password', 'user'] as const)),
-    ...(offer.type === 'lxc' ? (['user'] as const) : []),
+    ...(offer.type === 'lxc' && !isApplication ? (['user'] as const) : []),
     ...(isTemplate || offer.type === 'qemu' ? applicationOptions : []),
     ...(isApplication ? [] : (['restart', 'cmd'] as const)),
     ...(isRegistry ? (['password'] as const) : []),
@@ -134,6 +141,7 @@ export async function planLaunch(
         : undefined;
   const vm = { cpu: image && (image.cpu ?? 'x86-64-v2-AES'), user: request.user ?? image?.user };
   const volumes = parseVolumes(request.volume);
+  assertSourcesUsable(caller, volumes);
   return {
     request,
     offer,
@@ -145,6 +153,7 @@ export async function planLaunch(
     keys,
     setsLogin,
     volumes,
+    ports,
     ...size,
     ...vm,
   };
@@ -154,6 +163,13 @@ const namesOf = ({ name, count = 1 }: LaunchRequest): string[] =>
   count === 1
     ? [name]
     : Array.from({ length: count }, (_, index) => name.replace(/^[^.]+/, `$&-${index + 1}`));
+
+function assertLoginName(user: string | undefined): void {
+  if (user === undefined || new RegExp(`^${loginNamePattern}$`).test(user)) return;
+  throw new ParameterError({
+    user: msg`[launch.badLoginName] a login name has up to 32 lowercase letters, digits, '_' and '-', and starts with a letter`,
+  });
+}
 
 function assertUnused(request: LaunchRequest, options: readonly (keyof LaunchRequest)[]): void {
   const option = options.find((name) => request[name]);

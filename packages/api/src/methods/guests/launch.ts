@@ -1,7 +1,7 @@
 /** API methods that create and start guests from an image in one step, and the catalog of cloud images. */
 
 import { defineMethod } from '../../method.ts';
-import { restartPolicies } from '../../schema/lxc-config.ts';
+import { accountPattern, restartPolicies } from '../../schema/lxc-config.ts';
 import { variablePattern } from '../../schema/lxc-formats.ts';
 import {
   Bit,
@@ -32,8 +32,10 @@ export const launchSizes = {
 export const launchSizeNames = ['small', 'medium', 'large'] as const;
 export const maxLaunchCount = 100;
 
+export const loginNamePattern = '[a-z_][a-z0-9_-]{0,31}';
+
 const UserName = (description: string) =>
-  Type.String({ pattern: '[a-z_][a-z0-9_-]*', maxLength: 32, description });
+  Type.String({ pattern: loginNamePattern, maxLength: 32, description });
 const FileName = (description: string) =>
   Type.String({ pattern: '\\w[\\w.+-]*', maxLength: 128, description });
 const FolderUrl = (description: string) =>
@@ -217,26 +219,31 @@ export const launchOptions = defineMethod({
 
 const applicationParams = {
   env: Optional(
-    Type.Array(
-      Type.String({ pattern: variablePattern, maxLength: 32768, description: 'NAME=value, in one line.' }),
-      {
-        maxItems: 1000,
-        secret: true,
-        description: 'Environment variables of an application, as NAME=value.',
-      },
-    ),
+    Type.Array(Type.String({ pattern: variablePattern, maxLength: 32768, description: 'NAME=value.' }), {
+      maxItems: 1000,
+      secret: true,
+      description: 'Environment variables of an application, as NAME=value.',
+    }),
   ),
   volume: Optional(
     Type.Array(Type.String({ maxLength: 1024 }), {
       maxItems: 64,
       description:
-        'Folders in a container that get their own backed-up volume, as PATH or PATH:SIZE. Example: /data:8G',
+        'Folders in a container that get their own backed-up volume, as PATH or PATH:SIZE, such as /data:8G. Root can mount a file or folder of the node with SOURCE:PATH[:ro].',
+    }),
+  ),
+  publish: Optional(
+    Type.Array(Type.String({ maxLength: 64 }), {
+      maxItems: 64,
+      description:
+        'Ports of the node to forward to a guest in a private network, as [[ADDRESS:]NODE-PORT:]PORT[/udp]. Ports can be ranges. Example: 8080:80',
     }),
   ),
   'image-volumes': Optional(
     Type.Boolean({
       default: true,
-      description: 'Create the volumes that an OCI image declares, with 8 GiB each.',
+      description:
+        'Create the volumes that an OCI image declares or the catalog lists for it, with up to 8 GiB each.',
     }),
   ),
   restart: Optional(
@@ -316,7 +323,14 @@ export const launchCreate = defineMethod({
       Type.Boolean({ description: 'Forward a port of the node to SSH in each guest in a private network.' }),
     ),
     ...launchSwitchParams,
-    user: Optional(UserName('Login name in a VM. Default: that of the image.')),
+    user: Optional(
+      Type.String({
+        pattern: accountPattern,
+        maxLength: 129,
+        description:
+          'Login name in a VM, or the USER[:GROUP] as which an application runs. Default: that of the image.',
+      }),
+    ),
     'ssh-public-keys': Optional(
       Type.String({
         maxLength: 65536,

@@ -64,3 +64,20 @@ it('does not leave the node that the user has chosen', async () => {
   expect(code).toBe(255);
   expect(err).toContain("is on node 'pve2'");
 });
+
+async function launchWithFile(text: string | undefined) {
+  daemon.handle = () => ({ body: { data: 'UPID:pve1' } });
+  const options = ['--env-file', 'app.env', '-e', 'A=2', '--detach'];
+  return runTest(['ryokan', 'launch', 'redis:7', 'db', ...options], {
+    socket: daemon.socket,
+    manifest: () => manifest,
+    readText: (path) => (path === 'app.env' ? text : '{"node":"pve1"}'),
+  });
+}
+
+it('names a missing env file, and an invalid line without its content', async () => {
+  expect((await launchWithFile(undefined)).err).toContain("'app.env' does not exist");
+  const { err } = await launchWithFile('A=1\nmy secret');
+  expect(err).toContain("line 2 of 'app.env'");
+  expect(err).not.toContain('secret');
+});

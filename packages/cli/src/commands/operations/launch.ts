@@ -17,6 +17,7 @@ import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
 import { printRows } from '../template-commands.ts';
 import { imageCheckCommand } from './image-check.ts';
 import { imageSaveCommand } from './image-save.ts';
+import { resolveApplicationParams } from './launch-application.ts';
 import { sizeIn } from './launch-sizes.ts';
 
 const defaultWaitSeconds = 600;
@@ -76,18 +77,6 @@ function withAbsolutePath(session: Session, parsed: ParsedArguments, image: stri
   return resolve(image);
 }
 
-/** As in Docker, a name without a value takes it from the caller's environment, which keeps it out of the process list. */
-function withValue({ system }: Session, variable: string): string {
-  if (variable.includes('=')) return variable;
-  const value = system.env[variable];
-  if (value === undefined)
-    throw new UsageError(
-      `--env: '${variable}' has no value and is not set in your environment`,
-      'ryokan launch',
-    );
-  return `${variable}=${value}`;
-}
-
 const launch: LocalCommand = {
   spec: {
     words: 'ryokan launch',
@@ -96,7 +85,9 @@ const launch: LocalCommand = {
       timeout: { type: 'integer' },
       memory: { type: 'string' },
       disk: { type: 'string' },
+      'env-file': { type: 'array' },
     },
+    short: { e: 'env', p: 'publish' },
     required: ['image', 'name'],
     implied: [],
   },
@@ -114,6 +105,7 @@ const launch: LocalCommand = {
       description:
         'Environment variable of an application, as NAME=value. NAME alone takes the value from your shell.',
     },
+    'env-file': { description: "File with one NAME=value per line, as for 'docker run'." },
     'ssh-public-keys': {
       description: 'File with public SSH keys.',
       default: 'the saved keys of root@pam and your own',
@@ -127,8 +119,7 @@ const launch: LocalCommand = {
       ...params
     } = await readParams(session, specOf(session.manifest, launch), parsed);
     params.image = withAbsolutePath(session, parsed, String(params.image));
-    if (params.env !== undefined)
-      params.env = [params.env].flat().map((text) => withValue(session, String(text)));
+    resolveApplicationParams(session, params);
     if (params.memory !== undefined) params.memory = sizeIn('M', 'memory', String(params.memory));
     if (params.disk !== undefined) params.disk = sizeIn('G', 'disk', String(params.disk));
     if (!/^\d+$/.test(String(timeout)))

@@ -55,3 +55,6 @@ export interface LxcHost {
 }
 
 export const lxcfsRoot = '/var/lib/lxcfs';
+
+/** The child of the container's cgroup that its processes run in, and see as the root. */
+export const innerCgroup = 'ns';

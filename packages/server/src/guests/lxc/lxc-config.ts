@@ -7,7 +7,7 @@ import { RyokanError } from '@ryokan/api/errors.ts';
 import { type LxcConfig, type LxcNet, lxcNetFields } from '@ryokan/api/schema/lxc-config.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { defaultHostname, featuresOf, fieldsOfKey } from './config.ts';
-import { type LxcHost, lxcfsRoot, stagingDir } from './host-input.ts';
+import { innerCgroup, type LxcHost, lxcfsRoot, stagingDir } from './host-input.ts';
 import { cgroupLimits } from './limits.ts';
 import { type Line, parseRawLines, translateRawLines } from './raw-lines.ts';
 
@@ -53,7 +53,7 @@ function basics(config: LxcConfig, host: LxcHost): Line[] {
     ['cgroup.relative', 0],
     ['cgroup.dir.monitor', `${host.cgroup}-monitor`],
     ['cgroup.dir.container', host.cgroup],
-    ['cgroup.dir.container.inner', 'ns'],
+    ['cgroup.dir.container.inner', innerCgroup],
     ...(config.debug ? ([['log.level', 'TRACE']] as const) : []),
   ];
 }

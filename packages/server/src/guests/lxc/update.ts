@@ -12,6 +12,7 @@ import type { ChangeContext, GuestServices } from '../core/guest-services.ts';
 import { assertGuestUnlocked, readGuest, writeGuest } from '../core/guest-store.ts';
 import { approveScript } from '../core/hookscript.ts';
 import { removeDroppedVolumes } from '../core/owned-volumes.ts';
+import { assertVariablesSupported, type VariableEdits, withVariableEdits } from './application/variables.ts';
 import { requireLxcConfig } from './config.ts';
 import { applyPending, droppedVolumes, isVolumeKey, mergeChange, volumeOf } from './config-change.ts';
 import { applyToRunning } from './hotplug/apply.ts';
@@ -23,6 +24,7 @@ import { prepareVolume } from './volumes/volumes.ts';
 
 export interface UpdateOptions {
   readonly change: ConfigChange;
+  readonly variables?: VariableEdits;
   /** Expected config digest. The update is rejected if it does not match. */
   readonly digest?: string | undefined;
   readonly author: string;
@@ -65,16 +67,12 @@ async function applyUpdate(
   if (options.digest !== undefined && options.digest !== guest.digest) throw digestMismatch();
   assertGuestUnlocked(guest.file.properties, 'lxc');
   const { properties } = guest.file;
-  assertChangeAllowed(properties, options.change);
+  const change = withVariableEdits(options.change, options.variables ?? {}, guest.file);
+  assertChangeAllowed(properties, change);
+  assertVariablesSupported(store, change.set.env);
   const running = isRunning(services.paths, vmid);
-  const set = await prepareValues(
-    services,
-    vmid,
-    unmaskChange(options.change, guest.file).set,
-    properties,
-    context,
-  );
-  const file = mergeChange(guest.file, { ...options.change, set }, running, vmid);
+  const set = await prepareValues(services, vmid, unmaskChange(change, guest.file).set, properties, context);
+  const file = mergeChange(guest.file, { ...change, set }, running, vmid);
   assertDistinctVolumes(applyPending(file).properties);
   await writeGuest(store, guest, file, options.author);
   const dropped = droppedVolumes(properties, file.properties);
@@ -83,7 +81,7 @@ async function applyUpdate(
   if (skipInDryRun('changes the running container as far as it takes it; the rest waits for its next start'))
     return {};
   context.keep?.();
-  const keys = [...options.change.delete, ...Object.keys(set)];
+  const keys = [...change.delete, ...Object.keys(set)];
   return applyToRunning(services, vmid, keys, options.author, context);
 }
 

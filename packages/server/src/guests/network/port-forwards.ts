@@ -129,7 +129,11 @@ export async function nodePortMatcher({
   };
 }
 
-async function assertNodeAddress({ settings }: ForwardHost, node: string, address: string): Promise<void> {
+export async function assertNodeAddress(
+  { settings }: ForwardHost,
+  node: string,
+  address: string,
+): Promise<void> {
   const isOwn = node === settings.node && (await interfaceAddresses()).some((own) => own.address === address);
   if (isOwn && isIPv4(address) && !address.startsWith('127.')) return;
   throw new ParameterError({

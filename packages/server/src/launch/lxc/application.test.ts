@@ -14,10 +14,28 @@ it('turns volumes into mount points that are backed up', () => {
   });
 });
 
-it.each(['/srv/data:/data', 'data:/data', '/', '/a/..', '/proc/x', '/a,ro=1', '/a:0', '/a:ro', '/a\nb'])(
-  'refuses the volume %j',
-  (text) => expect(() => parseVolumes([text])).toThrow(),
-);
+it.each([
+  '/srv/a,b:/data',
+  '/dev/sda:/data',
+  '/a:/b:8G',
+  'data:/data',
+  '/',
+  '/a/..',
+  '/proc/x',
+  '/a,ro=1',
+  '/a:0',
+  '/a:ro',
+  '/a\nb',
+])('refuses the volume %j', (text) => expect(() => parseVolumes([text])).toThrow());
+
+it('mounts a file or folder of the node, and sets the user', () => {
+  const volumes = parseVolumes(['/srv/a.conf:/etc/a.conf:ro', '/srv/data/:/data']);
+  expect(applicationValues({ ...request, user: '33:44' }, volumes, { storage: 'local', disk: 4 })).toEqual({
+    mp0: '/srv/a.conf,mp=/etc/a.conf,ro=1',
+    mp1: '/srv/data,mp=/data',
+    'run-as': '33:44',
+  });
+});
 
 it('refuses two volumes for one folder', () => {
   expect(() => parseVolumes(['/a:1G', '/a/'])).toThrow();

@@ -1,9 +1,11 @@
 /** Launches applications: containers from OCI images, with their variables, volumes and restart policy. */
+import { existsSync, statSync } from 'node:fs';
 import { posix } from 'node:path';
-import { ParameterError } from '@ryokan/api/errors.ts';
+import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { formatImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { lxcMountPoints } from '@ryokan/api/schema/lxc-config.ts';
-import { msg } from '@ryokan/api/text.ts';
+import { distinctVariables } from '@ryokan/api/schema/lxc-formats.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
 import type { RawParams } from '@ryokan/api/validate.ts';
 import type { Caller } from '../../access/caller.ts';
 import type { GuestServices } from '../../guests/core/guest-services.ts';
@@ -12,6 +14,7 @@ import { isApplication } from '../../guests/lxc/application/kind.ts';
 import { authorizePull, cachedImages } from '../../storage/sources/oci/cache.ts';
 import { defaultMaxEntries, isImageArchive, withImage } from '../../storage/sources/oci/image.ts';
 import { requireReference } from '../../storage/sources/oci/pull.ts';
+import { catalogVolumes } from '../../storage/sources/templates/defaults.ts';
 import type { LaunchTask } from '../steps.ts';
 import type { LaunchRequest, Offer } from '../types.ts';
 
@@ -65,6 +68,8 @@ export interface PlannedVolume {
   readonly path: string;
   /** Undefined for the default size. */
   readonly sizeGiB: number | undefined;
+  /** A file or folder of the node, which is mounted instead of a new volume. */
+  readonly source?: { readonly path: string; readonly isReadOnly: boolean };
 }
 
 const unitsPerGiB: Readonly<Record<string, number>> = { M: 1024, G: 1, T: 1 / 1024 };
@@ -72,24 +77,48 @@ const unitsPerGiB: Readonly<Record<string, number>> = { M: 1024, G: 1, T: 1 / 10
 /** The kernel provides /proc, /sys and /dev. A comma would end the value in the config. */
 const canMountAt = (path: string): boolean => !/^\/(?:$|(?:proc|sys|dev)(?:\/|$))|[,;\p{Cc}]/u.test(path);
 
-/** Parses values such as `/var/lib/postgresql/data:8G`. */
+/** Parses values such as `/var/lib/postgresql/data:8G` and `/srv/app.conf:/etc/app.conf:ro`. */
 export function parseVolumes(texts: readonly string[] = []): PlannedVolume[] {
   const paths = new Set<string>();
   return texts.map((text) => {
+    const [, source, target, mode] = /^(\/[^:]*):(\/[^:]*)(?::(r[ow]))?$/.exec(text) ?? [];
     const [, given, number, unit = 'G'] =
-      /^(\/[^:]*)(?::(\d+(?:\.\d+)?)(?:([MGT])(?:i?B)?)?)?$/i.exec(text) ?? [];
+      /^(\/[^:]*)(?::(\d+(?:\.\d+)?)(?:([MGT])(?:i?B)?)?)?$/i.exec(target ?? text) ?? [];
     const path = posix.resolve('/', given ?? '');
     const sizeGiB =
       number === undefined ? undefined : Number(number) / (unitsPerGiB[unit.toUpperCase()] ?? 1);
-    if (!canMountAt(path) || sizeGiB === 0)
+    if (!canMountAt(path) || sizeGiB === 0 || (source !== undefined && !canMountAt(posix.resolve(source))))
       throw new ParameterError({
-        volume: msg`[launch.badVolume] '${text}' is not a folder in the container with an optional size, such as /data:8G. To mount a folder of the node, add a mount point after the launch`,
+        volume: msg`[launch.badVolume] '${text}' is neither a folder in the container with an optional size, such as /data:8G, nor a file or folder of the node with its place in the container, such as /srv/app.conf:/etc/app.conf:ro`,
       });
     if (paths.has(path))
       throw new ParameterError({ volume: msg`[launch.volumeTwice] the folder '${path}' is listed twice` });
     paths.add(path);
-    return { path, sizeGiB };
+    if (source === undefined) return { path, sizeGiB };
+    return { path, sizeGiB: 0, source: { path: posix.resolve(source), isReadOnly: mode === 'ro' } };
   });
+}
+
+/** Throws unless the caller may mount the files and folders of the node, and they exist. */
+export function assertSourcesUsable(caller: Pick<Caller, 'isRoot'>, volumes: readonly PlannedVolume[]): void {
+  for (const { source } of volumes) {
+    if (source && !caller.isRoot)
+      throw new RyokanError(
+        'forbidden',
+        msg`[access.rootHostVolume] only root can use a directory or device of the node as '${'volume'}'`,
+      );
+    if (source && !existsSync(source.path))
+      throw new ParameterError({
+        volume: msg`[launch.sourceMissing] '${source.path}' does not exist on the node. Create it first`,
+      });
+  }
+}
+
+/** The container's users are not those of the node, so they have only the permissions of others. */
+function accessNote({ source }: PlannedVolume): Text | undefined {
+  const needed = source?.isReadOnly ? 0o4 : 0o6;
+  if (!source || (statSync(source.path).mode & needed) === needed) return undefined;
+  return msg`[launch.sourceAccess] the container can use '${source.path}' only as far as its permissions allow all users. To keep the owners instead, add 'idmap=passthrough' to the mount point`;
 }
 
 const defaultVolumeGiB = 8;
@@ -104,7 +133,7 @@ export interface ArchiveContent {
 }
 
 /**
- * Adds the volumes that an image declares to those of the request. A volume is mounted before the image is unpacked,
+ * Adds the volumes that an image declares, or that the catalog lists for it, to those of the request. A volume is mounted before the image is unpacked,
  * so its path must not lead through one of the image's symbolic links, such as /var/run.
  */
 export async function inspectArchive(
@@ -114,18 +143,26 @@ export async function inspectArchive(
   task: LaunchTask,
 ): Promise<ArchiveContent> {
   const requested = parseVolumes(request.volume);
+  for (const note of requested.flatMap((volume) => accessNote(volume) ?? [])) task.log(note);
   const options = {
     scratch: services.paths.run,
     reservations: services.storage.reservations,
     signal: task.signal,
   };
   const volumes = await withImage(await pathOf(services, location), options, async ({ info, readTree }) => {
-    const declared = request['image-volumes'] === false ? [] : info.volumes.slice(0, lxcMountPoints);
+    const isCovered = ({ path }: PlannedVolume) =>
+      requested.some((other) => path.startsWith(`${other.path}/`));
+    const ofImage: PlannedVolume[] = [
+      ...info.volumes.slice(0, lxcMountPoints).map((path) => ({ path, sizeGiB: undefined })),
+      ...parseVolumes(catalogVolumes(info.reference)).filter((volume) => !isCovered(volume)),
+    ];
+    const declared = request['image-volumes'] === false ? [] : ofImage;
     if (requested.length + declared.length === 0) return [];
     const tree = await readTree({ maxEntries: defaultMaxEntries, verifies: false });
     const byPath = new Map<string, PlannedVolume>();
-    for (const volume of [...requested, ...declared.map((path) => ({ path, sizeGiB: undefined }))]) {
-      const path = tree.realFolder(volume.path);
+    for (const volume of [...requested, ...declared]) {
+      const isFile = volume.source !== undefined && statSync(volume.source.path).isFile();
+      const path = isFile ? tree.realFile(volume.path) : tree.realFolder(volume.path);
       const problem = msg`[launch.volumeImpossible] no volume can be mounted at '${volume.path}' in this image`;
       if (path !== undefined && canMountAt(path)) byPath.set(path, byPath.get(path) ?? { ...volume, path });
       else if (requested.includes(volume)) throw new ParameterError({ volume: problem });
@@ -138,20 +175,21 @@ export async function inspectArchive(
 
 /** Returns the options of the new container that follow from the request. */
 export function applicationValues(
-  { env = [], restart, cmd }: LaunchRequest,
+  { env = [], restart, cmd, user }: LaunchRequest,
   volumes: readonly PlannedVolume[],
   place: { readonly storage: string | undefined; readonly disk: number | undefined },
 ): RawParams {
   const mountPoints = volumes.map((volume, index) => [
     `mp${index}`,
-    `${place.storage}:${Number(volumeSizeGiB(volume, place.disk).toFixed(10))},mp=${volume.path},backup=1`,
+    volume.source
+      ? `${volume.source.path},mp=${volume.path}${volume.source.isReadOnly ? ',ro=1' : ''}`
+      : `${place.storage}:${Number(volumeSizeGiB(volume, place.disk).toFixed(10))},mp=${volume.path},backup=1`,
   ]);
-  // As in Docker, the last value of a variable counts.
-  const variables = new Map(env.map((variable) => [variable.slice(0, variable.indexOf('=')), variable]));
   return {
     ...Object.fromEntries(mountPoints),
-    ...(env.length > 0 ? { env: [...variables.values()].join('\0') } : {}),
+    ...(env.length > 0 ? { env: distinctVariables(env).join('\0') } : {}),
     ...(cmd ? { cmd } : {}),
+    ...(user ? { 'run-as': user } : {}),
     ...(restart ? { restart } : {}),
     // With these policies, Docker also starts a container after the host has booted.
     ...(restart === 'always' || restart === 'unless-stopped' ? { onboot: true } : {}),

@@ -47,7 +47,10 @@ export const launch = {
   'launch.reference': 'Image reference',
   'launch.badReference': 'Enter an image such as nginx:stable or ghcr.io/team/app:1.0.',
   'launch.env': 'Environment variables',
-  'launch.envHelp': 'One NAME=value per line.',
+  'launch.envHelp': 'One NAME=value per line. Enclose a value of several lines in quotes.',
+  'launch.ports': 'Forwarded ports',
+  'launch.portsHelp':
+    'Ports of the node and of the application, separated by spaces. Needed only in a private network.',
   'launch.badVariable': 'Each line needs the form NAME=value.',
   'launch.volumes': 'Volumes',
   'launch.volumesHelp':

@@ -46,7 +46,10 @@ export const launch = {
   'launch.reference': 'イメージ名',
   'launch.badReference': 'nginx:stable や ghcr.io/team/app:1.0 の形式で入力してください。',
   'launch.env': '環境変数',
-  'launch.envHelp': '1 行に 1 つ、NAME=value の形式で入力します。',
+  'launch.envHelp': '1 行に 1 つ、NAME=value の形式で入力します。複数行の値は引用符で囲みます。',
+  'launch.ports': '転送するポート',
+  'launch.portsHelp':
+    'ノードのポートとアプリケーションのポートの組を、スペースで区切って入力します。プライベートネットワークでのみ必要です。',
   'launch.badVariable': '各行を NAME=value の形式にしてください。',
   'launch.volumes': 'ボリューム',
   'launch.volumesHelp':

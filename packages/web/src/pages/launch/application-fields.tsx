@@ -1,4 +1,5 @@
 import type { OfferedImage } from '@ryokan/api/methods/guests/launch.ts';
+import { parseEnvFile } from '@ryokan/api/schema/images/env-file.ts';
 import { parseImageReference } from '@ryokan/api/schema/images/image-reference.ts';
 import { isVariable } from '@ryokan/api/schema/lxc-formats.ts';
 import { textIn } from '@ryokan/api/text.ts';
@@ -27,19 +28,16 @@ const policyLabels = {
   always: 'launch.restartAlways',
 } as const;
 
-/** Spaces at the end are kept, because they can be part of a password. */
-const linesOf = (text: string): string[] =>
-  text
-    .split(/\r?\n/)
-    .map((line) => line.trimStart())
-    .filter((line) => line !== '' && !line.startsWith('#'));
+const linesOf = (lines: string): string[] => parseEnvFile(lines).map(({ text }) => text);
 
-/** The reference, variables, volumes and restart policy of an application. They are empty for other images. */
+/** The reference, variables, volumes, ports, user and restart policy of an application. They are empty for other images. */
 export function useApplicationFields(options: LaunchOptions, image: OfferedImage | undefined) {
   const t = useT();
   const [typed, setTyped] = useState('');
   const [env, setEnv] = useState('');
   const [volumes, setVolumes] = useState('');
+  const [ports, setPorts] = useState('');
+  const [user, setUser] = useState('');
   const [choice, setRestart] = useChoice(policies);
   if (!image?.application) return { params: {}, isComplete: true };
   const needsReference = image === fromRegistry;
@@ -48,6 +46,7 @@ export function useApplicationFields(options: LaunchOptions, image: OfferedImage
   const known = options.applications?.find((entry) => entry.image === reference);
   const variables = linesOf(env);
   const paths = linesOf(volumes).map((line) => line.trim());
+  const publish = ports.split(/[\s,]+/).filter(Boolean);
   const badVariable = variables.findIndex((line) => !isVariable(line));
   return {
     params: {
@@ -55,6 +54,8 @@ export function useApplicationFields(options: LaunchOptions, image: OfferedImage
       ...(needsReference ? { image: /[/:]/.test(reference) ? reference : `${reference}:latest` } : {}),
       ...(variables.length > 0 ? { env: variables } : {}),
       ...(paths.length > 0 ? { volume: paths } : {}),
+      ...(publish.length > 0 ? { publish } : {}),
+      ...(user ? { user } : {}),
       ...(restart ? { restart } : {}),
     },
     isComplete: !needsReference || reference !== '',
@@ -80,6 +81,25 @@ export function useApplicationFields(options: LaunchOptions, image: OfferedImage
           value={choice}
           onChange={setRestart}
           choices={policies.map((value) => ({ value, label: t(policyLabels[value]) }))}
+        />
+        <TextField
+          id="publish"
+          label={t('launch.ports')}
+          help={t('launch.portsHelp')}
+          placeholder="8080:80"
+          mono
+          value={ports}
+          onChange={setPorts}
+        />
+        <TextField
+          id="user"
+          label={t('app.runAs')}
+          help={t('app.runAsHelp')}
+          placeholder={t('app.ofImage')}
+          mono
+          trim
+          value={user}
+          onChange={setUser}
         />
         <AreaField
           id="env"

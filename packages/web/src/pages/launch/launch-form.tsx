@@ -120,7 +120,7 @@ export function LaunchForm(props: {
       title={t('create.launch')}
       submit={t('launch.submit')}
       failed=""
-      rules={rulesOf(launchCreate, 'env', 'volume')}
+      rules={rulesOf(launchCreate, 'env', 'volume', 'publish')}
       ready={image !== undefined && name !== '' && count !== '' && login.isComplete && application.isComplete}
       checks={[...place.checks, ...login.checks, ...problems]}
       checking={props.isLoading}

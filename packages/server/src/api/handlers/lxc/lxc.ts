@@ -26,6 +26,7 @@ import { readGuest } from '../../../guests/core/guest-store.ts';
 import { authorizeSkiplock } from '../../../guests/core/permissions.ts';
 import { sectionOf } from '../../../guests/core/snapshots/section.ts';
 import type { GuestSummary } from '../../../guests/core/summary.ts';
+import { editsVariables } from '../../../guests/lxc/application/variables.ts';
 import { changeOf } from '../../../guests/lxc/config-change.ts';
 import { missingFeature } from '../../../guests/lxc/features.ts';
 import { containerInterfaces } from '../../../guests/lxc/interfaces.ts';
@@ -93,8 +94,9 @@ function configHandlers(table: HandlerTable, services: LxcDaemonServices): void 
   const authorizeUpdate = (params: ParamsOf<typeof lxcConfigSet>, call: Call): UpdateOptions => {
     read(params.vmid);
     const change = changeOf(params);
-    authorizeLxcChange(services, call, params.vmid, change);
-    return { change, digest: params.digest, author: call.user };
+    const set = editsVariables(params) ? { ...change.set, env: '' } : change.set;
+    authorizeLxcChange(services, call, params.vmid, { ...change, set });
+    return { change, variables: params, digest: params.digest, author: call.user };
   };
   table.on(
     lxcConfigSet,

@@ -234,3 +234,10 @@ it('reads environment lines in the pending section as the whole new value, as Pr
   const file = parse('lxc.environment.runtime: A=1\n\n[pve:pending]\nlxc.environment.runtime: B=2\n');
   expect([file.properties.env, file.pending.properties.env]).toEqual(['A=1', 'B=2']);
 });
+
+it('stores a variable of several lines in one line', () => {
+  const env = 'KEY=a%20\r\nlock: 鍵 \n\0PLAIN=%0A';
+  const text = serializeConfigFile(newConfigFile({ env }), 'lxc');
+  expect(text).toMatch(/^lxc.environment.runtime: KEY%=.*\nlxc.environment.runtime: PLAIN=%0A\n$/);
+  expect({ ...parseConfigFile(text, 'test').properties }).toEqual({ env });
+});

@@ -17,14 +17,15 @@
  *     cores: 1
  *
  * In container configs, the pending section is called `[pve:pending]`, and each variable of the `env` key is
- * stored as a line `lxc.environment.runtime: NAME=value`. All other raw `lxc.<key>: <value>` lines are
- * collected in order under the `lxc` key.
+ * stored as a line `lxc.environment.runtime: NAME=value`, or as `NAME%=URL-encoded value` if it has several lines.
+ * All other raw `lxc.<key>: <value>` lines are collected in order under the `lxc` key.
  *
  * This module keeps values as strings and leaves their interpretation to the guest type, except that every
  * spelling of a boolean becomes `0` or `1`. If a key is repeated, its last value counts. Unknown keys are preserved.
  */
 
 import { RyokanError } from '@ryokan/api/errors.ts';
+import { hasLineBreak } from '@ryokan/api/schema/lxc-formats.ts';
 import { msg, type Text } from '@ryokan/api/text.ts';
 import { decodeComment, fileLines } from '../../../config-store/documents/file-text.ts';
 import { maskConfigLine } from './config-secrets.ts';
@@ -133,7 +134,7 @@ export function salvageConfigFile(text: string): { file: GuestConfigFile; proble
       section = record<string>();
       continue;
     }
-    const variable = environmentPattern.exec(line)?.[1];
+    const variable = environmentPattern.exec(line)?.[1]?.replace(/^([\w.-]+)%(=.*)/, decodeVariable);
     if (variable !== undefined) {
       section.env = section.env === undefined ? variable : `${section.env}\0${variable}`;
       continue;
@@ -212,6 +213,11 @@ function repairHint(path: string): Text {
 
 const shorten = (text: string) => (text.length > 60 ? `${text.slice(0, 60)}…` : text);
 
+const decodeVariable = (_line: string, name: string, value: string): string => name + decodeComment(value);
+
+const encodeVariable = (variable: string): string =>
+  hasLineBreak(variable) ? encodeNote(variable).replace('=', '%=') : variable;
+
 function addNote(section: Record<string, string>, line: string): void {
   section.description = section.description === undefined ? line : `${section.description}\n${line}`;
 }
@@ -269,18 +275,8 @@ function writeProperties(properties: ConfigProperties): string {
     }
     lines.push(`${key}: ${value.trim()}`);
   }
-  for (const variable of env?.split('\0').filter(Boolean) ?? []) {
-    if (/[\n\r]/.test(variable)) {
-      throw new RyokanError(
-        'parameter',
-        msg`[config.lineBreakInVariable] env: a variable must not contain a line break`,
-        {
-          context: { key: 'env' },
-        },
-      );
-    }
-    lines.push(`lxc.environment.runtime: ${variable}`);
-  }
+  for (const variable of env?.split('\0').filter(Boolean) ?? [])
+    lines.push(`lxc.environment.runtime: ${encodeVariable(variable)}`);
   for (const line of raw.split('\n').filter(Boolean)) {
     if (!rawPattern.test(line))
       throw new RyokanError(

@@ -7,6 +7,7 @@
 import { chmodSync, chownSync, copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { lxcNetKeys } from '@ryokan/api/schema/lxc-config.ts';
+import { hasLineBreak, isVariable } from '@ryokan/api/schema/lxc-formats.ts';
 import { installedPath } from '../../../host/install-layout.ts';
 import { hostId } from '../../../host/process/user-namespace.ts';
 import { defaultHostname, type LxcConfig } from '../config.ts';
@@ -18,6 +19,7 @@ import { parseRawLines } from '../raw-lines.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { ContainerTree } from '../setup/tree.ts';
 import { commandOf, isApplication, netDevicesManagedByNode, rawValues, readsConsole } from './kind.ts';
+import { visibleLimitLines } from './memory.ts';
 import { maxOutputFileBytes, prepareOutput } from './output.ts';
 import {
   fitsConfigLine,
@@ -60,7 +62,7 @@ export async function prepareProgram(start: ContainerStart, root: string): Promi
   const hostname = config.hostname ?? defaultHostname(vmid);
   const program = withinIdMap(mergeProgram(requireImageSettings(config), config, hostname, tree), ids);
   await seedVolumes(start, tree);
-  const effective = applicationConfig(config, program, prepareOutput(services.paths, vmid, config));
+  const effective = applicationConfig(start, program);
   return {
     config: effective,
     mounts: [await installApplication({ ...start, config: effective }, program)],
@@ -72,20 +74,21 @@ export async function prepareProgram(start: ContainerStart, root: string): Promi
 /**
  * LXC passes `lxc.environment` to the mount and autodev hooks, which run in the node's file system, and as the node's
  * root for a privileged container. PATH or LD_PRELOAD in `env` would let a user with VM.Config.Options run code there.
- * Proxmox VE uses `lxc.environment.runtime` instead, which Debian's LXC lacks.
+ * Proxmox VE uses `lxc.environment.runtime` instead, which Debian's LXC lacks. LXC's config also cannot hold a value
+ * of several lines.
  */
 async function prepareInit(start: ContainerStart): Promise<PreparedProgram> {
   const { env, ...config } = start.config;
   const mayHaveHooks = parseRawLines(config.lxc).some(([key]) => /^(?:hook|include)\b/.test(key));
-  if (!env || !mayHaveHooks) return { config: start.config, mounts: [] };
+  if (!env || !(mayHaveHooks || hasLineBreak(env))) return { config: start.config, mounts: [] };
   const variables = env.split('\0');
   const init = (rawValues(config, 'init.cmd').at(-1) ?? config.entrypoint) || '/sbin/init';
   const uid = Number(rawValues(config, 'init.uid').at(-1) ?? 0);
   const folder = lxcRunPaths(start.services.paths, start.vmid).systemInit;
   return {
-    config: { ...config, lxc: `${config.lxc}\nlxc.init.cmd: ${launcherCommand} ${init}` },
+    config: { ...config, lxc: withRawLines([config.lxc ?? '', `lxc.init.cmd: ${launcherCommand} ${init}`]) },
     mounts: [await installLauncher(start, folder, { e: variables }, uid)],
-    attachVariables: variables,
+    attachVariables: variables.filter(fitsConfigLine),
   };
 }
 
@@ -94,7 +97,7 @@ const withRawLines = (lines: readonly string[]): string => lines.filter(Boolean)
 /** An image with an init system boots like any system container, with the image's variables and stop signal. */
 function systemConfig(config: LxcConfig): LxcConfig {
   const image = requireImageSettings(config);
-  const variables = mergedEnv(image, config).filter(fitsConfigLine);
+  const variables = mergedEnv(image, config).filter(isVariable);
   const signal = stopSignalOf(image, config);
   const entrypoint = commandOf(image, config).join(' ');
   return {
@@ -105,7 +108,9 @@ function systemConfig(config: LxcConfig): LxcConfig {
   };
 }
 
-function applicationConfig({ env: _env, ...config }: LxcConfig, program: Program, log: string): LxcConfig {
+function applicationConfig(start: ContainerStart, program: Program): LxcConfig {
+  const { env: _env, ...config } = start.config;
+  const log = prepareOutput(start.services.paths, start.vmid, start.config);
   return {
     ...config,
     ...netDevicesManagedByNode(config),
@@ -118,6 +123,7 @@ function applicationConfig({ env: _env, ...config }: LxcConfig, program: Program
       `lxc.console.logfile: ${log}`,
       `lxc.console.size: ${maxOutputFileBytes}`,
       'lxc.console.rotate: 1',
+      ...visibleLimitLines(start.services, start.vmid, config),
       // `mergeProgram` has applied the lines `lxc.init.*`. The launcher itself must start as root.
       ...(config.lxc ?? '').split('\n').filter((line) => !line.startsWith('lxc.init.')),
     ]),

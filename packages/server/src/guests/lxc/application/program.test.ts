@@ -19,6 +19,7 @@ it("adds the user's variables to those of the image, and replaces those of the s
     'PATH=/opt',
     'HOSTNAME=db',
     'HOME=/home/app',
+    'TERM=xterm',
     'container=lxc',
     'A=2=3',
     'B=x\ny',

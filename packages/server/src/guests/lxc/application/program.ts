@@ -3,6 +3,7 @@ import { constants } from 'node:os';
 import { posix } from 'node:path';
 import { RyokanError } from '@ryokan/api/errors.ts';
 import type { LxcConfig } from '@ryokan/api/schema/lxc-config.ts';
+import { distinctVariables } from '@ryokan/api/schema/lxc-formats.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { hostId, type IdRange } from '../../../host/process/user-namespace.ts';
 import { type ImageSettings, parseImageSettings } from './image-settings.ts';
@@ -50,7 +51,14 @@ export function mergeProgram(
   const raw = (key: string) => rawValues(config, `init.${key}`).at(-1);
   const [user = '', group = ''] = (raw('uid') ?? config['run-as'] ?? image.User).split(':');
   const { home, groups, ...ids } = accountOf(user, raw('gid') ?? group, files);
-  const defaults = [`PATH=${defaultPath}`, `HOSTNAME=${hostname}`, `HOME=${home}`, 'container=lxc'];
+  // The program's output is a terminal, for which Docker sets this TERM too.
+  const defaults = [
+    `PATH=${defaultPath}`,
+    `HOSTNAME=${hostname}`,
+    `HOME=${home}`,
+    'TERM=xterm',
+    'container=lxc',
+  ];
   return {
     ...ids,
     groups: [...new Set([...groups, ...(raw('groups')?.split(',') ?? []).flatMap((id) => idOf(id) ?? [])])],
@@ -76,10 +84,8 @@ export function withinIdMap(program: Program, ids: readonly IdRange[]): Program 
 export const mergedEnv = (image: ImageSettings, { env }: Pick<LxcConfig, 'env'>): string[] =>
   mergeVariables(image.Env, env?.split('\0') ?? []);
 
-function mergeVariables(...lists: (readonly string[])[]): string[] {
-  const variables = lists.flat().filter((variable) => variable.indexOf('=') > 0);
-  return [...new Map(variables.map((variable) => [variable.split('=', 1)[0], variable])).values()];
-}
+const mergeVariables = (...lists: (readonly string[])[]): string[] =>
+  distinctVariables(lists.flat().filter((variable) => variable.indexOf('=') > 0));
 
 /** Whether a variable can be written as a line of an LXC config or a guest config. */
 export const fitsConfigLine = (variable: string): boolean => /^\w[\w.-]*=[\t\P{Cc}]*$/u.test(variable);

@@ -16,6 +16,7 @@ import { stagingDir } from '../host-input.ts';
 import { idRanges } from '../ids.ts';
 import { initProcess, monitorProcess } from '../lifecycle/process.ts';
 import { ContainerTree } from '../setup/tree.ts';
+import { isFileMount } from '../volumes/file-mount.ts';
 import { translateOwners } from '../volumes/idmapped-mounts.ts';
 import { makeReadOnly, mountInNamespace } from '../volumes/mount-namespace.ts';
 import { protectedVolumes, recordRecoveryDelay, recoveryDelaySeconds } from '../volumes/recovery-delay.ts';
@@ -40,6 +41,8 @@ export async function changeMountPoint(change: ContainerHotplugChange): Promise<
     text === undefined ? undefined : parseVolume(key, text),
   );
   if (old && next && sameMount(old, next)) return 'done';
+  if ([old, next].some((value) => value && isFileMount(value)))
+    return staysPending(msg`[lxc.fileMountWaits] a single file is mounted only at the start`);
   if (old) await unplugMount(processes, key, old);
   if (next) {
     await withRollback(

@@ -9,6 +9,8 @@ import { msg } from '@ryokan/api/text.ts';
 import { readTextIfPresent } from '../../../host/files.ts';
 import { cgroupMounts } from '../../../host/process/cgroup.ts';
 import type { GuestServices } from '../../core/guest-services.ts';
+import { isApplication } from '../application/kind.ts';
+import { updateVisibleLimit } from '../application/memory.ts';
 import { containerCgroup } from '../cgroup.ts';
 import type { LxcConfig } from '../config.ts';
 import { chosenCpus } from '../lifecycle/start-host.ts';
@@ -43,6 +45,7 @@ export async function changeResources(
     else if (path.endsWith('/memory.max')) setMemoryLimit(dirname(path), Number(value));
     else write(path, value);
   }
+  if (isApplication(config)) updateVisibleLimit(services, vmid, config);
   return 'done';
 }
 

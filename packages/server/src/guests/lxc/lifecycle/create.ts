@@ -18,6 +18,7 @@ import { approveScript } from '../../core/hookscript.ts';
 import { recordCreationDefault, withNewIdentity } from '../../core/identity.ts';
 import { assertNoOtherUser } from '../../core/owned-volumes.ts';
 import { isApplication } from '../application/kind.ts';
+import { assertVariablesSupported } from '../application/variables.ts';
 import { requireLxcConfig } from '../config.ts';
 import { volumeOf } from '../config-change.ts';
 import { idRanges } from '../ids.ts';
@@ -78,6 +79,7 @@ export async function provisionContainer(
   context: ChangeContext,
 ): Promise<Record<string, string>> {
   const values = withDefaults(services, options);
+  if (!options.restores) assertVariablesSupported(services.store, values.env);
   const root = parseVolume('rootfs', values.rootfs ?? '');
   const hasHostRoot = volumeKind(root) !== 'volume';
   if (hasHostRoot) {

@@ -21,6 +21,7 @@ import { parseRawLines } from '../raw-lines.ts';
 import { lxcRunPaths } from '../run-paths.ts';
 import { seccompText } from '../seccomp.ts';
 import { ContainerTree } from '../setup/tree.ts';
+import { followLinks, isFileMount, stageFile } from '../volumes/file-mount.ts';
 import { translateOwners } from '../volumes/idmapped-mounts.ts';
 import { type MountNamespace, makeReadOnly } from '../volumes/mount-namespace.ts';
 import { parseVolume, type VolumeValue } from '../volumes/volume-value.ts';
@@ -87,20 +88,20 @@ async function mountPoints({ services, config, ids, namespace }: ContainerStart)
   });
   // A nested mount point must be mounted after its parent.
   for (const { key, value } of values.sort((a, b) => depth(a) - depth(b))) {
-    const source = namespace.folder(key);
-    await namespace.mount(await mountArguments({ services }, key, value, source));
+    const isFile = isFileMount(value);
+    const source = isFile ? await stageFile(services, namespace, key, value) : namespace.folder(key);
+    if (!isFile) await namespace.mount(await mountArguments({ services }, key, value, source));
     await translateOwners({ pid: namespace.pid, path: source, key }, ids, value.idmap);
-    if (value.keepattrs && !value.ro) {
-      const path = value.mp ?? '/';
-      const outer = prepared.findLast(({ target }) => path.startsWith(join(target, '/')));
-      const tree = new ContainerTree(namespace.path(outer?.source ?? `${stagingDir}/root`), ids);
-      await keepAttributes(tree, path.slice((outer?.target ?? '').length), namespace.path(source));
-    }
+    const path = value.mp ?? '/';
+    const outer = prepared.findLast(({ target }) => path.startsWith(join(target, '/')));
+    const covered = () => new ContainerTree(namespace.path(outer?.source ?? `${stagingDir}/root`), ids);
+    if (value.keepattrs && !value.ro && !isFile)
+      await keepAttributes(covered(), path.slice((outer?.target ?? '').length), namespace.path(source));
     if (value.ro) await makeReadOnly(namespace.pid, source);
     prepared.push({
       source,
-      target: value.mp ?? '/',
-      kind: 'dir',
+      target: isFile && !outer ? followLinks(covered(), path) : path,
+      kind: isFile ? 'file' : 'dir',
       options: value.ro ? ['ro'] : [],
     });
   }

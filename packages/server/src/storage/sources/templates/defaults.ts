@@ -4,7 +4,8 @@
  * They are listed and downloaded like catalog templates.
  */
 import { existsSync } from 'node:fs';
-import { msg, withTexts } from '@ryokan/api/text.ts';
+import { parseImageReference } from '@ryokan/api/schema/images/image-reference.ts';
+import { type AnyText, msg, withTexts } from '@ryokan/api/text.ts';
 import type { BuildParams } from './distribution.ts';
 import { type ImageName, imageServer } from './image-server.ts';
 import type { OfferedTemplate } from './index-format.ts';
@@ -37,13 +38,25 @@ const prebuiltSystems = [
   { distribution: 'alpine', label: 'Alpine Linux', flavor: 'default', version: '3.23', release: '3.23' },
 ] as const;
 
-/** Each tag points to the latest release of that version series. */
-export const catalogImages = [
+interface CatalogImage {
+  /** The tag points to the latest release of that version series. */
+  readonly reference: string;
+  readonly headline: AnyText;
+  /** The folders with data that the image does not declare as volumes, in the form of a launch's `volume`. */
+  readonly volumes?: readonly string[];
+}
+
+export const catalogImages: readonly CatalogImage[] = [
   {
     reference: 'docker.io/library/caddy:2',
     headline: msg`[templates.caddy] Caddy: web server with automatic HTTPS`,
+    volumes: ['/data:1G', '/config:128M', '/etc/caddy:128M', '/srv'],
   },
-  { reference: 'docker.io/library/httpd:2.4', headline: 'Apache HTTP Server' },
+  {
+    reference: 'docker.io/library/httpd:2.4',
+    headline: 'Apache HTTP Server',
+    volumes: ['/usr/local/apache2/conf:128M', '/usr/local/apache2/htdocs'],
+  },
   {
     reference: 'docker.io/library/mariadb:lts',
     headline: msg`[templates.mariadb] MariaDB: database server; set the variable MARIADB_ROOT_PASSWORD`,
@@ -51,13 +64,26 @@ export const catalogImages = [
   {
     reference: 'docker.io/library/nginx:stable',
     headline: msg`[templates.nginx] nginx: web server and reverse proxy`,
+    volumes: ['/etc/nginx/conf.d:128M', '/usr/share/nginx/html'],
   },
   {
     reference: 'docker.io/library/postgres:17',
     headline: msg`[templates.postgres] PostgreSQL: database server; set the variable POSTGRES_PASSWORD`,
   },
-  { reference: 'docker.io/valkey/valkey:8', headline: msg`[templates.valkey] Valkey: in-memory data store` },
-] as const;
+  {
+    reference: 'docker.io/valkey/valkey:8',
+    headline: msg`[templates.valkey] Valkey: in-memory data store`,
+    volumes: ['/data'],
+  },
+];
+
+/** Every version of an image has the same folders, and so has its copy in a mirror. */
+export function catalogVolumes(reference = ''): readonly string[] {
+  const repositoryOf = (text: string) => parseImageReference(text)?.repository;
+  return (
+    catalogImages.find((image) => repositoryOf(image.reference) === repositoryOf(reference))?.volumes ?? []
+  );
+}
 
 /** Section names in the template list, in the style of the Proxmox VE catalog. */
 const sections = { build: 'system', pull: 'oci' } as const;

@@ -41,7 +41,6 @@ export const config = {
     'Web UI のゲストのページでこの行を修正するか、ノードで「pvesh get {0}」と「pvesh set {1} --text "$(cat FILE)"」を使用して修正するか、ゲストをリストアしてください。',
   'config.invalidKey': '「{0}」はオプション名として使用できません。',
   'config.lineBreak': '「{0}」の値に改行は使用できません。',
-  'config.lineBreakInVariable': 'env: 環境変数に改行は使用できません。',
   'config.notLxcLine': '「{0}」は LXC の設定として正しくありません。',
   'config.duplicateKey': 'キー「{0}」が重複しています',
   'config.damagedHeader': '「{0}」は「[セクション]」の形式ではありません',

@@ -49,6 +49,7 @@ export const lxc = {
   'lxc.hookFailed':
     '起動できませんでした: {0}。lxc.hook.* のコマンドには、Proxmox VE と同じく引数「VMID lxc HOOK」が渡されます。コマンドがこの引数を受け付けない場合は、「pct edit {1}」で「lxc.hook.version: 1」の行を追加してください。',
   'lxc.setupNotWritten': 'コンテナ内のファイルの一部を更新できませんでした ({0})。以前の設定のまま起動します',
+  'lxc.fileMountWaits': '単一のファイルは起動時にのみマウントされます',
   'lxc.mountPointTaken': 'コンテナの「{0}」にはすでに別のものがマウントされています。',
   'lxc.mountPointBusy':
     '「{0}」はコンテナ内で使用中です。使用しているプロセスを終了するか、コンテナを再起動してください。',

@@ -1,4 +1,5 @@
 /** Defines the rows of the Options tab, with the kind and default value of each option. */
+import { formatEnvFile, parseEnvFile } from '@ryokan/api/schema/images/env-file.ts';
 import { isVariable } from '@ryokan/api/schema/lxc-formats.ts';
 import { keyboards } from '@ryokan/api/schema/qemu-config.ts';
 import type { PlainKey } from '../../../i18n/index.ts';
@@ -35,17 +36,16 @@ export type OptionKind =
   | { readonly kind: 'variables' };
 
 /** Converts a container's `env` value, which is NUL-separated, to one variable per line. */
-export const variableLines = (value: string | undefined): string => (value ?? '').split('\0').join('\n');
+export const variableLines = (value: string | undefined): string => formatEnvFile(value?.split('\0') ?? []);
 
 export const variablesOf = (lines: string): string =>
-  lines
-    .split('\n')
-    .filter((line) => line.trim() !== '')
+  parseEnvFile(lines)
+    .map(({ text }) => text)
     .join('\0');
 
 /** Returns the first line that is not a valid `NAME=value` assignment. */
 export const findInvalidVariableLine = (lines: string): string | undefined =>
-  lines.split('\n').find((line) => line.trim() !== '' && !isVariable(line));
+  parseEnvFile(lines).find(({ text }) => !isVariable(text))?.text;
 
 export interface OptionRow {
   readonly key: string;

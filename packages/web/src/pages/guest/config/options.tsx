@@ -25,7 +25,6 @@ import {
   optionRows,
   readHotplug,
   readStartup,
-  variableLines,
 } from './option-list.ts';
 import { dialogTarget, type Entries, revert, useEntries } from './use-entries.ts';
 
@@ -177,7 +176,12 @@ function optionText(row: OptionRow, value: string | undefined, entries: Entries,
       return featureNames(readPropertyString(featureFields, text ?? '').value ?? {}).join(', ') || '–';
     }
     case 'variables':
-      return value === undefined ? '–' : variableLines(value).split('\n').join(', ');
+      return value === undefined
+        ? '–'
+        : value
+            .split('\0')
+            .map((variable) => variable.replace(/[\r\n].*/s, '…'))
+            .join(', ');
     case 'agent':
       if (value === undefined) return t('form.default', { value: t('word.no') });
       return /^(enabled=)?(1|on|yes|true)\b/.test(value)
