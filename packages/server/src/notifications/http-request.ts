@@ -48,6 +48,19 @@ function gotifyRequest(target: Section, secrets: Section, event: NotificationEve
   };
 }
 
+const eventText = /\{\{[^{}]*\b(?:title|message)\b/;
+
+/** Bodies for a webhook without one. Chat services display `text`, which is escaped so that it cannot form a link. */
+const defaultJson = `{
+  "text": "{{ escape (html-escape title) }}\\n{{ escape (html-escape (truncate message 3000)) }}",
+  "title": {{ json title }},
+  "message": {{ json message }},
+  "severity": {{ json severity }},
+  "timestamp": {{ timestamp }},
+  "fields": {{ json fields }}
+}`;
+const defaultText = '{{ title }}\n\n{{ message }}';
+
 function webhookRequest(target: Section, secrets: Section, event: NotificationEvent): TargetRequest {
   const data = {
     title: event.subject,
@@ -65,15 +78,20 @@ function webhookRequest(target: Section, secrets: Section, event: NotificationEv
     }
   };
   const method = sectionValue(target, 'method');
-  const headers = pairsOf(target, 'header').map(([name, value]) => [
-    name,
-    headerValue(render('header', value)),
-  ]);
+  const url = sectionValue(target, 'url') ?? '';
+  const headers = pairsOf(target, 'header');
+  const body = decodeBase64('body', sectionValue(target, 'body') ?? '');
+  const templates = [url, ...headers.map(([, value]) => value)];
+  const wouldSayNothing =
+    method !== 'get' && body.trim() === '' && !templates.some((text) => eventText.test(text));
+  const contentType = headers.find(([name]) => name.toLowerCase() === 'content-type')?.[1];
+  if (wouldSayNothing && contentType === undefined) headers.push(['Content-Type', 'application/json']);
+  const defaultBody = /json/i.test(contentType ?? 'json') ? defaultJson : defaultText;
   return {
-    url: parseHttpUrl('url', render('url', sectionValue(target, 'url') ?? '')).href,
+    url: parseHttpUrl('url', render('url', url)).href,
     method: method === 'get' ? 'GET' : method === 'put' ? 'PUT' : 'POST',
-    headers: Object.fromEntries(headers),
-    body: render('body', decodeBase64('body', sectionValue(target, 'body') ?? '')),
+    headers: Object.fromEntries(headers.map(([name, value]) => [name, headerValue(render('header', value))])),
+    body: render('body', wouldSayNothing ? defaultBody : body),
   };
 }
 

@@ -29,6 +29,43 @@ test('renders the URL, headers and body of a webhook', async () => {
   expect(JSON.parse(body)).toEqual({ text: awkward, at: 5, fields });
 });
 
+test('sends a readable message to a webhook that has only a URL', async () => {
+  const [bed, server] = await setUp();
+  await bed.add('webhook', 'hook', { url: server.url, method: 'post' });
+  await bed.notify({
+    subject: 'Backup of <web> failed',
+    text: awkward,
+    time: 5999,
+    fields: { type: 'vzdump' },
+  });
+  await bed.flush();
+  const [{ headers, body } = expect.fail()] = server.received;
+  expect(headers['content-type']).toBe('application/json');
+  expect(JSON.parse(body)).toEqual({
+    text: expect.stringMatching(/^Backup of &lt;web&gt; failed\n旅館 "web".*&lt;!channel&gt;/),
+    title: 'Backup of <web> failed',
+    message: awkward,
+    severity: 'error',
+    timestamp: 5,
+    fields: { type: 'vzdump' },
+  });
+});
+
+test.each([
+  [
+    'plain text if its header asks for it',
+    formatPair('content-type', 'text/plain'),
+    'Backup failed\n\nNo space',
+  ],
+  ['no body if a header has the message', formatPair('Message', '{{ message }}'), ''],
+])('a webhook without a body sends %s', async (_, header, body) => {
+  const [bed, server] = await setUp();
+  await bed.add('webhook', 'hook', { url: server.url, method: 'post', header: [header] });
+  await bed.notify({ text: 'No space' });
+  await bed.flush();
+  expect(server.received).toMatchObject([{ body }]);
+});
+
 test('sends a Gotify message with its token and priority', async () => {
   const [bed, server] = await setUp();
   await bed.add('gotify', 'phone', { server: `${server.url}/push/`, token: 'A.token' });

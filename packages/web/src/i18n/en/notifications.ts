@@ -8,7 +8,7 @@ export const notifications = {
   'notification.attempts': 'Attempts',
   'notification.authMethod': 'Authentication',
   'notification.body': 'Body',
-  'notification.bodyExample': 'Empty by default. Example: {{example}}',
+  'notification.bodyExample': 'By default, JSON with the title and message. Example: {{example}}',
   'notification.bodyHelp':
     'The URL, headers and body are Handlebars templates with title, message, severity, timestamp, fields.NAME and secrets.NAME. In JSON, insert text with the json helper.',
   'notification.clientId': 'Client ID',

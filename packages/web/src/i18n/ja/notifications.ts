@@ -8,7 +8,7 @@ export const notifications = {
   'notification.attempts': '試行回数',
   'notification.authMethod': '認証方式',
   'notification.body': '本文',
-  'notification.bodyExample': '既定では空です。例: {{example}}',
+  'notification.bodyExample': '既定では、件名とメッセージを含む JSON です。例: {{example}}',
   'notification.bodyHelp':
     'URL、ヘッダ、本文は Handlebars テンプレートで、title、message、severity、timestamp、fields.NAME、secrets.NAME を使用できます。JSON にテキストを埋め込むには json ヘルパーを使用します。',
   'notification.clientId': 'クライアント ID',
