@@ -205,7 +205,8 @@ function agentRows({ ha }: DaemonServices, { node_status }: ManagerStatus): Stat
       id: `lrm:${name}`,
       type: 'lrm',
       node: name,
-      state: node_status[name] ?? 'unknown',
+      // Without quorum, the manager's status is only the last one that this node has received.
+      state: (env.hasQuorum() ? node_status[name] : undefined) ?? 'unknown',
       status: agent ? `${name} (${word}, ${timeText(agent.timestamp)})` : `${name} (${word})`,
       ...(agent ? { timestamp: agent.timestamp } : {}),
       ...withTexts({ advice: resignation && resignationWarning(name, resignation) }),
@@ -225,7 +226,11 @@ function serviceRows(
     const { sid, maxRelocate, maxRestart, failback, autoRebalance } = service;
     const status = manager?.service_status[sid];
     const node = status?.node ?? service.node ?? '';
-    const state = shownState(service, manager, present.nodes, ha.env.hasStandbyMark(sid));
+    // Without quorum, this node knows only about its own guests.
+    const state =
+      ha.env.hasQuorum() || node === ha.env.node
+        ? shownState(service, manager, present.nodes, ha.env.hasStandbyMark(sid))
+        : 'unknown';
     const reason = ha.env.hasQuorum()
       ? (outlook.unprotectedReason(sid) ??
         (status ? undefined : msg`[ha.isQueued] The HA manager has not added it yet`))

@@ -35,6 +35,7 @@ let table: HandlerTable;
 let manager: ManagerStatus | undefined;
 let migrationBlocker: string | undefined;
 let nodeWithoutAgent: string | undefined;
+let hasQuorum: boolean;
 
 beforeEach(async () => {
   store = new MemoryStore();
@@ -42,6 +43,7 @@ beforeEach(async () => {
   manager = undefined;
   migrationBlocker = undefined;
   nodeWithoutAgent = undefined;
+  hasQuorum = true;
   const text = (path: string) => store.get(path)?.text;
   const ownerOf = (sid: string) =>
     text(`vmlist/${vmidOf(sid)}`)
@@ -50,7 +52,7 @@ beforeEach(async () => {
   const env = {
     node: 'pve1',
     date: () => 1_800_000_000,
-    hasQuorum: () => true,
+    hasQuorum: () => hasQuorum,
     nodes: () => nodes.map((name) => ({ name, online: true, isAgentDown: name === nodeWithoutAgent })),
     managerStatus: () => manager && { value: manager, revision: 1 },
     agentStatus: () => undefined,
@@ -246,6 +248,18 @@ it('shows a guest as neither started nor protected while the agent of its node i
   const row = await rowOfStartedGuest('online');
   expect(row).toMatchObject({ state: 'unknown', crm_state: 'started', protected: 0 });
   expect(row?.['unprotected-reason']).toContain("agent of node 'pve1' does not respond");
+});
+
+it('claims no state for nodes, or for the guests of other nodes, without quorum', async () => {
+  await call(haResourceCreate, { sid: '100' });
+  hasQuorum = false;
+  expect(await rowOfStartedGuest('online')).toMatchObject({ state: 'started', protected: 0 });
+  expect(await rowOfStartedGuest('online', { node: 'pve2' })).toMatchObject({
+    state: 'unknown',
+    protected: 0,
+  });
+  const agents = (await call(haStatus, {})).filter(({ type }) => type === 'lrm');
+  expect(agents.map(({ state }) => state)).toEqual(['unknown', 'unknown', 'unknown']);
 });
 
 it('shows a guest that another site has taken over as stopped, with the reason', async () => {
