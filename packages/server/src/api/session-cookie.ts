@@ -33,7 +33,12 @@ export function loginReply(result: LoginResult, { wantsCookie = false }: Pick<Ca
  * Otherwise a script in the page could obtain the ticket by renewing the session without the header.
  */
 export function cookieReply({ ticket, ...rest }: LoginResult): Reply {
-  return new Reply(rest, {}, { setCookie: `${ticketCookie}=${encodeURIComponent(ticket)}; ${attributes}` });
+  return withTicketCookie(new Reply(rest), ticket);
+}
+
+export function withTicketCookie(reply: Reply | null, ticket: string): Reply {
+  const setCookie = `${ticketCookie}=${encodeURIComponent(ticket)}; ${attributes}`;
+  return new Reply(reply?.data ?? null, { ...reply?.extra }, { setCookie });
 }
 
 /** Builds the response to a logout. */

@@ -167,11 +167,14 @@ function openSource(listener: StreamListener): Source {
       });
     }
     source.onerror = () => {
+      const wasConnected = connected;
+      const isRefused = source?.readyState === EventSource.CLOSED;
       connected = false;
       listener.onLost();
-      if (source?.readyState !== EventSource.CLOSED) return;
-      source.close();
-      listener.onRefused();
+      // The browser retries by itself, but so late that a stream that has merely ended would be reported as lost.
+      if (!isRefused && !wasConnected) return;
+      source?.close();
+      if (isRefused) listener.onRefused();
       timer = setTimeout(open, Math.min(maxRetryDelayMs, 1_000 * 2 ** failures++));
     };
   };

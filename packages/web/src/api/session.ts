@@ -6,8 +6,8 @@
 
 import { type Client, createClient } from '@ryokan/api/client.ts';
 import { needsNewLogin } from '@ryokan/api/errors.ts';
-import { confirmsHeader, type ResultOf, sessionHeader } from '@ryokan/api/method.ts';
-import { accessLogin } from '@ryokan/api/methods/access/access.ts';
+import { confirmsHeader, type ParamsOf, type ResultOf, sessionHeader } from '@ryokan/api/method.ts';
+import { accessLogin, accessPassword } from '@ryokan/api/methods/access/access.ts';
 import { sessionEnd, sessionRenew } from '@ryokan/api/methods/access/access-sessions.ts';
 import type { AnyText } from '@ryokan/api/text.ts';
 import { useSyncExternalStore } from 'react';
@@ -74,6 +74,10 @@ export function onApiWarnings(listener: WarningListener): () => void {
   return () => warningListeners.delete(listener);
 }
 
+function announceWarnings(warnings: readonly AnyText[]): void {
+  for (const listener of warningListeners) listener(warnings, 'warnings');
+}
+
 const undoListeners = new Set<(id: string) => void>();
 
 /** Subscribes to the changes that the server offers to undo. Returns a function that unsubscribes. */
@@ -91,9 +95,7 @@ const client = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [confirmsHeader]: '1' }),
   onUnauthenticated: (csrf) => current && current.csrf === csrf && set(undefined),
-  onWarnings(warnings) {
-    for (const listener of warningListeners) listener(warnings, 'warnings');
-  },
+  onWarnings: announceWarnings,
   onUndoable(id) {
     for (const listener of undoListeners) listener(id);
   },
@@ -133,6 +135,7 @@ export const api: Client = {
 export const loginClient = createClient({
   csrf: () => current?.csrf,
   headers: () => ({ [sessionHeader]: 'cookie' }),
+  onWarnings: announceWarnings,
 });
 
 /** Second-factor challenge that the server returns after the password is accepted. */
@@ -182,6 +185,13 @@ export function startBrowserSession(response: ResultOf<typeof accessLogin>): voi
     cap: (response.cap ?? {}) as Session['cap'],
     renewed: Date.now(),
   });
+}
+
+/** Changes the password of the current user. That ends all other sessions, and this one gets a new cookie. */
+export async function changeOwnPassword(params: ParamsOf<typeof accessPassword>): Promise<void> {
+  await withRecentLogin(() => loginClient.call(accessPassword, params));
+  // With a new CSRF token, the late 401 response to a request with the old cookie is ignored.
+  await loginClient.call(sessionRenew, { id: 'current' }).then(startBrowserSession, () => undefined);
 }
 
 /** Parses a ticket of the form `PVE:!tfa!<percent-encoded JSON challenge>:…`. */

@@ -74,11 +74,16 @@ export class SessionRegistry {
 
   /** Records a ticket renewal. An unknown session, for example after the file was lost, is added as new. */
   renew(renewal: Omit<Session, 'created' | 'renewed' | 'seen'>, now: number): void {
-    const { id, remote } = renewal;
+    const { id, remote, generation } = renewal;
     const session = this.sessions.get(id);
     if (!session) return this.begin(renewal, now);
-    Object.assign(session, { remote, renewed: now, seen: now });
-    this.write('UPDATE sessions SET remote = ?, renewed = ? WHERE id = ?', [remote, now, id]);
+    Object.assign(session, { remote, generation, renewed: now, seen: now });
+    this.write('UPDATE sessions SET remote = ?, generation = ?, renewed = ? WHERE id = ?', [
+      remote,
+      generation,
+      now,
+      id,
+    ]);
   }
 
   /** Called on every request, so it only updates the in-memory entry. */

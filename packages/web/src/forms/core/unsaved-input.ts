@@ -1,4 +1,20 @@
-import { type SyntheticEvent, useRef } from 'react';
+import { type SyntheticEvent, useLayoutEffect, useRef } from 'react';
+
+const guards = new Set<() => boolean>();
+
+/** Returns whether leaving the page would discard input. */
+export const hasUnsavedInput = (): boolean => [...guards].some((isUnsaved) => isUnsaved());
+
+/** Lets the page be left without a question, because its input was sent or canceled. Lasts until a form renders again. */
+export const forgetUnsavedInput = (): void => guards.clear();
+
+/** Asks the user before the page is left while `isUnsaved` returns true. `Dialog` does this for its forms. */
+export function useLeaveGuard(isUnsaved: () => boolean): void {
+  useLayoutEffect(() => {
+    guards.add(isUnsaved);
+    return () => void guards.delete(isUnsaved);
+  });
+}
 
 const fieldsIn = (container: Element): string =>
   JSON.stringify(

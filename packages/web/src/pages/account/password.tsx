@@ -1,45 +1,41 @@
 import { Button, Form } from '@patternfly/react-core';
-import { accessPassword } from '@ryokan/api/methods/access/access.ts';
 import { healthReport } from '@ryokan/api/methods/cluster/health.ts';
 import { nodeWarnings } from '@ryokan/api/methods/node/nodes.ts';
 import { useState } from 'react';
 import { invalidate } from '../../api/query.ts';
-import { api, login, useSession } from '../../api/session.ts';
+import { changeOwnPassword, useSession } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { toast } from '../../components/feedback/toasts.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
+import { useLeaveGuard } from '../../forms/core/unsaved-input.ts';
 import { useFields } from '../../forms/core/use-fields.ts';
 import { TextField } from '../../forms/fields.tsx';
 import { FormError } from '../../forms/form-dialog.tsx';
 import { isValidNewPassword, noPassword, PasswordFields } from '../../forms/password-fields.tsx';
 import { useT } from '../../i18n/index.ts';
 
-/**
- * Form for changing the current user's password. The change ends all sessions, so the form logs in again with
- * the new password.
- */
+/** Form for changing the current user's password. */
 export function Password() {
   const t = useT();
   const { username = '' } = useSession() ?? {};
-  const [name = '', realm = ''] = username.split(/@(?=[^@]*$)/);
+  const [, realm = ''] = username.split(/@(?=[^@]*$)/);
   const [{ currentPassword, next }, bind, set] = useFields({ currentPassword: '', next: noPassword });
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState<unknown>();
   const ready = isValidNewPassword(next) && currentPassword !== '' && !busy;
   // Passing `ready` would mark the fields as missing once a successful change has cleared them.
   const form = useFormState(true);
+  useLeaveGuard(() => next.password !== '' && !busy);
   const save = async () => {
     setBusy(true);
     setError(undefined);
     try {
       const { password } = next;
-      await api.call(accessPassword, {
+      await changeOwnPassword({
         userid: username,
         password,
         'confirmation-password': currentPassword,
       });
-      // If the user has a second factor, the login page prompts for it.
-      await login(name, realm, password);
       await invalidate(nodeWarnings, healthReport);
       set({ currentPassword: '', next: noPassword });
       toast({ variant: 'success', title: t('account.passwordChanged') });

@@ -37,7 +37,7 @@ import type { HandlerTable } from '../../handler-table.ts';
 import { confirmPassword } from '../../policy/confirm-password.ts';
 import { visibleRules } from '../../policy/readable-lines.ts';
 import { offerUserTokens } from '../../policy/session-tokens.ts';
-import { loginReply } from '../../session-cookie.ts';
+import { loginReply, withTicketCookie } from '../../session-cookie.ts';
 
 export function accessHandlers(table: HandlerTable, services: Services): void {
   loginHandlers(table, services);
@@ -107,7 +107,11 @@ function passwordHandler(table: HandlerTable, { access, store, paths }: Services
       throw new RyokanError('not-found', msg`[access.noUser] no such user ('${userid}')`);
     await setPassword(store, userid, password, call.user);
     if (userid === adminUser) await hasInitialPassword(store, paths);
-    return offerUserTokens(store, userid);
+    const reply = offerUserTokens(store, userid);
+    const { user, session, remote, agent = '' } = call;
+    if (!call.wantsCookie || user !== userid || session === undefined) return reply;
+    // The change has invalidated all tickets. Only the browser that made it gets a new one.
+    return withTicketCookie(reply, access.renewSession(user, session, { remote, agent }).ticket);
   });
 }
 

@@ -8,7 +8,7 @@ import {
 import { accessRealms } from '@ryokan/api/methods/access/access-realms.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
-import { useSession } from '../../../api/session.ts';
+import { changeOwnPassword, useSession } from '../../../api/session.ts';
 import { useEditForm } from '../../../forms/core/edit-form.ts';
 import { rulesOf, schemaProblem } from '../../../forms/core/rules.ts';
 import { useShownState } from '../../../forms/core/shown-state.ts';
@@ -83,16 +83,18 @@ export function PasswordDialog({ userid, onClose }: { userid: string; onClose: (
   const session = useSession();
   const [{ next, ownPassword }, bind] = useFields({ next: noPassword, ownPassword: '' });
   const needsOwnPassword = session?.username !== 'root@pam';
+  const params = {
+    userid,
+    password: next.password,
+    ...(needsOwnPassword ? { 'confirmation-password': ownPassword } : {}),
+  };
   return (
     <FormDialog
       title={t('access.passwordOf', { user: userid })}
       ready={isValidNewPassword(next) && (!needsOwnPassword || ownPassword !== '')}
       onClose={onClose}
-      request={requestOf(accessPassword, {
-        userid,
-        password: next.password,
-        ...(needsOwnPassword ? { 'confirmation-password': ownPassword } : {}),
-      })}
+      request={requestOf(accessPassword, params)}
+      onSubmit={userid === session?.username ? () => changeOwnPassword(params) : undefined}
     >
       {needsOwnPassword ? (
         <TextField
