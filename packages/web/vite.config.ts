@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants, gzipSync } from 'node:zlib';
 import react from '@vitejs/plugin-react';
 import { defineConfig, type Plugin } from 'vite';
+import { textLoading } from './scripts/text-loading.ts';
 
 /** Writes a .gz and a .br file next to each text file of the build. The gateway serves them directly. */
 function precompress(): Plugin {
@@ -76,7 +77,7 @@ const splitChunkName = (group: string) => (id: string, modules: Modules) =>
 const api = process.env.RYOKAN_API ?? 'http://127.0.0.1:18006';
 
 export default defineConfig({
-  plugins: [react(), preloadLinks(), precompress()],
+  plugins: [textLoading(join(import.meta.dirname, 'src')), react(), preloadLinks(), precompress()],
   css: {
     postcss: {
       plugins: [

@@ -92,6 +92,7 @@ const webSources = [
   'packages/api/src',
   'packages/web/src',
   'packages/web/public',
+  'packages/web/scripts',
   'packages/web/index.html',
   'packages/web/vite.config.ts',
   'package-lock.json',

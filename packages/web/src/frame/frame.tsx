@@ -8,7 +8,6 @@ import { announceUndoable, useOpenUndo } from '../api/undo.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { clearToasts, Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
-import { lazyPage } from '../i18n/lazy-page.ts';
 import { QuorumBanner } from '../pages/datacenter/cluster/quorum-banner.tsx';
 import {
   closeGuestDialogOnNavigation,
@@ -17,6 +16,7 @@ import {
 import { setPreferences, usePreferences } from '../util/preferences.ts';
 import { useNarrow } from '../util/use-narrow.ts';
 import { ConnectionBanner } from './connection-banner.tsx';
+import { LeaveGuard } from './leave-guard.tsx';
 import { LoginPrompt } from './login-prompt.tsx';
 import { AppMasthead } from './masthead.tsx';
 import { SectionLinks } from './section-links.tsx';
@@ -24,10 +24,10 @@ import { TaskDrawer } from './task-drawer.tsx';
 import { useTaskLink } from './task-link.ts';
 import { ResourceTree } from './tree.tsx';
 
-const Palette = lazyPage('palette', () => import('./palette/palette.tsx'));
-const UndoDialog = lazyPage('logs', () => import('../pages/logs/undo-dialog.tsx'));
+const Palette = lazy(() => import('./palette/palette.tsx'));
+const UndoDialog = lazy(() => import('../pages/logs/undo-dialog.tsx'));
 const TaskViewer = lazy(() => import('./task-viewer.tsx'));
-const GuestDialogs = lazyPage('guests', () => import('../pages/guest/actions/guest-dialogs.tsx'));
+const GuestDialogs = lazy(() => import('../pages/guest/actions/guest-dialogs.tsx'));
 
 /** Width of the sidebar in CSS pixels while the tree is hidden. */
 const iconColumnWidth = 40;
@@ -120,6 +120,7 @@ function Workspace() {
       <PageAnnouncer />
       <Toasts />
       <LoginPrompt />
+      <LeaveGuard />
       <Suspense fallback={null}>
         {palette ? <Palette onClose={() => setPalette(false)} onGo={(path) => navigate(path)} /> : null}
         {question ? <GuestDialogs question={question} /> : null}

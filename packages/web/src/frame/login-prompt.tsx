@@ -1,9 +1,8 @@
 /** Shows the login dialog while an API call waits for a recent login. */
-import { Suspense, useEffect, useState } from 'react';
+import { lazy, Suspense, useEffect, useState } from 'react';
 import { setLoginPrompt } from '../api/session.ts';
-import { lazyPage } from '../i18n/lazy-page.ts';
 
-const LoginAgainDialog = lazyPage('account', () => import('../pages/account/login-again-dialog.tsx'));
+const LoginAgainDialog = lazy(() => import('../pages/account/login-again-dialog.tsx'));
 
 export function LoginPrompt() {
   const [waiting, setWaiting] = useState<readonly ((isLoggedIn: boolean) => void)[]>([]);

@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { allParts, loadPart, type Part } from './parts.ts';
+import { partFinder } from '../../scripts/text-loading.ts';
+import { allParts, loadPart } from './parts.ts';
 
 const english = await loadFullDictionary('en');
 const japanese = await loadFullDictionary('ja');
@@ -24,27 +25,6 @@ const sources = new Map(
     .filter((name) => /\.tsx?$/.test(name) && !name.startsWith('i18n/') && !name.includes('.test.'))
     .map((name) => [name, readFileSync(join(root, name), 'utf8')]),
 );
-
-/**
- * Returns the source files that can load before the dictionary part `part`. These are the files reachable
- * from main.tsx without passing through a `lazyPage` call for that part.
- */
-function filesReachableWithout(part: Part): string[] {
-  const seen = new Set<string>();
-  const todo = ['main.tsx'];
-  for (let name = todo.pop(); name !== undefined; name = todo.pop()) {
-    const text = sources.get(name);
-    // The palette translates its settings only with functions that have all parts.
-    if (name === 'frame/palette/settings.ts') continue;
-    if (text === undefined || seen.has(name)) continue;
-    seen.add(name);
-    const guarded = new RegExp(`lazyPage\\([^()]*'${part}'[^()]*,\\s+\\(\\) => import\\('[^']+'\\)`, 'g');
-    const open = text.replaceAll(guarded, '').replaceAll(/import type [^;]*;/g, '');
-    for (const [, path] of open.matchAll(/(?:from|import\(|import) ?'(\.[^']+)'/g))
-      todo.push(join(dirname(name), path as string));
-  }
-  return [...seen];
-}
 
 describe('dictionaries', () => {
   it('have the same keys in English and Japanese', () => {
@@ -72,25 +52,12 @@ describe('dictionaries', () => {
     const endsInColon = (text = '') => /[:：]\s*$/.test(text);
     expect(keys.filter((key) => endsInColon(english[key]) || endsInColon(japanese[key]))).toEqual([]);
   });
-  it.each([
-    'guests',
-    'apiDocs',
-    'rights',
-    'quotas',
-    'realms',
-    'cluster',
-    'ceph',
-    'assistant',
-    'san',
-    'standby',
-  ] as const)('load the %s part before any code that uses its keys', async (part) => {
-    const keys = bases(await loadPart('en', part));
-    const users = filesReachableWithout(part);
-    expect(users.length).toBeGreaterThan(50);
-    const missing = users.flatMap((name) =>
-      keys.filter((key) => sources.get(name)?.includes(`'${key}'`)).map((key) => `${name}: ${key}`),
-    );
-    expect(missing).toEqual([]);
+  it('are not used with a computed key that the build cannot find', () => {
+    const computed = /\b(?:t|translate|translateIfKnown)\(`(?!\w+\.)/;
+    expect([...sources].filter(([, text]) => computed.test(text)).map(([name]) => name)).toEqual([]);
+  });
+  it('have all texts of the frame and the login page in the base part', async () => {
+    expect((await partFinder())(join(root, 'main.tsx'))).toEqual([]);
   });
   it('have no untranslated Japanese entries, except for names', () => {
     const same = Object.entries(japanese).filter(

@@ -13,7 +13,7 @@ it('keeps the most recently selected language when an earlier one loads more slo
 }, 30_000);
 
 it("loads a page's strings in the new language if the page opens during a language switch", async () => {
-  await Promise.all([switchLanguage('ja'), loadTexts('account')]);
+  await Promise.all([switchLanguage('ja'), loadTexts(['account'])]);
   expect(currentLanguage()).toBe('ja');
   expect(translateIfKnown('account.print')).toBe('印刷');
 }, 30_000);

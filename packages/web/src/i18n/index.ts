@@ -38,7 +38,7 @@ async function addPart(language: Language, part: Part): Promise<void> {
 }
 
 /** Loads a dictionary part in the current language, and again if the language changes during the load. */
-export async function loadTexts(part: Part): Promise<void> {
+async function requestPart(part: Part): Promise<void> {
   if (requestedParts.has(part)) return;
   let language: Language;
   do {
@@ -46,6 +46,15 @@ export async function loadTexts(part: Part): Promise<void> {
     await addPart(language, part);
   } while (language !== currentLanguage());
   requestedParts.add(part);
+}
+
+export async function loadTexts(parts: readonly Part[]): Promise<void> {
+  await Promise.all(parts.map(requestPart));
+}
+
+/** Resolves once both a module and its texts have loaded. text-loading.ts wraps dynamic imports in this. */
+export async function withTexts<M>(module: Promise<M>, parts: readonly Part[]): Promise<M> {
+  return (await Promise.all([module, loadTexts(parts)]))[0];
 }
 
 /** Returns the translate function of any language, without switching to it. */
@@ -82,6 +91,9 @@ export async function switchLanguage(language: Language): Promise<void> {
         alwaysFormat: true,
         format: formatCount,
       },
+      // Browser tests fail on an error in the console.
+      saveMissing: true,
+      missingKeyHandler: (_languages, _namespace, key) => console.error(`no text for ${key}`),
       resources: {},
       showSupportNotice: false,
     } as Parameters<typeof i18next.init>[0]);

@@ -1,6 +1,6 @@
 /**
  * Splits the dictionaries into parts. `base` is loaded at startup, and each other part is loaded with the
- * first page that needs it. This keeps the login page from waiting for the strings of every dialog.
+ * first page that needs it (see scripts/text-loading.ts). This keeps the login page from waiting for the strings of every dialog.
  */
 import type { Language } from '../util/preferences.ts';
 import type { account } from './en/account.ts';

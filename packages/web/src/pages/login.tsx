@@ -8,7 +8,7 @@ import {
   TextInput,
 } from '@patternfly/react-core';
 import { accessRealms } from '@ryokan/api/methods/access/access.ts';
-import { type FormEvent, Suspense, useEffect, useRef, useState } from 'react';
+import { type FormEvent, lazy, Suspense, useEffect, useRef, useState } from 'react';
 import { Navigate, useSearchParams } from 'react-router';
 import { useCall } from '../api/query.ts';
 import { type Challenge, login, useSession } from '../api/session.ts';
@@ -18,11 +18,10 @@ import { Loading } from '../components/feedback/loading.tsx';
 import { Logo } from '../components/logo.tsx';
 import { LanguageMenu, ThemeMenu } from '../frame/masthead.tsx';
 import { useT } from '../i18n/index.ts';
-import { lazyPage } from '../i18n/lazy-page.ts';
 import { useComment } from '../util/use-comment.ts';
 import { OpenIdButton, useOpenIdCallback } from './login-openid.tsx';
 
-const SecondStep = lazyPage('account', () => import('./account/second-step.tsx'));
+const SecondStep = lazy(() => import('./account/second-step.tsx'));
 
 const lastKey = 'ryokan.login';
 

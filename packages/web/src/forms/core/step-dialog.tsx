@@ -5,7 +5,7 @@ import { FormDialog, type FormDialogProps } from '../form-dialog.tsx';
 /** The part of a dialog that changes with its step. */
 export type StepProps = Omit<FormDialogProps, 'title' | 'onClose'>;
 
-/** A form dialog with several steps. It needs the dictionary part `storages`. */
+/** A form dialog with several steps. */
 export function StepDialog<R>({
   steps,
   current,

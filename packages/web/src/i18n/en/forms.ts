@@ -18,6 +18,7 @@ export const forms = {
   'form.storeRecoveryKey':
     'Store the node recovery key first, at Protection → Protection status. It recovers the encryption keys after the loss of the node.',
   'form.noChoices': 'None available',
+  'form.notWhole': 'Enter a whole number.',
   'form.notANumber': 'Enter a number.',
   'form.notOffered': '{{value}} (not available)',
   'form.notUrl': 'Enter a URL that starts with http:// or https://.',
@@ -48,6 +49,7 @@ export const forms = {
   'form.commandToggle': 'Command line',
   'form.discard': 'Discard',
   'form.discardQuestion': 'Discard your input?',
+  'form.leaveDiscards': 'Your input has not been saved. It is lost if you leave this page.',
   'form.keepEditing': 'Keep editing',
   'unseen.title': 'No {{objects}} that you may see',
   'unseen.advice': 'Some may be hidden from you. Seeing all of them requires {{privilege}} on {{path}}.',

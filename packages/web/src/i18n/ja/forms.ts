@@ -18,6 +18,7 @@ export const forms = {
   'form.storeRecoveryKey':
     '先に「保護 → 保護の状況」でノードのリカバリキーを保管してください。ノードを失ったときに、暗号化鍵の復元に使います。',
   'form.noChoices': '選択肢がありません',
+  'form.notWhole': '整数を入力してください。',
   'form.notANumber': '数値を入力してください。',
   'form.notOffered': '{{value}} (利用不可)',
   'form.notUrl': 'http:// または https:// で始まる URL を入力してください。',
@@ -48,6 +49,7 @@ export const forms = {
   'form.commandToggle': 'コマンドライン',
   'form.discard': '破棄',
   'form.discardQuestion': '入力内容を破棄しますか?',
+  'form.leaveDiscards': '入力内容は保存されていません。このページを離れると失われます。',
   'form.keepEditing': '編集を続ける',
   'unseen.title': '現在の権限で表示できる{{objects}}はありません',
   'unseen.advice':

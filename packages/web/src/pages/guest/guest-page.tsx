@@ -15,7 +15,6 @@ import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { Tags } from '../../components/tags.tsx';
 import { useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import { useVisible } from '../../util/use-visible.ts';
 import NotFound from '../not-found.tsx';
 import { GuestActions } from './actions/guest-actions.tsx';
@@ -30,9 +29,9 @@ const commonTabs: Tabs = {
   firewall: lazy(() => import('./firewall/firewall.tsx')),
   snapshots: lazy(() => import('./snapshots/snapshots.tsx')),
   backups: lazy(() => import('./backups/backups.tsx')),
-  permissions: lazyPage('rights', () => import('./permissions-tab.tsx')),
+  permissions: lazy(() => import('./permissions-tab.tsx')),
   tasks: lazy(() => import('./guest-tasks.tsx')),
-  timeline: lazyPage('logs', () => import('../logs/timeline.tsx')),
+  timeline: lazy(() => import('../logs/timeline.tsx')),
 };
 
 const tabs: Readonly<Record<GuestType, Tabs>> = {

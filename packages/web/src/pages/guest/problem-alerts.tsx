@@ -5,14 +5,13 @@ import { lazy, Suspense, useState } from 'react';
 import { hasAreaPrivilege } from '../../api/session.ts';
 import { Alert } from '../../components/feedback/alert.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import { localized } from '../../i18n/messages.ts';
 import { runAction } from './actions/guest-run.ts';
 import { FreezeAlert } from './freeze-notice.tsx';
 import type { GuestTabProps } from './tab-props.ts';
 
 const RepairDialog = lazy(() => import('./actions/repair-dialog.tsx'));
-const StandbyAlert = lazyPage('standby', () => import('../standby/standby-alert.tsx'));
+const StandbyAlert = lazy(() => import('../standby/standby-alert.tsx'));
 
 /**
  * Alert titles by QEMU run state. The alert body comes from the node and explains what happened and what to

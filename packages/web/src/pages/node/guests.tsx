@@ -1,15 +1,14 @@
 import { Button } from '@patternfly/react-core';
-import { Suspense, useMemo, useState } from 'react';
+import { lazy, Suspense, useMemo, useState } from 'react';
 import { useResources } from '../../api/hooks.ts';
 import { useCan } from '../../api/privileges.ts';
 import { isGuest } from '../../api/rows.ts';
 import { NoGuests } from '../../components/feedback/no-guests.tsx';
 import { ResourceTable } from '../../components/tables/resource-table.tsx';
 import { useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import type { NodeTabProps } from './node-page.tsx';
 
-const MissingDisksDialog = lazyPage('guests', () => import('../datacenter/backup/missing-disks-dialog.tsx'));
+const MissingDisksDialog = lazy(() => import('../datacenter/backup/missing-disks-dialog.tsx'));
 
 export default function NodeGuests({ node }: NodeTabProps) {
   const t = useT();

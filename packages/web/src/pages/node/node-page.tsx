@@ -7,7 +7,7 @@ import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useOpenTab } from '../../components/page-navigation.tsx';
 import { useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
+import { lazyExport } from '../../util/lazy-export.ts';
 import { unusedClusterTabs } from '../datacenter/tabs.ts';
 import NotFound from '../not-found.tsx';
 import { nodeTabs } from './tabs.ts';
@@ -17,28 +17,28 @@ export interface NodeTabProps {
 }
 
 const tabs: Readonly<Record<string, ComponentType<NodeTabProps>>> = {
-  summary: lazyPage('health', () => import('./summary.tsx')),
+  summary: lazy(() => import('./summary.tsx')),
   guests: lazy(() => import('./guests.tsx')),
   shell: lazy(() => import('./shell.tsx')),
-  network: lazyPage('hostNetwork', () => import('./network/network.tsx')),
-  certificates: lazyPage('certificates', () => import('./certificates/certificates-page.tsx')),
-  system: lazyPage('system', () => import('./system/system-page.tsx')),
-  disks: lazyPage(['storages', 'san'], () => import('./disks/disks.tsx')),
-  'disks?part=pools': lazyPage(['storages', 'san'], () => import('./disks/pools.tsx'), 'Pools'),
-  'disks?part=multipath': lazyPage(['storages', 'san'], () => import('../san/multipath.tsx')),
-  ceph: lazyPage('ceph', () => import('../ceph/ceph-page.tsx')),
-  updates: lazyPage('updates', () => import('./updates/available.tsx'), 'Available'),
-  'updates?part=history': lazyPage('updates', () => import('./updates/history.tsx'), 'History'),
-  repositories: lazyPage('updates', () => import('./updates/repositories.tsx')),
-  firewall: lazyPage('guests', () => import('./firewall.tsx')),
+  network: lazy(() => import('./network/network.tsx')),
+  certificates: lazy(() => import('./certificates/certificates-page.tsx')),
+  system: lazy(() => import('./system/system-page.tsx')),
+  disks: lazy(() => import('./disks/disks.tsx')),
+  'disks?part=pools': lazyExport(() => import('./disks/pools.tsx'), 'Pools'),
+  'disks?part=multipath': lazy(() => import('../san/multipath.tsx')),
+  ceph: lazy(() => import('../ceph/ceph-page.tsx')),
+  updates: lazyExport(() => import('./updates/available.tsx'), 'Available'),
+  'updates?part=history': lazyExport(() => import('./updates/history.tsx'), 'History'),
+  repositories: lazy(() => import('./updates/repositories.tsx')),
+  firewall: lazy(() => import('./firewall.tsx')),
   tasks: lazy(() => import('./tasks.tsx')),
-  logs: lazyPage('logs', () => import('../logs/system-log.tsx'), 'SystemLog'),
-  'logs?part=access': lazyPage('logs', () => import('../logs/access-log.tsx'), 'AccessLog'),
-  'logs?part=report': lazyPage('logs', () => import('../logs/system-report.tsx')),
+  logs: lazyExport(() => import('../logs/system-log.tsx'), 'SystemLog'),
+  'logs?part=access': lazyExport(() => import('../logs/access-log.tsx'), 'AccessLog'),
+  'logs?part=report': lazy(() => import('../logs/system-report.tsx')),
 };
 
-const NodeActions = lazyPage('system', () => import('./system/node-actions.tsx'));
-const MaintenanceBadge = lazyPage('system', () => import('./system/node-actions.tsx'), 'MaintenanceBadge');
+const NodeActions = lazy(() => import('./system/node-actions.tsx'));
+const MaintenanceBadge = lazyExport(() => import('./system/node-actions.tsx'), 'MaintenanceBadge');
 
 export default function NodePage() {
   const t = useT();
@@ -51,7 +51,7 @@ export default function NodePage() {
   if (!Tab) return <Navigate to={`/node/${node}/summary`} replace />;
   const offered = nodeTabs(t, unusedClusterTabs(rows).includes('ceph'));
   // A user who may not read the system log gets the report instead.
-  const allowed = offered.find(({ key }) => key.startsWith(tab))?.key ?? tab;
+  const allowed = offered.find(({ key }) => key.startsWith(tab))?.key ?? 'summary';
   if (allowed !== tab) return <Navigate to={`/node/${node}/${allowed}`} replace />;
   return (
     <ObjectPage

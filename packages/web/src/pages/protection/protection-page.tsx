@@ -1,6 +1,6 @@
 import { Button } from '@patternfly/react-core';
 import { recoveryKeyInfo } from '@ryokan/api/methods/backup/backup-verification.ts';
-import { Suspense, useEffect, useState } from 'react';
+import { lazy, Suspense, useEffect, useState } from 'react';
 import { onTaskEnd } from '../../api/live.ts';
 import { useCan } from '../../api/privileges.ts';
 import { useCall } from '../../api/query.ts';
@@ -11,15 +11,14 @@ import { Loading } from '../../components/feedback/loading.tsx';
 import { RootButton, useIsRoot } from '../../components/root-button.tsx';
 import { DataTable } from '../../components/tables/data-table.tsx';
 import { useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { useBulkSelection } from '../guest/bulk/selection.tsx';
 import { protectionColumns } from './columns.tsx';
 import { type GuestRow, refreshProtection, useProtectionRows } from './protection-rows.ts';
 import './protection-page.css';
 
-const RecoveryKeyDialog = lazyPage('storages', () => import('../datacenter/backup/recovery-key-dialog.tsx'));
-const ProtectDialog = lazyPage('cluster', () => import('./protect-dialog.tsx'));
+const RecoveryKeyDialog = lazy(() => import('../datacenter/backup/recovery-key-dialog.tsx'));
+const ProtectDialog = lazy(() => import('./protect-dialog.tsx'));
 
 /** Lists each guest with its last backup, boot test, snapshot, replica and HA state. */
 export default function ProtectionPage() {

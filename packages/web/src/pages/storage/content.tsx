@@ -21,7 +21,6 @@ import { type Column, DataTable } from '../../components/tables/data-table.tsx';
 import type { MenuEntry } from '../../components/tables/row-menu.tsx';
 import { Time } from '../../components/time.tsx';
 import { type PlainKey, useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import { isWritableStorage } from '../../util/storage-type.ts';
 import { useFormat } from '../../util/use-format.ts';
 
@@ -29,11 +28,11 @@ const UploadDialog = lazy(() =>
   import('../../forms/upload-dialog.tsx').then((all) => ({ default: all.UploadDialog })),
 );
 const DownloadDialog = lazy(() => import('./download-dialog.tsx'));
-const CopyVolumeDialog = lazyPage('guests', () => import('./copy-volume-dialog.tsx'));
-const RestoreVolumeDialog = lazyPage('guests', () => import('./restore-volume-dialog.tsx'));
-const FilesDialog = lazyPage('guests', () => import('../guest/backups/files-dialog.tsx'));
-const BootTestDialog = lazyPage('guests', () => import('../guest/backups/boot-test-dialog.tsx'));
-const TestResultDialog = lazyPage('guests', () => import('../guest/backups/test-result-dialog.tsx'));
+const CopyVolumeDialog = lazy(() => import('./copy-volume-dialog.tsx'));
+const RestoreVolumeDialog = lazy(() => import('./restore-volume-dialog.tsx'));
+const FilesDialog = lazy(() => import('../guest/backups/files-dialog.tsx'));
+const BootTestDialog = lazy(() => import('../guest/backups/boot-test-dialog.tsx'));
+const TestResultDialog = lazy(() => import('../guest/backups/test-result-dialog.tsx'));
 const VolumeNotesDialog = lazy(() => import('./volume-notes-dialog.tsx'));
 const RemoveVolumeDialog = lazy(() => import('./remove-volume-dialog.tsx'));
 
@@ -51,7 +50,7 @@ const emptyTexts: Readonly<Record<ContentType, PlainKey>> = {
   import: 'content.emptyImport',
 };
 
-const TemplateDialog = lazyPage('guests', () => import('../../forms/templates/template-dialog.tsx'));
+const TemplateDialog = lazy(() => import('../../forms/templates/template-dialog.tsx'));
 
 /**
  * Content types from which a guest can be created. Each entry holds the wizard's path, the query parameter

@@ -9,13 +9,12 @@ import { UnlessOffline } from '../../components/feedback/unless-offline.tsx';
 import { ObjectIcon, StateBadge } from '../../components/object-icon.tsx';
 import { ObjectPage } from '../../components/object-page.tsx';
 import { useT } from '../../i18n/index.ts';
-import { lazyPage } from '../../i18n/lazy-page.ts';
 import NotFound from '../not-found.tsx';
 import { StorageContent } from './content.tsx';
 import { StorageSummary } from './summary.tsx';
 import { contentTypes, storageTabs } from './tabs.ts';
 
-const ObjectPermissions = lazyPage('rights', () => import('../permissions/object-permissions.tsx'));
+const ObjectPermissions = lazy(() => import('../permissions/object-permissions.tsx'));
 
 const Trash = lazy(() => import('../protection/trash.tsx'));
 

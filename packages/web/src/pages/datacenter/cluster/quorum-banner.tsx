@@ -1,8 +1,7 @@
-import { Suspense } from 'react';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
+import { lazy, Suspense } from 'react';
 import { useCluster } from './use-cluster.ts';
 
-const QuorumNotice = lazyPage('cluster', () => import('./quorum-notice.tsx'));
+const QuorumNotice = lazy(() => import('./quorum-notice.tsx'));
 
 /** Shown on every page while the cluster has no quorum. The notice and its strings are loaded on demand. */
 export function QuorumBanner() {

@@ -4,7 +4,7 @@ import type { ResultOf } from '@ryokan/api/method.ts';
 import { haResourceDelete } from '@ryokan/api/methods/ha/ha.ts';
 import { haFence, haMaintenance, haStatus } from '@ryokan/api/methods/ha/ha-status.ts';
 import { textIn } from '@ryokan/api/text.ts';
-import { Suspense, useState } from 'react';
+import { lazy, Suspense, useState } from 'react';
 import { Link } from 'react-router';
 import { guestDisplayName } from '../../../api/guest-kinds.ts';
 import { useOfflineNodeNames, useResources } from '../../../api/hooks.ts';
@@ -22,7 +22,6 @@ import { toastError } from '../../../components/feedback/toasts.tsx';
 import { HaState, useHaStateText } from '../../../components/ha-state.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { Arming } from './arming.tsx';
 import { BalancePlan } from './balance-plan.tsx';
@@ -34,7 +33,7 @@ import { Rules } from './rules.tsx';
 import { sidOf } from './sid.ts';
 import { WhatIfDialog } from './what-if-dialog.tsx';
 
-const ReplicationDialog = lazyPage('guests', () => import('../replication/replication-dialog.tsx'));
+const ReplicationDialog = lazy(() => import('../replication/replication-dialog.tsx'));
 
 type Row = ResultOf<typeof haStatus>[number];
 
@@ -231,9 +230,11 @@ function Resources(props: {
 
 function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDialog) => void }) {
   const t = useT();
+  // Without quorum, this node cannot tell whether the others are down or it is cut off from them.
+  const hasQuorum = !rows.some(({ quorate }) => quorate === 0);
   const offline = useOfflineNodeNames();
   const agents = rows.filter(({ type }) => type === 'lrm');
-  const manager = rows.find(({ type }) => type === 'master')?.node;
+  const manager = hasQuorum ? rows.find(({ type }) => type === 'master')?.node : undefined;
   return (
     <DataTable<Row>
       inline
@@ -255,7 +256,7 @@ function Nodes({ rows, onOpen }: { rows: readonly Row[]; onOpen: (open: OpenDial
           title: t('column.status'),
           render: ({ node, state = '' }) =>
             // The manager says "unknown" of a node that it cannot reach, also after it has fenced the node.
-            offline.includes(node) && (state === 'unknown' || state === 'gone') ? (
+            hasQuorum && offline.includes(node) && (state === 'unknown' || state === 'gone') ? (
               <Badge tone="bad">{t('state.offline')}</Badge>
             ) : (
               <HaState state={state} />

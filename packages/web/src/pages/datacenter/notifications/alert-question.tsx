@@ -1,15 +1,14 @@
 import { Button } from '@patternfly/react-core';
 import { alertsStatus } from '@ryokan/api/methods/cluster/alerts.ts';
-import { Suspense, useState } from 'react';
+import { lazy, Suspense, useState } from 'react';
 import { useCan } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { setPreferences, usePreferences } from '../../../util/preferences.ts';
 import './alert-question.css';
 
-const AlertSetup = lazyPage('notifications', () => import('./alert-setup.tsx'));
+const AlertSetup = lazy(() => import('./alert-setup.tsx'));
 
 const postponeMs = 7 * 86_400_000;
 

@@ -1,7 +1,7 @@
 import { Button } from '@patternfly/react-core';
 import PlusIcon from '@patternfly/react-icons/dist/esm/icons/plus-icon';
 import { storageList } from '@ryokan/api/methods/storage/storage.ts';
-import { Suspense, useState } from 'react';
+import { lazy, Suspense, useState } from 'react';
 import { Link, useSearchParams } from 'react-router';
 import { useResources } from '../../../api/hooks.ts';
 import { useCall } from '../../../api/query.ts';
@@ -12,7 +12,6 @@ import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
 import { DataTable } from '../../../components/tables/data-table.tsx';
 import { type Translate, useT } from '../../../i18n/index.ts';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { storageTypeName } from '../../../util/storage-type.ts';
 import { useOpenRequest } from '../../../util/use-open-request.ts';
 import { contentTypes } from '../../storage/tabs.ts';
@@ -20,7 +19,7 @@ import { type OpenDefinition, StorageDefinitionDialog, storageEntries } from './
 import { formatStorageLocation } from './storage-definition.ts';
 import { type StorageDefinition, StorageDialog } from './storage-dialog.tsx';
 
-const SanWizard = lazyPage(['san', 'storages'], () => import('../../san/san-wizard.tsx'));
+const SanWizard = lazy(() => import('../../san/san-wizard.tsx'));
 
 /** Page that lists the storage definitions of the datacenter and the nodes that each one is available on. */
 export default function DatacenterStorage() {

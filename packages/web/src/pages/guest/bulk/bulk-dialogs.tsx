@@ -2,7 +2,7 @@
 
 import { guestAction, powerState } from '@ryokan/api/guest-actions.ts';
 import { checkFormat } from '@ryokan/api/schema/formats.ts';
-import { useState } from 'react';
+import { lazy, useState } from 'react';
 import { guestGroups } from '../../../api/guest-groups.ts';
 import type { PowerAction } from '../../../api/guest-kinds.ts';
 import { useResources } from '../../../api/hooks.ts';
@@ -14,7 +14,6 @@ import { useShownState } from '../../../forms/core/shown-state.ts';
 import { AreaField, CheckField, SelectField, TextField } from '../../../forms/fields.tsx';
 import { FormDialog, stayOpen } from '../../../forms/form-dialog.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
 import { localized } from '../../../i18n/messages.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { type BulkAction, setGuestDialog } from '../actions/guest-dialog-state.ts';
@@ -38,7 +37,7 @@ import {
   tagOperation,
 } from './operations.ts';
 
-const MigrateDialog = lazyPage('system', () => import('../../node/system/migrate-all-dialog.tsx'));
+const MigrateDialog = lazy(() => import('../../node/system/migrate-all-dialog.tsx'));
 
 interface Props {
   readonly guests: readonly Guest[];

@@ -9,7 +9,6 @@ import { invalidate } from '../../../api/query.ts';
 import { hasAreaPrivilege } from '../../../api/session.ts';
 import { Panel } from '../../../components/facts.tsx';
 import { useT } from '../../../i18n/index.ts';
-import { lazyPage } from '../../../i18n/lazy-page.ts';
 import type { GuestTabProps } from '../tab-props.ts';
 import { BackupRows, OwnBackupRows } from './backup-rows.tsx';
 import { HaStatusRow, ReplicaRow } from './cluster-rows.tsx';
@@ -20,7 +19,7 @@ const BackupDialog = lazy(() => import('../backups/backup-dialog.tsx'));
 const AddToJobDialog = lazy(() => import('../../datacenter/backup/add-to-job-dialog.tsx'));
 const TestDialog = lazy(() => import('./test-dialog.tsx'));
 const ReplicationDialog = lazy(() => import('../../datacenter/replication/replication-dialog.tsx'));
-const ResourceDialog = lazyPage('cluster', () => import('../../datacenter/ha/resource-dialog.tsx'));
+const ResourceDialog = lazy(() => import('../../datacenter/ha/resource-dialog.tsx'));
 
 const backupTasks = new Set(['vzdump', 'vzboottest', 'vzverify', 'imgdel']);
 
