@@ -1,6 +1,6 @@
 import { Button, Modal, ModalBody, ModalFooter, ModalHeader } from '@patternfly/react-core';
 import { type ReactNode, useId, useRef, useState } from 'react';
-import { useUnsavedInput } from '../forms/core/unsaved-input.ts';
+import { useLeaveGuard, useUnsavedInput } from '../forms/core/unsaved-input.ts';
 import { useT } from '../i18n/index.ts';
 import { DialogCloseButton } from './dialog-close-button.tsx';
 
@@ -25,7 +25,7 @@ export interface DialogProps {
 
 /**
  * Base dialog with a title, body and buttons. Use `FormDialog` for forms and `ConfirmDialog` for
- * confirmations. Esc and the close icon ask before they discard the input of a form.
+ * confirmations. Esc, the close icon and leaving the page ask before they discard the input of a form.
  */
 export function Dialog(props: DialogProps) {
   const t = useT();
@@ -36,6 +36,8 @@ export function Dialog(props: DialogProps) {
   const isAsking = wasAsked && !props.isSubmitted;
   const lastFocus = useRef<Element>(null);
   const mustAsk = () => !props.isSubmitted && input.exists();
+  // A dialog that has replaced its form with a result has nothing to lose.
+  useLeaveGuard(() => mustAsk() && document.querySelector(`[aria-labelledby="${title}"] form`) !== null);
   const dismiss = () => {
     if (!mustAsk()) return onClose?.();
     lastFocus.current = document.activeElement;

@@ -95,6 +95,8 @@ export function NumberField(
     min?: number;
     max?: number;
     step?: number;
+    /** Refuses fractions. */
+    whole?: boolean;
   },
 ) {
   const t = useT();
@@ -102,12 +104,17 @@ export function NumberField(
   const [isNotNumber, setNotNumber] = useState(false);
   const { value, min, max } = props;
   const numberError = () => {
-    if (value.trim() === '') return isNotNumber ? t('form.notANumber') : undefined;
+    if (isNotNumber && value === '') return t('form.notANumber');
+    // Otherwise the server would replace the cleared value with its default.
+    if (value.trim() === '') return props.required ? t('problem.missing') : undefined;
     if (min !== undefined && Number(value) < min) return t('problem.minimum', { limit: min });
     if (max !== undefined && Number(value) > max) return t('problem.maximum', { limit: max });
+    if (props.whole && !Number.isInteger(Number(value))) return t('form.notWhole');
     return checked(props);
   };
-  const { problem, events } = useFieldState(props, value, numberError());
+  // More digits can fix a value below the minimum, but not a negative one or one above the maximum.
+  const isHopeless = Number(value) < 0 || Number(value) > (max ?? Number.POSITIVE_INFINITY);
+  const { problem, events } = useFieldState(props, value, numberError(), isHopeless);
   return (
     <FieldFrame {...props} shownProblem={problem}>
       <span className="ry-number-field">

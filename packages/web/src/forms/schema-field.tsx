@@ -116,6 +116,7 @@ function NumberInput(props: Props) {
       {...(props.words.unit ? { unit: props.words.unit } : {})}
       {...(typeof schema.minimum === 'number' ? { min: schema.minimum } : {})}
       {...(typeof schema.maximum === 'number' ? { max: schema.maximum } : {})}
+      whole={schema.type === 'integer'}
       value={value === undefined ? '' : String(value)}
       onChange={(text) => props.onChange(text === '' ? undefined : Number(text))}
     />

@@ -1,6 +1,6 @@
 import { nodeNetworkConfirm } from '@ryokan/api/methods/network/node-network-trial.ts';
 import { useEffect, useState } from 'react';
-import { useParams } from 'react-router';
+import { Navigate, useParams } from 'react-router';
 import { retryOnNewConnection } from '../api/new-connection.ts';
 import { api } from '../api/session.ts';
 import { Alert } from '../components/feedback/alert.tsx';
@@ -16,6 +16,7 @@ export default function ConfirmNetwork() {
   const t = useT();
   const { node = '' } = useParams();
   const [result, setResult] = useState<{ readonly error?: unknown }>();
+  const [hasCode] = useState(location.hash.length > 1);
   useEffect(() => {
     const code = location.hash.slice(1);
     history.replaceState(null, '', location.pathname);
@@ -27,6 +28,8 @@ export default function ConfirmNetwork() {
       (error: unknown) => setResult({ error }),
     );
   }, [node]);
+  // After a reload, the code is gone. That page shows whether a change still awaits its confirmation.
+  if (!hasCode) return <Navigate to={`/node/${node}/network`} replace />;
   if (!result) return <Loading />;
   if (result.error !== undefined) return <ErrorNotice error={result.error} />;
   return (

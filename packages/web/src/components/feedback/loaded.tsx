@@ -1,5 +1,7 @@
 import type { ReactNode } from 'react';
-import { ErrorNotice } from './error-notice.tsx';
+import { useT } from '../../i18n/index.ts';
+import { Alert } from './alert.tsx';
+import { describeError, ErrorNotice } from './error-notice.tsx';
 import { Loading } from './loading.tsx';
 
 /** The subset of a query result that `Loaded` uses. */
@@ -11,15 +13,30 @@ export interface QueryState<T> {
 
 /**
  * Renders `children` once the query has data. Shows a placeholder while loading, or an error with a retry
- * button if the query fails.
+ * button if the query fails. Earlier data stays after a failure, with a warning that it may be out of date.
  */
 export function Loaded<T>(props: { answer: QueryState<T>; children: (data: T) => ReactNode }) {
   const { data, error, refetch } = props.answer;
-  if (data !== undefined) return props.children(data);
+  if (data !== undefined)
+    return (
+      <>
+        {error ? <Outdated error={error} /> : null}
+        {props.children(data)}
+      </>
+    );
   if (!error) return <Loading />;
   return (
     <div className="ry-summary">
       <ErrorNotice error={error} onRetry={() => void refetch()} />
     </div>
+  );
+}
+
+function Outdated({ error }: { error: unknown }) {
+  const t = useT();
+  return (
+    <Alert isInline variant="warning" title={t('error.outdated')}>
+      {describeError(error, t).text}
+    </Alert>
   );
 }

@@ -87,10 +87,10 @@ export interface FieldIdentity {
 
 /**
  * Registers a field with its form and returns the error to show. `invalid` is the field's own verdict on
- * `value`. Like the form's rules, it is shown once the user leaves the field, and never for a value that the
+ * `value`. Like the form's rules, it is shown once the user leaves the field, unless `showsAtOnce` is set, and never for a value that the
  * user has not changed: a stored value must not keep the other fields from being saved.
  */
-export function useFieldState(props: FieldIdentity, value: unknown, invalid?: string) {
+export function useFieldState(props: FieldIdentity, value: unknown, invalid?: string, showsAtOnce = false) {
   const t = useT();
   const form = useContext(FormContext);
   const [isEdited, setEdited] = useState(false);
@@ -111,7 +111,7 @@ export function useFieldState(props: FieldIdentity, value: unknown, invalid?: st
     return () => void fields?.delete(id);
   });
   const rejection = form?.rejections[id];
-  const isShown = wasLeft || form?.isRevealed;
+  const isShown = showsAtOnce || wasLeft || form?.isRevealed;
   return {
     problem:
       props.problem ||

@@ -10,6 +10,7 @@ import { RunningTasks } from '../../components/feedback/running-tasks.tsx';
 import { toastError } from '../../components/feedback/toasts.tsx';
 import { useTaskLink } from '../../frame/task-link.ts';
 import { useT } from '../../i18n/index.ts';
+import { useLeave } from '../../util/use-leave.ts';
 import { type GuestDraft, type GuestModel, type Problems, saveDraft } from './wizard-state.ts';
 
 interface Props<D extends GuestDraft, S extends string> {
@@ -41,6 +42,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
   const { model, steps, step, problems, onLeave, onGo } = props;
   const t = useT();
   const navigate = useNavigate();
+  const leave = useLeave();
   const { draft } = useContext(model.context);
   const [creation, setCreation] = useState<Creation>({ phase: 'idle' });
   const busy = creation.phase === 'busy';
@@ -117,7 +119,7 @@ export function WizardFooter<D extends GuestDraft, S extends string>(props: Prop
             ) : null}
           </>
         )}
-        <Button variant="link" onClick={() => navigate(-1)}>
+        <Button variant="link" onClick={leave}>
           {t(busy ? 'action.close' : 'action.cancel')}
         </Button>
       </div>

@@ -49,6 +49,7 @@ export const common = {
     'You do not have permission to do this. Ask an administrator; some actions require root@pam.',
   'error.locked': 'Another operation is in progress. Wait until its task has finished, then try again.',
   'error.notImplemented': 'This server does not support this function yet.',
+  'error.outdated': 'This information could not be refreshed and may be out of date.',
   'error.unauthenticated': 'Your session has expired. Log in again.',
   'error.unavailable':
     'Cannot connect to the server. Check your network connection and that the node is running.',

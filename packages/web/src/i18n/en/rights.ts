@@ -18,7 +18,11 @@ export const rights = {
   'access.editRole': 'Edit role: {{role}}',
   'access.editUser': 'Edit user: {{user}}',
   'access.email': 'Email',
+  'access.expired': 'Expired',
+  'access.noSuchDay': 'Enter an existing date, such as 2027-03-31.',
   'access.expireHelp': 'Last valid day, for example 2027-03-31. Leave empty for no expiry.',
+  'access.userDisabled': 'User disabled',
+  'access.userExpired': 'User expired',
   'access.expires': 'Expires',
   'access.factor': 'Two-factor authentication',
   'access.factorsBody':

@@ -18,7 +18,11 @@ export const rights = {
   'access.editRole': 'ロール {{role}} を編集',
   'access.editUser': 'ユーザー {{user}} を編集',
   'access.email': 'メールアドレス',
+  'access.expired': '期限切れ',
+  'access.noSuchDay': '2027-03-31 のように、実在する日付を入力してください。',
   'access.expireHelp': '有効な最終日 (例: 2027-03-31)。空欄の場合は無期限です。',
+  'access.userDisabled': 'ユーザーが無効',
+  'access.userExpired': 'ユーザーが期限切れ',
   'access.expires': '有効期限',
   'access.factor': '二要素認証',
   'access.factorsBody':

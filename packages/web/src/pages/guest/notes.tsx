@@ -7,6 +7,7 @@ import { run } from '../../api/run.ts';
 import { api } from '../../api/session.ts';
 import { Panel } from '../../components/facts.tsx';
 import { Alert } from '../../components/feedback/alert.tsx';
+import { useLeaveGuard } from '../../forms/core/unsaved-input.ts';
 import { useT } from '../../i18n/index.ts';
 import { useMayEdit } from './config/config-privileges.ts';
 import { configReads } from './config/use-entries.ts';
@@ -36,6 +37,7 @@ export function Notes({ guest, text, digest }: { guest: Guest; text: string; dig
     setDraft(text);
   };
   const editing = draft !== undefined;
+  useLeaveGuard(() => editing && draft !== original);
   return (
     <Panel
       title={t('notes.title')}

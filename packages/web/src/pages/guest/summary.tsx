@@ -2,7 +2,6 @@
 
 import { formatPortSpan } from '@ryokan/api/display/port-span.ts';
 import type { Method } from '@ryokan/api/method.ts';
-import { lxcAddresses, qemuAddresses } from '@ryokan/api/methods/network/guest-network.ts';
 import { lxcRrddata, qemuRrddata } from '@ryokan/api/methods/node/metrics.ts';
 import type { TObject, TSchema } from '@ryokan/api/schema/types.ts';
 import { textIn } from '@ryokan/api/text.ts';
@@ -10,7 +9,6 @@ import { lazy, type ReactNode, Suspense } from 'react';
 import { Link } from 'react-router';
 import type { GuestRef } from '../../api/guest-kinds.ts';
 import { type Config, useGuestConfig } from '../../api/hooks.ts';
-import { useCall } from '../../api/query.ts';
 import { type Guest, pathOf } from '../../api/rows.ts';
 import { Measure } from '../../components/charts/measure.tsx';
 import { Figure, Strip, UsageFigure } from '../../components/charts/meter.tsx';
@@ -21,6 +19,7 @@ import { Columns } from '../../components/tables/columns.tsx';
 import { useT } from '../../i18n/index.ts';
 import { useFormat } from '../../util/use-format.ts';
 import { ConnectCard } from './connect-card.tsx';
+import { useGuestAddresses } from './guest-addresses.ts';
 import { Notes } from './notes.tsx';
 import { GuestProblemAlerts } from './problem-alerts.tsx';
 import { ProtectionCard } from './protection/protection-card.tsx';
@@ -225,11 +224,6 @@ function GuestPlots({ guest }: { guest: Guest }) {
       />
     </Suspense>
   );
-}
-
-/** Fetches the addresses and forwarded ports that the node knows without the guest agent. */
-export function useGuestAddresses({ type, node, vmid }: GuestRef) {
-  return useCall(type === 'lxc' ? lxcAddresses : qemuAddresses, { node, vmid }, { everyMs: 10_000 });
 }
 
 /** Lists IP addresses with their interface names, one per line. */

@@ -11,6 +11,7 @@ import { ErrorNotice } from '../../components/feedback/error-notice.tsx';
 import { Loading } from '../../components/feedback/loading.tsx';
 import { useDefaultBridge } from '../../forms/bridge-field.tsx';
 import { FormContext, useFormState } from '../../forms/core/form-state.ts';
+import { forgetUnsavedInput, useLeaveGuard } from '../../forms/core/unsaved-input.ts';
 import { bindingsOf } from '../../forms/core/use-fields.ts';
 import { CheckField, NumberField, SelectField, TextField } from '../../forms/fields.tsx';
 import { usePoolField } from '../../forms/pool-field.tsx';
@@ -18,6 +19,7 @@ import { VmidField } from '../../forms/vmid-field.tsx';
 import { useWizardStorages } from '../../forms/wizard/storage-field.tsx';
 import { useT } from '../../i18n/index.ts';
 import { localized } from '../../i18n/messages.ts';
+import { useLeave } from '../../util/use-leave.ts';
 import { DiskChoiceFields, NetChoiceFields } from './choice-fields.tsx';
 import { DetectedSettings } from './detected-settings.tsx';
 import { draftOf, type ImportDraft, importParams, problemsOf } from './import-draft.ts';
@@ -51,6 +53,9 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
   const draft = { ...entered, vmid: typedVmid ?? String(nextid ?? '') };
   const pool = usePoolField(undefined, draft.vmid.trim());
   const form = useFormState(true);
+  const leave = useLeave();
+  const [initial] = useState(entered);
+  useLeaveGuard(() => entered !== initial || typedVmid !== undefined);
   const change = (part: Partial<ImportDraft>) => setDraft((before) => ({ ...before, ...part }));
   const problems = problemsOf(node, metadata, draft);
   const problem = (key: string) => {
@@ -66,6 +71,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
       const upid = await api.call(qemuCreate, { ...checked.value, ...pool.params });
       const page = `/qemu/${draft.vmid.trim()}/summary`;
       trackTask(upid, page);
+      forgetUnsavedInput();
       navigate(`${page}?task=${encodeURIComponent(upid)}`);
     } catch (failure) {
       setError(form.reject(failure));
@@ -92,11 +98,18 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
             problem={typedVmid === undefined ? undefined : problem('vmid')}
           />
           <TextField {...bind('name')} label={t('column.name')} problem={problem('name')} />
-          <NumberField {...bind('cores')} label={t('hardware.cores')} min={1} problem={problem('cores')} />
+          <NumberField
+            {...bind('cores')}
+            label={t('hardware.cores')}
+            required
+            min={1}
+            problem={problem('cores')}
+          />
           <NumberField
             {...bind('memory')}
             label={t('column.memory')}
             unit="MiB"
+            required
             min={16}
             problem={problem('memory')}
           />
@@ -121,7 +134,7 @@ function Choices({ node, metadata, start }: FormProps & { start: ImportDraft }) 
           <Button type="submit" isLoading={busy} isDisabled={busy || Object.keys(problems).length > 0}>
             {t('import.begin')}
           </Button>
-          <Button variant="link" onClick={() => navigate(-1)}>
+          <Button variant="link" onClick={leave}>
             {t('action.cancel')}
           </Button>
         </div>

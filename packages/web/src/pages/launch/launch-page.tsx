@@ -1,18 +1,19 @@
 /** Launches guests from an image: first the form, then the login commands. The URL keeps the result across a reload. */
+
 import { launchOptions } from '@ryokan/api/methods/guests/launch.ts';
-import { useLocation, useNavigate, useSearchParams } from 'react-router';
+import { useSearchParams } from 'react-router';
 import { useOnlineNodeNames } from '../../api/hooks.ts';
 import { useCall } from '../../api/query.ts';
 import { Loaded } from '../../components/feedback/loaded.tsx';
 import { useChoice } from '../../forms/core/shown-state.ts';
+import { useLeave } from '../../util/use-leave.ts';
 import CreatePage from '../create/create-page.tsx';
 import { keyFileOf } from './key-pair.ts';
 import { LaunchForm } from './launch-form.tsx';
 import { LaunchResult } from './launch-result.tsx';
 
 export default function LaunchPage() {
-  const navigate = useNavigate();
-  const isFirstPage = useLocation().key === 'default';
+  const leave = useLeave();
   const [search, setSearch] = useSearchParams();
   // The parameter `task` would open the task log on top of the result.
   const upid = search.get('result');
@@ -39,7 +40,7 @@ export default function LaunchPage() {
               node={node}
               onNode={setNode}
               onLaunched={(result, key) => setSearch({ result, ...(key ? { key } : {}) }, { replace: true })}
-              onClose={() => void (isFirstPage ? navigate('/') : navigate(-1))}
+              onClose={leave}
             />
           )}
         </Loaded>

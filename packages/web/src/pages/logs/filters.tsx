@@ -90,6 +90,7 @@ export function TimeFilter({ onChange }: { onChange: (range: TimeRange) => void 
               className="ry-log-time-field"
               aria-label={t(name === 'since' ? 'logs.since' : 'logs.until')}
               value={times[name]}
+              validated={times.until !== '' && times.until < times.since ? 'error' : 'default'}
               onChange={(_, value) => apply(choice, { ...times, [name]: value })}
             />
           ))

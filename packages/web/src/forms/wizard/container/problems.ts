@@ -28,6 +28,7 @@ export function problemsOf(draft: ContainerDraft, node: NodeSize = {}): Problems
   const fields = {
     ...cpus,
     ...(draft.memory.trim() === '' ? { memory: missing } : {}),
+    ...(draft.swap.trim() === '' ? { swap: missing } : {}),
     ...loginProblems(draft),
     ...diskProblems(draft),
     ...netDeviceProblems(draft.nics),

@@ -3,6 +3,7 @@
 import type { ResultOf } from '@ryokan/api/method.ts';
 import { groupList, groupUpdate, userList, userUpdate } from '@ryokan/api/methods/access/access.ts';
 import { tfaDelete, tfaUser } from '@ryokan/api/methods/access/access-tfa.ts';
+import { parseLocalTime } from '@ryokan/api/methods/node/local-time.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -33,9 +34,7 @@ function dayOf(seconds: number | undefined): string {
  * invalid date.
  */
 function endOf(day: string): number | undefined {
-  if (day.trim() === '') return 0;
-  const time = /^\d{4}-\d{2}-\d{2}$/.test(day.trim()) ? Date.parse(`${day.trim()}T23:59:59`) : Number.NaN;
-  return Number.isNaN(time) ? undefined : time / 1000;
+  return day.trim() === '' ? 0 : parseLocalTime(`${day.trim()} 23:59:59`);
 }
 
 export function EditUserDialog({ user, onClose }: { user: User; onClose: () => void }) {
@@ -80,7 +79,8 @@ export function EditUserDialog({ user, onClose }: { user: User; onClose: () => v
         {...bind('day', 'user-expire')}
         label={t('access.expires')}
         help={t('access.expireHelp')}
-        problem={expire === undefined ? t('access.expireHelp') : undefined}
+        problem={expire === undefined ? t('access.noSuchDay') : undefined}
+        warning={expire && expire * 1000 < Date.now() ? t('rights.cannotLogIn') : undefined}
       />
       {field('comment', t('access.comment'))}
     </FormDialog>

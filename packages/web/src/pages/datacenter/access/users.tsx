@@ -7,7 +7,6 @@ import { useCanAnywhere } from '../../../api/privileges.ts';
 import { useCall } from '../../../api/query.ts';
 import { requestOf } from '../../../api/request.ts';
 import { useSession } from '../../../api/session.ts';
-import { Badge } from '../../../components/badge.tsx';
 import { ConfirmDialog } from '../../../components/confirm-dialog.tsx';
 import { Empty } from '../../../components/feedback/empty.tsx';
 import { Loaded } from '../../../components/feedback/loaded.tsx';
@@ -22,9 +21,10 @@ import { AddTokenDialog, SecretDialog } from '../../permissions/token-dialogs.ts
 import { type Removal, RemovalDialog } from '../removal.tsx';
 import { AddUserDialog, PasswordDialog } from './access-dialogs.tsx';
 import { EditUserDialog, UserFactorsDialog } from './edit-dialogs.tsx';
+import { LoginState, loginStateOf } from './login-state.tsx';
 
 type User = ResultOf<typeof userList>[number];
-type Token = NonNullable<User['tokens']>[number] & { readonly userid: string };
+type Token = NonNullable<User['tokens']>[number] & { readonly userid: string; readonly owner: User };
 
 export function UserTable() {
   const t = useT();
@@ -71,12 +71,8 @@ export function UserTable() {
       key: 'enable',
       title: t('column.status'),
       width: '8rem',
-      sort: (user) => user.enable,
-      render: (user) => (
-        <Badge tone={user.enable === 0 ? 'quiet' : 'good'}>
-          {user.enable === 0 ? t('word.disabled') : t('access.enabled')}
-        </Badge>
-      ),
+      sort: (user) => loginStateOf(user),
+      render: (user) => <LoginState account={user} />,
     },
     {
       key: 'name',
@@ -159,7 +155,9 @@ export function TokenTable() {
   const self = useSession()?.username;
   const mayChange = ({ userid }: { userid: string }) => mayManage || userid === self;
   const tokensOf = (users: readonly User[]): Token[] =>
-    users.flatMap((user) => (user.tokens ?? []).map((token) => ({ ...token, userid: user.userid })));
+    users.flatMap((user) =>
+      (user.tokens ?? []).map((token) => ({ ...token, userid: user.userid, owner: user })),
+    );
   const nameOf = (token: Token) => `${token.userid}!${token.tokenid}`;
   const remove = (token: Token) =>
     setRemoval({
@@ -183,6 +181,13 @@ export function TokenTable() {
                 title: t('word.token'),
                 sort: nameOf,
                 render: (token) => <span className="ry-id">{nameOf(token)}</span>,
+              },
+              {
+                key: 'state',
+                title: t('column.status'),
+                width: '11rem',
+                sort: (token) => loginStateOf(token, token.owner),
+                render: (token) => <LoginState account={token} owner={token.owner} />,
               },
               {
                 key: 'privsep',

@@ -36,7 +36,7 @@ import {
 } from './guest-selection.ts';
 import { GuestSelectionFields } from './guest-selection-fields.tsx';
 import { JobNodeField } from './job-node-field.tsx';
-import { RetentionFields, retentionOf } from './retention-fields.tsx';
+import { areValidCounts, RetentionFields, retentionOf } from './retention-fields.tsx';
 import { RetentionPreview, useRetentionProposal } from './retention-preview.tsx';
 import { SpaceEstimate } from './space-estimate.tsx';
 
@@ -197,15 +197,17 @@ export function BackupJobDialog(props: {
           </button>
         </div>
       ) : null}
-      <RetentionPreview
-        nodes={destination ? nodesToAsk(destination, node || undefined) : []}
-        storage={storage}
-        retention={retention}
-        definition={definition}
-        job={job}
-        guests={selected}
-      />
-      {!job && definition ? (
+      {areValidCounts(keep) ? (
+        <RetentionPreview
+          nodes={destination ? nodesToAsk(destination, node || undefined) : []}
+          storage={storage}
+          retention={retention}
+          definition={definition}
+          job={job}
+          guests={selected}
+        />
+      ) : null}
+      {!job && definition && areValidCounts(keep) ? (
         <SpaceEstimate storage={definition} retention={retention} guests={selected} />
       ) : null}
       {copyTargets.length > 0 || copyTo !== '' ? (

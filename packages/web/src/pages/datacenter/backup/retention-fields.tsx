@@ -21,9 +21,13 @@ export const keepAll = 'keep-all=1';
  */
 export function retentionOf(counts: Counts): string {
   const entered = Object.entries(counts).filter(([, count]) => count.trim() !== '');
-  const rules = entered.filter(([, count]) => Number(count) > 0).map((entry) => entry.join('='));
+  const rules = entered.filter(([, count]) => Number(count) !== 0).map((entry) => entry.join('='));
   return entered.length > 0 && rules.length === 0 ? keepAll : rules.join(',');
 }
+
+/** Returns whether all fields are valid. Nothing may be predicted from other counts. */
+export const areValidCounts = (counts: Counts): boolean =>
+  Object.values(counts).every((count) => Number.isInteger(Number(count)) && Number(count) >= 0);
 
 /** One count field per retention rule. Shows all rules unless `rules` selects some. */
 export function RetentionFields({
@@ -43,6 +47,7 @@ export function RetentionFields({
       key={rule}
       id={rule}
       label={t(labels[rule])}
+      whole
       min={0}
       max={999}
       value={value[rule] ?? ''}

@@ -4,7 +4,7 @@ import { SelectField } from '../../../forms/fields.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import './retention-simulator.css';
-import { RetentionFields } from './retention-fields.tsx';
+import { areValidCounts, RetentionFields } from './retention-fields.tsx';
 
 /** Backup intervals in hours, mapped to their labels. */
 const intervals = {
@@ -50,19 +50,23 @@ export function RetentionSimulator() {
         />
         <RetentionFields value={keep} onChange={setKeep} />
       </div>
-      <p aria-live="polite">
-        <strong>{t('retention.result', { count: times.length })}</strong>{' '}
-        {oldest === undefined ? null : t('retention.oldest', { time: format.day(oldest / 1000) })}
-      </p>
-      <Calendar times={times} now={now} />
-      <details>
-        <summary>{t('retention.list')}</summary>
-        <ol className="ry-retention-list">
-          {times.map((time) => (
-            <li key={time}>{format.dateTime(time / 1000)}</li>
-          ))}
-        </ol>
-      </details>
+      {areValidCounts(keep) ? (
+        <>
+          <p aria-live="polite">
+            <strong>{t('retention.result', { count: times.length })}</strong>{' '}
+            {oldest === undefined ? null : t('retention.oldest', { time: format.day(oldest / 1000) })}
+          </p>
+          <Calendar times={times} now={now} />
+          <details>
+            <summary>{t('retention.list')}</summary>
+            <ol className="ry-retention-list">
+              {times.map((time) => (
+                <li key={time}>{format.dateTime(time / 1000)}</li>
+              ))}
+            </ol>
+          </details>
+        </>
+      ) : null}
     </div>
   );
 }

@@ -31,9 +31,13 @@ export function JobState({ job, children }: { job: ReplicationJob; children?: Re
 
 export function StateBadge({ job }: { job: ReplicationJob }) {
   const t = useT();
-  const isTargetOffline = useOfflineNodeNames().includes(job.target);
+  const offline = useOfflineNodeNames();
+  const isTargetOffline = offline.includes(job.target);
   if (job.remove_job) return <Badge tone="warn">{t('replication.removing')}</Badge>;
   if (job.disable) return <Badge tone="quiet">{t('word.disabled')}</Badge>;
+  // Only the source node knows how its job is doing.
+  if (job.error === undefined && offline.includes(job.source ?? ''))
+    return <Badge tone="warn">{t('state.unknown')}</Badge>;
   if (job.pid !== undefined)
     return (
       <Badge tone="info" busy>

@@ -137,6 +137,7 @@ function RetentionField({ value, onChange }: { value: FieldValue; onChange: (val
             key={rule}
             id={`storage-${rule}`}
             label={t(label)}
+            whole
             min={0}
             value={counts[rule] ?? ''}
             onChange={(count) => onChange(withRetentionCount(value, rule, count))}

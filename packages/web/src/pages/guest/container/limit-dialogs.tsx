@@ -32,6 +32,8 @@ export function MemoryDialog({ group, row, target, onClose }: DeviceDialogProps)
         {...bind('value', key)}
         label={label}
         unit="MiB"
+        required
+        whole
         min={key === 'swap' ? 0 : 16}
         step={128}
         help={

@@ -98,7 +98,7 @@ export function HaStatusRow({ guest, open, isCluster }: RowProps & { isCluster: 
       actions={[enabled && mayChange && [t('protection.enableHa'), () => open('ha')]]}
     >
       {hastate !== undefined ? (
-        <HaState state={hastate} />
+        <HaState state={guest.status === 'unknown' && hastate === 'started' ? 'unknown' : hastate} />
       ) : isCluster ? (
         <>
           <Badge tone="quiet">{t('protection.haOff')}</Badge>

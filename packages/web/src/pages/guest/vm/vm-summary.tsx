@@ -7,7 +7,8 @@ import { StateBadge } from '../../../components/object-icon.tsx';
 import { useT } from '../../../i18n/index.ts';
 import { useFormat } from '../../../util/use-format.ts';
 import { osTypes } from '../config/option-list.ts';
-import { AddressList, GuestSummary, useGuestAddresses } from '../summary.tsx';
+import { useGuestAddresses } from '../guest-addresses.ts';
+import { AddressList, GuestSummary } from '../summary.tsx';
 import type { GuestTabProps } from '../tab-props.ts';
 import { addressesOf } from './agent/agent-model.ts';
 

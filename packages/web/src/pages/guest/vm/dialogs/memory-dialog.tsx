@@ -50,6 +50,8 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
         {...bind('memory')}
         label={t('column.memory')}
         unit="MiB"
+        required
+        whole
         min={16}
         step={256}
         help={format.bytes(Number(memory) * 1024 ** 2 || 0)}
@@ -64,6 +66,7 @@ export function MemoryDialog({ row, target, onClose }: DeviceDialogProps) {
           id="balloon"
           label={t('hardware.minMemory')}
           unit="MiB"
+          whole
           min={16}
           placeholder={memory}
           value={balloon}

@@ -64,7 +64,7 @@ export function MoveDiskDialog({ row, target, onClose }: DiskDialogProps) {
         storage: storage || currentStorage,
         delete: remove,
         ...(format ? { format: format as DiskFormat } : {}),
-        ...(Number(limit) > 0 ? { bwlimit: Number(limit) * 1024 } : {}),
+        ...(Number(limit) > 0 ? { bwlimit: Math.ceil(Number(limit) * 1024) } : {}),
       })}
     >
       <p className="ry-id">{volume}</p>

@@ -41,8 +41,8 @@ export function ProcessorDialog({ row, target, onClose }: DeviceDialogProps) {
       onClose={onClose}
     >
       <div className="ry-form-grid">
-        <NumberField {...bind('sockets')} label={t('hardware.sockets')} min={1} />
-        <NumberField {...bind('cores')} label={t('hardware.cores')} min={1} />
+        <NumberField {...bind('sockets')} required whole label={t('hardware.sockets')} min={1} />
+        <NumberField {...bind('cores')} required whole label={t('hardware.cores')} min={1} />
       </div>
       <p role="status">{t('wizard.cpuTotal', { count: Number.isFinite(total) ? total : 0 })}</p>
       <CpuModelField
