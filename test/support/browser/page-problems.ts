@@ -2,10 +2,12 @@
  * Automated checks for visual and accessibility problems on Web UI pages, across languages, themes and
  * viewport widths.
  */
+
 import type { Page } from 'playwright-core';
 import { crampedTables } from '../../../packages/web/test/cramped-tables.ts';
 import type { PageScenario } from '../../../packages/web/test/page-scenario.ts';
 import { accessibilityFindings, axeVisualRules, type PageOptions, screenshot } from './browser.ts';
+import { textKeys } from './routes.ts';
 
 export interface Variant extends PageOptions {
   readonly name: string;
@@ -152,7 +154,10 @@ async function showVariant(page: Page, { locale, colorScheme = 'light', viewport
   await page.setViewportSize(viewport);
   await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
   if (page.url() === 'about:blank') return;
-  const language = locale.slice(0, 2);
+  await switchLanguage(page, locale.slice(0, 2));
+}
+
+export async function switchLanguage(page: Page, language: string): Promise<void> {
   await page.evaluate(`{
     const key = 'ryokan.preferences';
     const preferences = JSON.parse(localStorage.getItem(key) ?? '{}');
@@ -250,15 +255,8 @@ async function faultsOf(page: Page, variant: Variant, english: ReadonlySet<strin
   const lines = await visibleLines(page);
   if (variant.locale === 'ja-JP' && !lines.some((line) => /[\u3040-\u30ff\u4e00-\u9fff]/.test(line)))
     faults.push('no Japanese text');
-  // A missing translation shows up as its key, such as `wizard.next`. The pattern lists the key prefixes so
-  // that file and host names do not match.
   for (const line of lines) {
-    if (
-      /^(?:action|agent|cloudinit|column|container|content|disk|error|guest|hardware|newct|oci|snapshot|state|summary|tab|templates|wizard)\.[a-zA-Z]+$/.test(
-        line,
-      )
-    )
-      faults.push(`no text for ${line}`);
+    if (textKeys.has(line)) faults.push(`no text for ${line}`);
     if (
       variant.locale === 'ja-JP' &&
       english.has(line) &&
