@@ -1,9 +1,9 @@
 /**
  * Loads every route of the Web UI directly on a real node, as after a reload or from a bookmark. A page must not show a
  * raw key, log an error or send a request that the node refuses, even if the user may not use that page.
- * RYOKAN_PAGES is a regular expression that selects paths.
+ * RYOKAN_PAGES is a regular expression that selects paths. Faulty pages are saved in test-output/routes.
  */
-import { mkdir } from 'node:fs/promises';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Browser, Page, Request } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -121,7 +121,10 @@ test.each([
       }
       // The browser also logs each refused request, but without its path.
       const found = new Set(problems.splice(0).filter((text) => !text.includes('Failed to load resource')));
-      if (found.size > 0) await screenshot(page, `routes/${user}-${locale}${path.replace(/\W/g, '-')}`);
+      if (found.size > 0) {
+        const picture = await screenshot(page, `routes/${user}-${locale}${path.replace(/\W/g, '-')}`);
+        await writeFile(picture.replace(/png$/, 'txt'), [...found].join('\n'));
+      }
       expect.soft([...found], path).toEqual([]);
     }
     await context.close();

@@ -4,8 +4,8 @@ import { lazy, Suspense, useEffect } from 'react';
 import { Navigate, useLocation, useParams } from 'react-router';
 import { useGuest } from '../api/hooks.ts';
 import { startLiveUpdates } from '../api/live.ts';
-import { guestDisplayName, guestState } from '../api/rows.ts';
-import { useSession } from '../api/session.ts';
+import { guestDisplayName, guestState, pathOf } from '../api/rows.ts';
+import { hasAreaPrivilege, useSession } from '../api/session.ts';
 import { Loading } from '../components/feedback/loading.tsx';
 import { Toasts } from '../components/feedback/toasts.tsx';
 import { useT } from '../i18n/index.ts';
@@ -39,6 +39,7 @@ function ConsoleContent() {
     document.title = `${title} · ${port ?? t('tab.console')} – Ryokan`;
   }, [title, port, t]);
   if (!guest) return loaded ? <NotFound what={t('guest.notFound', { vmid: id })} /> : <Loading />;
+  if (!hasAreaPrivilege('vms', 'VM.Console')) return <Navigate to={`${pathOf(guest)}/summary`} replace />;
   const state: GuestState = guestState(guest);
   const available = guestAction('console', state).allowed;
   const off = <StoppedGuest guest={guest} state={state} />;

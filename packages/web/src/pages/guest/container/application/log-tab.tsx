@@ -1,7 +1,10 @@
 import { Button } from '@patternfly/react-core';
 import { lxcOutput } from '@ryokan/api/methods/lxc/lxc-application.ts';
 import { useEffect, useRef } from 'react';
+import { Navigate } from 'react-router';
+import { useGuestConfig } from '../../../../api/hooks.ts';
 import { useCall } from '../../../../api/query.ts';
+import { pathOf } from '../../../../api/rows.ts';
 import { Panel } from '../../../../components/facts.tsx';
 import { Loaded } from '../../../../components/feedback/loaded.tsx';
 import { useT } from '../../../../i18n/index.ts';
@@ -11,7 +14,22 @@ import './log-tab.css';
 
 const lines = 1000;
 
-export default function LogTab({ guest: { node, vmid } }: GuestTabProps) {
+/** Only an application container has a log. */
+export default function LogTab(props: GuestTabProps) {
+  return (
+    <Loaded answer={useGuestConfig(props.guest)}>
+      {(config) =>
+        config['oci-config'] === undefined ? (
+          <Navigate to={`${pathOf(props.guest)}/summary`} replace />
+        ) : (
+          <Log {...props} />
+        )
+      }
+    </Loaded>
+  );
+}
+
+function Log({ guest: { node, vmid } }: GuestTabProps) {
   const t = useT();
   const answer = useCall(lxcOutput, { node, vmid, lines }, { everyMs: useVisible() ? 2_000 : 0 });
   return (
