@@ -28,6 +28,7 @@ import { application } from './launch/application.ts';
 import { demo } from './launch/demo.ts';
 import { exec } from './launch/exec.ts';
 import { launch } from './launch/launch.ts';
+import { stack } from './launch/stack.ts';
 import { childFlag, type Role, serveRole } from './lib/children.ts';
 import { guestsRole } from './lib/cluster-guests.ts';
 import type { Bench } from './lib/figure.ts';
@@ -56,6 +57,7 @@ const benches: Readonly<Record<string, Bench>> = {
   clone,
   launch,
   application,
+  stack,
   demo,
   exec,
   class: classCreation,

@@ -1,6 +1,6 @@
 /** Checks the capitals and periods of error messages (docs/contributing.md). */
 
-const names = /^(?:Ceph|Idempotency-Key|Intel|Linux|Node\.js|Ryokan|Secure Boot)\b/;
+const names = /^(?:Ceph|Compose|Docker|Idempotency-Key|Intel|Linux|Node\.js|Ryokan|Secure Boot)\b/;
 
 /**
  * Texts of Proxmox VE and the operating system, which clients may match. A message may continue after one of

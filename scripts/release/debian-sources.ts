@@ -3,8 +3,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { ExecError, run } from '@ryokan/server/host/process/exec.ts';
+import { imageCacheFolder } from '@ryokan/server/launch/builders/built-images.ts';
 import type { TinyContents } from '@ryokan/server/launch/builders/tiny.ts';
-import { imageCacheFolder } from '@ryokan/server/launch/builders/tiny-store.ts';
 import { type BaseSystem, packageFields, suite } from '../iso/base-system.ts';
 
 /** Returns NAME=VERSION of each source package. The signed kernel and boot loaders name theirs only in Built-Using. */

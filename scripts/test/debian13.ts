@@ -6,7 +6,7 @@ import { packageCache } from '@ryokan/admin/lab/lab-network.ts';
 import { note, Problem } from '@ryokan/admin/terminal.ts';
 import { errorCode } from '@ryokan/server/host/files.ts';
 import { run } from '@ryokan/server/host/process/exec.ts';
-import { imageCacheFolder } from '@ryokan/server/launch/builders/tiny-store.ts';
+import { imageCacheFolder } from '@ryokan/server/launch/builders/built-images.ts';
 import { type Debian13, withDebian13 } from '../../test/support/debian13/system.ts';
 import { testCacheDir } from '../../test/support/images/asset-cache.ts';
 import { bundle } from '../build/build.ts';

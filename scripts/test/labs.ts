@@ -39,7 +39,12 @@ export const provenPaths: readonly (readonly [files: readonly string[], paths: r
   [labs('kvm-machine'), ['packaging/ryokan-guests.service', ...support('lab/kvm/')]],
   [
     labs('container-docker'),
-    [...server('guests/lxc/lxc-config.ts guests/lxc/seccomp.ts'), ...support('lab/docker/')],
+    [
+      ...server(
+        'guests/lxc/lxc-config.ts guests/lxc/seccomp.ts launch/builders/docker.ts launch/stack/engine-files.ts',
+      ),
+      ...support('lab/docker/'),
+    ],
   ],
   [labs('cluster-update'), server('procedures/updates/')],
   [

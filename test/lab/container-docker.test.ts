@@ -2,15 +2,21 @@
  * Runs Debian 13's Docker in an unprivileged container, on Debian 13's kernel, LXC and AppArmor. The emulated machine has
  * no node, whose start would take most of the time. It gets the LXC config and seccomp policy that a node generates.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { noSwitches, switchChanges } from '@ryokan/api/methods/lxc/lxc-switches.ts';
+import { stackScript, stagingFolder } from '@ryokan/api/schema/images/stack.ts';
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { featuresOf, requireLxcConfig } from '../../packages/server/src/guests/lxc/config.ts';
 import { stagingDir } from '../../packages/server/src/guests/lxc/host-input.ts';
 import { idRanges } from '../../packages/server/src/guests/lxc/ids.ts';
 import { lxcText } from '../../packages/server/src/guests/lxc/lxc-config.ts';
 import { seccompText } from '../../packages/server/src/guests/lxc/seccomp.ts';
+import { run } from '../../packages/server/src/host/process/exec.ts';
+import { withStagedFiles } from '../../packages/server/src/launch/stack/staging.ts';
+import { composeUp } from '../../packages/server/src/launch/stack/start.ts';
+import { ensureDockerImage } from '../support/images/docker-image.ts';
 import { dockerMachineImage } from '../support/lab/docker/image.ts';
 import { waitFor } from '../support/node/wait.ts';
 import { runInGuest } from '../support/vm/guest-agent.ts';
@@ -30,6 +36,9 @@ beforeAll(async () => {
   const image = await dockerMachineImage();
   directory = await mkdtemp('/tmp/ryokan-docker-');
   const disk = `file=${join(image, 'root.ext4')},format=raw,snapshot=on,cache=unsafe`;
+  const [stackRoot, stackDisk] = [join(directory, 'stack'), join(directory, 'stack.ext4')];
+  await run('tar', ['-xf', await ensureDockerImage(), '--numeric-owner', `--one-top-level=${stackRoot}`]);
+  await run('mke2fs', ['-q', '-t', 'ext4', '-d', stackRoot, stackDisk, '2G']);
   qemu = await startRawQemu({
     directory,
     memory: 1536,
@@ -39,7 +48,7 @@ beforeAll(async () => {
       '-append',
       'console=ttyS0 root=/dev/nvme0n1 rootwait rw quiet mitigations=off init_on_alloc=0 norandmaps init=/lab-init',
       ...['-drive', `if=none,id=root,${disk}`, '-device', 'nvme,serial=root,drive=root'],
-      ...['-drive', `if=virtio,${disk}`],
+      ...['-drive', `if=virtio,${disk}`, '-drive', `if=virtio,file=${stackDisk},format=raw,cache=unsafe`],
     ],
   });
   const responds = () => {
@@ -135,6 +144,47 @@ test(
     ).toBe('denied');
     const openSocket = `perl -e 'print socket(S, 38, 5, 0) ? "opened" : $! + 0'`;
     expect([await onMachine(openSocket), await inside(openSocket)]).toEqual(['opened', '97']);
+  },
+  testTimeoutMs,
+);
+
+const compose = `services:
+  web:
+    image: busybox
+    command: /bin/busybox httpd -f -h /www
+    init: true
+    ports: ["8080:80"]
+    volumes: [./www:/www:ro]
+    healthcheck: { test: [CMD, /bin/busybox, wget, -qO-, "http://127.0.0.1/"], interval: 10s, retries: 30 }
+`;
+
+// This replaces the root file system, so it comes last.
+test(
+  "a stack of the product's image checks staged files, starts, and returns after a boot",
+  async () => {
+    await onMachine(`lxc-stop ${container} --kill || true
+      umount ${stagingDir}/root
+      mount /dev/vdb /mnt; cp /srv/image.tar /mnt/srv; umount /mnt
+      mount -o X-mount.idmap=b:0:100000:65536 /dev/vdb ${stagingDir}/root`);
+    await start(withDocker(false));
+    await startDocker();
+    const inStack = (script: string) => inside(stackScript(script)[2] ?? '');
+    const folder = `${stagingFolder}/new`;
+    await inStack(
+      `mkdir -p ${folder}/www; cd ${folder}; echo stack >www/index.html; printf %s '${compose}' >compose.yaml`,
+    );
+    expect(await inStack(withStagedFiles({ folder }, 'docker compose config'))).toContain(
+      'source: /srv/stack/www',
+    );
+    await inStack(`mv ${folder}/* .; ${composeUp} --wait 2>&1`);
+    const fetchPage = 'until curl -fs http://127.0.0.1:8080/; do sleep 5; done';
+    expect(await inside(fetchPage)).toBe('stack');
+    expect(await onMachine('cat /proc/$(pidof -s busybox)/attr/current')).toMatch(
+      /^lxc-100_.*\((?:enforce|mixed)\)$/,
+    );
+    await inside('sync');
+    await start(withDocker(false));
+    expect(await inside(fetchPage)).toBe('stack');
   },
   testTimeoutMs,
 );

@@ -223,6 +223,7 @@ const exemptOptions: Readonly<Record<string, string>> = {
     'lastname email keys tokenid privs schedule rehearsal-schedule remove-vanished cputype expire ' +
     'retention roster-sheet login-column number-column email-column name-column family-column ' +
     'given-column skip-rows keep-rows',
+  "the files of the caller's stack, which only its guest reads": 'compose compose-env compose-files upload',
   'a rule of the firewall that the caller may change, with names that it may use':
     'cidr action dest dport group icmp-type iface log_ratelimit macro proto rename source sport',
   'the caller itself: its login, password, session or second factor':

@@ -30,6 +30,8 @@ export function withMarkers([verb, path, params]: Request): Request {
   return [verb, path, { ...Object.fromEntries(markers), ...params }];
 }
 
+const noProject = { compose: undefined, 'compose-env': undefined, 'compose-files': undefined };
+
 export class PlantedSecrets {
   private readonly planted = new Set<string>();
 
@@ -143,9 +145,11 @@ export function secretAttempts(node: string, server: string, port: number): Requ
     [
       'POST',
       `${node}/launch`,
-      { image: 'local:vztmpl/good.tar', name: 'launched', env: [`A=${marker('launchEnv')}`] },
+      { image: 'local:vztmpl/good.tar', name: 'launched', ...noProject, env: [`A=${marker('launchEnv')}`] },
     ],
     ['PUT', `${vm}/config`, { cipassword: undefined }],
+    ['POST', `${node}/stacks/102/preview`, {}],
+    ['POST', `${node}/stacks/102/apply`, {}],
     ['PUT', `${vm}/sendkey`, {}],
     ['POST', `${vm}/agent/exec`, { command: ['cat'] }],
     ['POST', `${vm}/agent/file-write`, { file: '/key' }],

@@ -14,6 +14,8 @@ export interface DockerRegistryOptions {
   readonly tls?: { readonly cert: string; readonly key: string };
   /** Command prefix that enters the network namespace of a node. */
   readonly enter?: readonly string[];
+  /** With `enter`, also listens on the other addresses of that namespace, for its guests. */
+  readonly onAllAddresses?: boolean;
 }
 
 export interface DockerRegistry {
@@ -48,8 +50,8 @@ export async function startDockerRegistry(options: DockerRegistryOptions = {}): 
       const request =
         /msg="response completed".* http.request.method=(\w+).* http.request.uri="?([^"\s]+)/.exec(line);
       if (request) requests.push(`${request[1]} ${request[2]}`);
-      const address = /listening on (127\.0\.0\.1:\d+)/.exec(line)?.[1];
-      if (address) resolve(address);
+      const port = /listening on \S+:(\d+)/.exec(line)?.[1];
+      if (port) resolve(`127.0.0.1:${port}`);
     });
   });
   if (host === undefined) {
@@ -72,14 +74,16 @@ export async function startDockerRegistry(options: DockerRegistryOptions = {}): 
   };
 }
 
-async function writeConfig(folder: string, { login, tls }: DockerRegistryOptions): Promise<string> {
+async function writeConfig(folder: string, options: DockerRegistryOptions): Promise<string> {
+  const { login, tls } = options;
+  const addr = options.enter && options.onAllAddresses ? ':0' : '127.0.0.1:0';
   const passwords = join(folder, 'htpasswd');
   if (login) await run('htpasswd', ['-Bci', passwords, login.username], { input: login.password });
   const config = {
     version: '0.1',
     log: { level: 'info', accesslog: { disabled: true } },
     storage: { filesystem: { rootdirectory: join(folder, 'data') } },
-    http: { addr: '127.0.0.1:0', ...(tls ? { tls: { certificate: tls.cert, key: tls.key } } : {}) },
+    http: { addr, ...(tls ? { tls: { certificate: tls.cert, key: tls.key } } : {}) },
     ...(login ? { auth: { htpasswd: { realm: 'test', path: passwords } } } : {}),
   };
   // JSON is valid YAML.

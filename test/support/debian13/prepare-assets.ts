@@ -6,12 +6,15 @@
  *
  * The other arguments are the files that the tests import. An asset is built only if its builder is among them.
  */
+
 import { dirname } from 'node:path';
 import { unpackIfupdown2 } from '@ryokan/admin/lab/lab-network.ts';
 import { nginxImage } from '../images/application-images.ts';
 import { testCacheDir } from '../images/asset-cache.ts';
 import { ensureTiny } from '../images/built-in-image.ts';
+import { caddyFiles } from '../images/caddy.ts';
 import { buildDebianImage } from '../images/debian-image.ts';
+import { ensureDockerImage } from '../images/docker-image.ts';
 import { buildInstallerIso } from '../images/installer-iso.ts';
 import { buildTinyGuest } from '../images/tiny-guest.ts';
 import { vmwareDebian } from '../images/vmware-debian.ts';
@@ -27,6 +30,7 @@ if (step === 'guests') {
   const folders: string[] = [];
   if (isImported('storage/object-store')) await findWeed();
   if (isImported('images/built-in-image')) await ensureTiny();
+  if (isImported('images/docker-image')) await ensureDockerImage();
   if (isImported('images/tiny-guest')) folders.push(dirname((await buildTinyGuest(cache)).iso));
   if (isImported('images/installer-iso')) folders.push(dirname((await buildInstallerIso(cache)).path));
   if (isImported('images/debian-image')) folders.push(dirname((await buildDebianImage(cache)).path));
@@ -37,6 +41,7 @@ if (step === 'guests') {
   await unpackIfupdown2();
   // This builds all application images.
   if (isImported('images/application-images')) await nginxImage();
+  if (isImported('images/caddy')) await caddyFiles();
   if (isImported('network/network-machine'))
     for (const name of ['ifupdown2', 'isc-dhcp-client']) await packageFiles([name]);
 }

@@ -146,6 +146,10 @@ const generalFields = {
       description: 'Processor architecture of the container.',
     }),
   ),
+  stack: management(flag('The guest runs the Compose project in /srv/stack with Docker (extension).'), {
+    bootTest: true,
+    targetFlag: 'stacks',
+  }),
   onboot: management(flag('Start at boot.', { default: false })),
   startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' })),
   protection: management(flag('Prevent the removal of the container and its disks.', { default: false })),

@@ -81,6 +81,11 @@ const generalFields = {
       { default: 'other', description: 'Operating system of the guest; determines defaults.' },
     ),
   ),
+  stack: management(flag('The guest runs the Compose project in /srv/stack with Docker (extension).'), {
+    bootTest: true,
+    archive: 'comment',
+    targetFlag: 'stacks',
+  }),
   onboot: management(flag('Start at boot.', { default: false })),
   startup: management(Format('pve-startup-order', { description: 'order=N,up=SECONDS,down=SECONDS' }), {
     affectsNode: true,

@@ -29,6 +29,7 @@ export const Resource = Type.Object({
   vmid: Optional(Type.Integer()),
   name: Optional(Type.String()),
   'display-name': Optional(Type.String()),
+  stack: Optional(Bit('The guest runs a Compose project.')),
   template: Optional(Bit()),
   tags: Optional(Type.String()),
   lock: Optional(Type.String()),

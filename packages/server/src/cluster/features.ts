@@ -25,6 +25,8 @@ export const activeFlags = {
   'encrypted-state': '0.5.0',
   /** The node accepts the option `permanent` in removals. */
   trash: '0.5.0',
+  /** The node knows the guest option `stack`. */
+  stacks: '0.5.0',
   /**
    * The node sends the disks of every stopped VM as an increment, which all supported nodes accept. When this expires,
    * delete migration/qemu/receive-images.ts and the method `qemuMigrationDisksSent`.

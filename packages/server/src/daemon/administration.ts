@@ -26,6 +26,7 @@ import { selftestHandlers } from '../api/handlers/cluster/selftest.ts';
 import { classHandlers } from '../api/handlers/guests/classes.ts';
 import { quotaHandlers } from '../api/handlers/guests/quotas.ts';
 import { rescanHandlers } from '../api/handlers/guests/rescan.ts';
+import { stackHandlers } from '../api/handlers/guests/stacks.ts';
 import { lxcImageHandler } from '../api/handlers/lxc/lxc-image.ts';
 import { adoptionHandlers } from '../api/handlers/migration/adoption.ts';
 import { importAssistantHandlers } from '../api/handlers/migration/import-assistant.ts';
@@ -65,6 +66,7 @@ function administrationUndos(undos: UndoTable, services: Services): void {
 export function administrationHandlers(table: HandlerTable, services: Services): void {
   clusterTaskHandlers(table, services);
   lxcImageHandler(table, services);
+  stackHandlers(table, services);
   acmeHandlers(table, services);
   certificateHandlers(table, services);
   cephSetupHandlers(table, services);

@@ -95,6 +95,7 @@ function summarize(
       template: properties.template === '1',
       ...uidFields(properties),
       displayName: properties['display-name'],
+      ...(properties.stack === '1' ? { isStack: true } : {}),
       tags: properties.tags,
       lock: properties.lock,
       protection: properties.protection === '1',

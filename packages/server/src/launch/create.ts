@@ -6,6 +6,7 @@ import { lxcConfigSet, lxcCreate, lxcDestroy, lxcResize } from '@ryokan/api/meth
 import { lxcClone } from '@ryokan/api/methods/lxc/lxc-copy.ts';
 import { qemuConfigSetAsync, qemuCreate, qemuDestroy, qemuResize } from '@ryokan/api/methods/qemu/qemu.ts';
 import { qemuClone } from '@ryokan/api/methods/qemu/qemu-copy.ts';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { mergeSshKeys } from '@ryokan/api/schema/ssh-keys.ts';
 import { parseVolumeId } from '@ryokan/api/schema/volume-id.ts';
 import { msg } from '@ryokan/api/text.ts';
@@ -13,7 +14,7 @@ import type { RawParams } from '@ryokan/api/validate.ts';
 import type { CloneSize } from '../guests/core/copy/clone-size.ts';
 import type { GuestDisk } from '../guests/core/driver.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
-import { lockOf } from '../guests/core/guest-store.ts';
+import { type GuestType, lockOf } from '../guests/core/guest-store.ts';
 import { statedSizes } from '../guests/core/quota/footprint.ts';
 import { withoutTrash } from '../guests/core/trash/guest.ts';
 import { type Guest, loadGuest } from '../guests/guest.ts';
@@ -44,6 +45,10 @@ const methods = {
 const bridgePort = ({ network, request: { tag } }: LaunchPlan): string =>
   `bridge=${network?.bridge},firewall=1${tag ? `,tag=${tag}` : ''}`;
 
+/** Its services are expected to return after the node has booted. */
+const stackValues = ({ offer }: LaunchPlan): RawParams =>
+  offer.image === stackImage ? { stack: true, onboot: true } : {};
+
 export function createFromArchive(
   plan: LaunchPlan,
   { ostemplate, volumes }: { readonly ostemplate: string; readonly volumes: readonly PlannedVolume[] },
@@ -64,6 +69,7 @@ export function createFromArchive(
     net0: `name=eth0,${bridgePort(plan)},ip=dhcp`,
     password: plan.request.password,
     'ssh-public-keys': plan.keys,
+    ...stackValues(plan),
     ...applicationValues(plan.request, volumes, plan),
   });
 }
@@ -129,21 +135,31 @@ export async function configureClone(
   { vmid, displayName }: NewGuest,
   task: LaunchTask,
 ): Promise<void> {
-  const { destroy } = methods[plan.offer.type];
   try {
     await configureGuest(services, plan, loadGuest(services, vmid), displayName, task);
   } catch (error) {
     await task.rollBack();
-    // This task has just created the clone and has not started it.
-    await task
-      .step(destroy, { vmid, ...withoutTrash(services.store) }, { signal: new AbortController().signal })
-      .catch((cause: unknown) =>
-        task.warn(
-          msg`[launch.cloneKept] The incomplete guest ${vmid} could not be removed: ${textOf(cause)}`,
-        ),
-      );
+    await removeNewGuest(services, plan.offer.type, vmid, task);
     throw error;
   }
+}
+
+/** Removes a stopped guest that this task has created, and that has no data yet. */
+export function removeNewGuest(
+  services: GuestServices,
+  type: GuestType,
+  vmid: number,
+  task: LaunchTask,
+): Promise<void> {
+  return task
+    .step(
+      methods[type].destroy,
+      { vmid, ...withoutTrash(services.store) },
+      { signal: new AbortController().signal },
+    )
+    .catch((cause: unknown) =>
+      task.warn(msg`[launch.cloneKept] The incomplete guest ${vmid} could not be removed: ${textOf(cause)}`),
+    );
 }
 
 export async function configureGuest(
@@ -200,5 +216,8 @@ function vmValues(plan: LaunchPlan, { config: { properties } }: Guest): RawParam
     ...(plan.cores && properties.sockets ? { sockets: 1 } : {}),
     ...(plan.network ? { cpu: plan.cpu, net0: `virtio,${bridgePort(plan)}` } : {}),
     ...(plan.setsLogin ? login : {}),
+    ...stackValues(plan),
+    // An upgrade at the first boot would restart Docker and the agent while the services are started.
+    ...(plan.offer.image === stackImage ? { ciupgrade: false } : {}),
   };
 }

@@ -3,6 +3,7 @@
 import { RyokanError, textOf } from '@ryokan/api/errors.ts';
 import { nodeNatBridge } from '@ryokan/api/methods/node/nodes.ts';
 import { templateDownload } from '@ryokan/api/methods/storage/templates.ts';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -15,8 +16,10 @@ import { sshPort } from '../guests/network/connection.ts';
 import { netDevicesOf } from '../guests/network/net-devices.ts';
 import { addPortForward, canForwardTo } from '../guests/network/port-forwards.ts';
 import { powerMethods } from '../guests/power-methods.ts';
+import { isStack } from '../guests/stack/commands.ts';
+import { mayReadVolume } from '../storage/core/volume-access.ts';
 import { provideImage } from '../storage/sources/oci/cache.ts';
-import { storeTinyArchive, tinyArchiveName } from './builders/provide.ts';
+import { storeDockerArchive, storeTinyArchive, tinyArchiveName } from './builders/provide.ts';
 import {
   configureClone,
   createFromArchive,
@@ -31,10 +34,12 @@ import { downloadFile, firmwareOf } from './images/files.ts';
 import { withReadableSource } from './images/private-file.ts';
 import { inspectArchive, isApplicationTemplate } from './lxc/application.ts';
 import { applySwitches } from './lxc/switches.ts';
+import { storagesFor } from './places.ts';
 import { type LaunchPlan, planLaunch, requireStorage } from './plan.ts';
 import { publishPorts } from './ports.ts';
 import { duplicateNameWarnings } from './preflight.ts';
 import { recordLaunchedGuest } from './results.ts';
+import { launchStack } from './stack/launch.ts';
 import type { LaunchTask } from './steps.ts';
 import type { LaunchClient, LaunchRequest } from './types.ts';
 
@@ -78,9 +83,11 @@ async function createAndStart(
     const displayName = label && names.length > 1 ? `${label} ${index + 1}` : label;
     try {
       const vmid = await vmids.assign((vmid) => create({ vmid, name, displayName }).then(() => vmid));
-      await applySwitches(services, client.caller, request, vmid, task);
+      const docker = request.docker || (plan.offer.image === stackImage && plan.offer.type === 'lxc');
+      await applySwitches(services, client.caller, { ...request, docker }, vmid, task);
       await publishPorts(services, plan.ports, vmid, task);
       await start(services, plan, { vmid, name, isApplication }, task);
+      await launchStack(services, client, request, vmid, task);
     } catch (cause) {
       if (index === 0) throw cause;
       throw new RyokanError(
@@ -119,6 +126,14 @@ export async function prepareSource(
     task.keep();
     return fromArchive(volid);
   }
+  if (
+    source.kind === 'container' &&
+    plan.offer.image === stackImage &&
+    (plan.request.refresh || !source.volid)
+  )
+    return fromArchive(
+      await provideDockerArchive(services, client.caller, plan.request.refresh === true, task),
+    );
   if (source.kind === 'container')
     return fromArchive(source.volid ?? (await downloadArchive(services, client.caller, source.file, task)));
   if (source.kind === 'file') {
@@ -156,7 +171,7 @@ async function downloadArchive(
   task: LaunchTask,
 ): Promise<string> {
   const storage = await requireStorage(services, caller, 'vztmpl');
-  await withDownloadLock(services, template, task, () =>
+  await withDownloadLock<unknown>(services, template, task, () =>
     template === tinyArchiveName
       ? storeTinyArchive(services, storage, task)
       : task
@@ -164,6 +179,24 @@ async function downloadArchive(
           .catch(withAlternatives(task.signal)),
   );
   return `${storage}:vztmpl/${template}`;
+}
+
+/** The node stores its own image on any storage that the caller can read, so a user needs no space for templates. */
+async function provideDockerArchive(
+  services: GuestServices,
+  caller: Caller,
+  refresh: boolean,
+  task: LaunchTask,
+): Promise<string> {
+  const storage = await requireStorage(services, caller, 'vztmpl').catch((error: unknown) => {
+    const readable = storagesFor(services, 'vztmpl').find((storage) =>
+      mayReadVolume(caller, { storage, content: 'vztmpl' }),
+    );
+    return readable ?? Promise.reject(error);
+  });
+  return withDownloadLock(services, `${stackImage}-container`, task, () =>
+    storeDockerArchive(services, storage, refresh, task),
+  );
 }
 
 async function start(
@@ -195,6 +228,7 @@ async function start(
     isNat,
     hasSsh,
     isApplication,
+    isStack: isStack(properties),
   });
   await watchGuestAddresses(services, vmid);
   const label = `${guestLabel(type)} ${vmid} (${name})`;

@@ -1,6 +1,8 @@
 /** Everything that a caller can launch: cloud images, image files, container templates, and guests that are templates. */
+
 import { ParameterError, textOf } from '@ryokan/api/errors.ts';
 import { isRegistryReference } from '@ryokan/api/schema/images/image-reference.ts';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { type AnyText, msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import type { GuestServices } from '../guests/core/guest-services.ts';
@@ -9,10 +11,12 @@ import { mayReadVolume } from '../storage/core/volume-access.ts';
 import { offeredTemplates } from '../storage/sources/templates/catalogue.ts';
 import { defaultTemplates } from '../storage/sources/templates/defaults.ts';
 import { imageServer } from '../storage/sources/templates/image-server.ts';
-import { tinyArchiveName } from './builders/provide.ts';
+import { findBuild } from './builders/built-images.ts';
+import { dockerContainerImage } from './builders/docker.ts';
+import { builtInDiskImage, dockerArchiveName, tinyArchiveName } from './builders/provide.ts';
 import { findTiny } from './builders/tiny-store.ts';
 import { allCachedImages, cachedBuilds } from './images/cache.ts';
-import { builtInTinyName, cloudImage, cloudImageIds, isSigned, isTiny, tinyId } from './images/catalog.ts';
+import { builtInTinyName, cloudImage, cloudImageIds, isBuiltIn, isSigned, tinyId } from './images/catalog.ts';
 import { isUploadNamed, isUrl, pathOffer, uploadOffers, urlOffer } from './images/files.ts';
 import { markApplication, registryOffer } from './lxc/application.ts';
 import { isStorageTrusted, templateTrust } from './name-trust.ts';
@@ -28,7 +32,7 @@ function cloudOffers(services: GuestServices, id: string): Offer[] {
       image: id,
       type: 'qemu',
       description: image.description ?? id,
-      cached: cached || (isTiny(image) && findTiny()) ? 1 : 0,
+      cached: cached || (isBuiltIn(image) && findBuild(builtInDiskImage(id))) ? 1 : 0,
       ...(cached ? { ctime: cached.ctime, vmid: cached.vmid } : {}),
       signed: isSigned(image) ? 1 : 0,
       source: { kind: 'cloud', image },
@@ -68,12 +72,14 @@ async function containerOffers(
       ({ template, source, type }) => template === file && (source === imageServer || type === 'oci'),
     );
     const source = { kind: 'container', file, volid } as const;
+    const isBuilt =
+      image === stackImage ? findBuild(dockerContainerImage) : file === tinyArchiveName && findTiny();
     if (!offers.has(image))
       offers.set(image, {
         image,
         type: 'lxc',
         description: image,
-        cached: volid || (file === tinyArchiveName && findTiny()) ? 1 : 0,
+        cached: volid || isBuilt ? 1 : 0,
         ...(lacksSsh ? { ssh: 0 as const } : {}),
         source,
       });
@@ -82,6 +88,8 @@ async function containerOffers(
   for (const { package: name, template } of listed.filter(({ section }) => section === 'system'))
     add(name.replace(/-(?:standard|default)$/, ''), template, downloaded(template));
   if (!cloudImage(services.store, tinyId)?.disable) add(tinyId, tinyArchiveName, downloaded(tinyArchiveName));
+  if (!cloudImage(services.store, stackImage)?.disable)
+    add(stackImage, dockerArchiveName(), downloaded(dockerArchiveName()));
   for (const volid of volids) add(volid, fileOf(volid), volid);
   return [...offers.values()];
 }
@@ -148,7 +156,7 @@ async function templatesNamedTiny(
   container: boolean,
 ): Promise<Offer[]> {
   const image = container ? undefined : cloudImage(services.store, tinyId);
-  if (image && !isTiny(image)) return [];
+  if (image && !isBuiltIn(image)) return [];
   const named = await templatesNamed(services, caller, tinyId, container);
   return preferLocal(
     services,
@@ -223,7 +231,7 @@ export async function requireOffer(
   caller: Caller,
   request: LaunchRequest,
 ): Promise<Offer> {
-  const { container = false } = request;
+  const { container = request.compose !== undefined } = request;
   const name = request.image === builtInTinyName ? tinyId : request.image;
   if (isUrl(name)) return urlOffer(services, caller, request);
   if (name.startsWith('/')) return pathOffer(caller, name, container);

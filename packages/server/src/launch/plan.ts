@@ -4,6 +4,7 @@ import { availableParallelism } from 'node:os';
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import { launchSizes, loginNamePattern } from '@ryokan/api/methods/guests/launch.ts';
 import type { Privilege } from '@ryokan/api/privileges.ts';
+import { stackImage, stackSize } from '@ryokan/api/schema/images/stack.ts';
 import { msg } from '@ryokan/api/text.ts';
 import type { Caller } from '../access/caller.ts';
 import { assertPoolExists } from '../access/pools.ts';
@@ -109,8 +110,9 @@ export async function planLaunch(
   const setsLogin = canSetLogin(services, caller, offer, can);
   const isRegistry = offer.source.kind === 'registry';
   const isApplication = await isApplicationOffer(services, offer, request);
+  const isStack = request.image === stackImage;
   const runsAsUser = isApplication && request.user !== undefined;
-  if (request.env || request.restart || request.cmd || runsAsUser) authorize('VM.Config.Options');
+  if (isStack || request.env || request.restart || request.cmd || runsAsUser) authorize('VM.Config.Options');
   if (!isApplication) assertLoginName(request.user);
   const ports = await planPorts(services, caller, request, { pool, network });
   if (ports?.rights?.delegated) authorize('VM.Config.Network');
@@ -121,13 +123,17 @@ export async function planLaunch(
     ...(isTemplate || offer.type === 'qemu' ? applicationOptions : []),
     ...(isApplication ? [] : (['restart', 'cmd'] as const)),
     ...(isRegistry ? (['password'] as const) : []),
-    ...(offer.source.kind === 'cloud' || isRegistry || isUrl(request.image) ? [] : (['refresh'] as const)),
+    ...(offer.source.kind === 'cloud' || isRegistry || isStack || isUrl(request.image)
+      ? []
+      : (['refresh'] as const)),
     ...(isUrl(request.image) ? [] : (['checksum'] as const)),
+    ...(isStack ? (['env'] as const) : (['compose'] as const)),
+    ...(request.compose ? [] : (['compose-env', 'compose-files', 'wait'] as const)),
   ]);
   const keyText =
     request['ssh-public-keys'] ?? (isApplication ? '' : savedSshKeys(services.store, caller.user).join('\n'));
   const keys = requireUsableSshKeys('ssh-public-keys', keyText).join('\n') || undefined;
-  if (!isTemplate && !isApplication && keys === undefined && request.password === undefined)
+  if (!isTemplate && !isApplication && !isStack && keys === undefined && request.password === undefined)
     throw new ParameterError({
       'ssh-public-keys': msg`[launch.noLogin] the guest would have no login. Specify a public SSH key or a password, or save a key in your account`,
     });
@@ -204,7 +210,7 @@ export function canSetLogin(
 /** A named size is reduced to what the node has. `storage` is undefined for a template, which keeps its disk size. */
 async function planSize(services: GuestServices, request: LaunchRequest, storage: string | undefined) {
   const name = request.size ?? (storage === undefined ? undefined : 'small');
-  const size = name && launchSizes[name];
+  const size = request.image === stackImage && !request.size ? stackSize : name && launchSizes[name];
   const usableGiB = async (id: string) =>
     Math.max(1, Math.floor(((await services.storage.summary(id)).available / 1024 ** 3) * 0.8));
   return {

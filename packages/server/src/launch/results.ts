@@ -23,6 +23,7 @@ interface LaunchRecord {
   readonly isNat: boolean;
   readonly hasSsh: boolean;
   readonly isApplication?: boolean;
+  readonly isStack?: boolean;
 }
 
 const records = defineStateFile<LaunchRecord[], GuestServices>({
@@ -62,7 +63,7 @@ export class LaunchResults {
   }
 
   private async describe(
-    { vmid, type, name, isNat, hasSsh, isApplication }: LaunchRecord,
+    { vmid, type, name, isNat, hasSsh, isApplication, isStack }: LaunchRecord,
     caller: ConnectionCaller,
   ): Promise<LaunchedGuest> {
     const connection = await this.connections.describe(vmid, caller, { hasSsh });
@@ -80,6 +81,7 @@ export class LaunchResults {
       command,
       connection,
       ...(isApplication ? { application: 1 } : {}),
+      ...(isStack ? { stack: 1 } : {}),
     };
   }
 }

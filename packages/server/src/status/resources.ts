@@ -407,6 +407,7 @@ function guestRow(sources: ResourceSources, guest: GuestSummary, lastFreeze?: Fr
     uptime: running ? uptimeOf(running.process, uptime()) : 0,
     ...(ip === undefined ? {} : { ip }),
     ...(guest.displayName ? { 'display-name': guest.displayName } : {}),
+    ...(guest.isStack ? { stack: 1 } : {}),
     ...(guest.tags === undefined ? {} : { tags: guest.tags }),
     ...(guest.uid === undefined ? {} : { uid: guest.uid }),
     ...(guest.rtime === undefined ? {} : { rtime: guest.rtime }),

@@ -71,6 +71,8 @@ const texts: Readonly<Record<string, Key>> = {
   replicate: 'task.replicate',
   replicaarrive: 'task.replicaarrive',
   vzrescan: 'task.vzrescan',
+  stackapply: 'task.stackapply',
+  stackrestart: 'task.stackrestart',
   vzupdateimage: 'task.vzupdateimage',
   vzfstrim: 'task.vzfstrim',
   vzfsck: 'task.vzfsck',

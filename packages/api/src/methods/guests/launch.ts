@@ -20,6 +20,7 @@ import {
 import { launchSwitchParams } from '../lxc/lxc-switches.ts';
 import { guestConnection } from '../network/guest-connection.ts';
 import { otherVmid } from './guest-copies.ts';
+import { stackProjectParams, stackStartParams } from './stacks.ts';
 
 const Optional = Type.Optional;
 
@@ -286,7 +287,9 @@ export const launchCreate = defineMethod({
     // Both names leave room for the number of the guest.
     'display-name': Optional(DisplayName(60)),
     container: Optional(
-      Type.Boolean({ description: 'Create a container, if the image also exists for VMs.' }),
+      Type.Boolean({
+        description: 'Create a container, if the image also exists for VMs. Default: only with compose.',
+      }),
     ),
     count: Optional(
       Type.Integer({
@@ -344,6 +347,8 @@ export const launchCreate = defineMethod({
       Type.Boolean({ description: 'Download a URL again, or a cloud or OCI image if a newer build exists.' }),
     ),
     ...applicationParams,
+    ...stackProjectParams,
+    ...stackStartParams,
   }),
   returns: Type.String(),
   permission: { user: 'all' },
@@ -364,6 +369,7 @@ const launchedGuest = Type.Object({
   command: Optional(Type.String({ description: 'The ssh command for the address.' })),
   connection: guestConnection,
   application: Optional(Bit('The guest runs an OCI image, and has no login.')),
+  stack: Optional(Bit('The guest runs a Compose project.')),
   nat: Bit('Only the node can reach the address.'),
   port: Optional(Type.Integer({ description: 'Port of the node that is forwarded to SSH.' })),
 });

@@ -1,10 +1,13 @@
-/** `ryokan logs` and `ryokan update-image`, for application containers. */
+/** `ryokan logs` and `ryokan update-image`, for application containers and stacks. */
+
 import { resolve } from 'node:path';
 import { isTemplateName } from '@ryokan/api/schema/images/template-name.ts';
 import type { ParsedArguments } from '../../arguments.ts';
 import { ApiError, exitCode, UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
+import { applyToStack } from '../stacks/apply.ts';
+import { printStackLogs, serviceHelp, serviceOf, serviceParam } from '../stacks/services.ts';
 import { findGuest, type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 import { apiParams, guestSpec, note, runTask } from './guest-command.ts';
 
@@ -12,11 +15,13 @@ const followIntervalMs = 500;
 /** With --follow, the node may be unreachable for this many polls, as during a restart of its daemon. */
 const maxFailedPolls = 240;
 
-const guestHelp = { guest: { description: 'Name or VMID of an application container, on any node.' } };
+const guestHelp = {
+  guest: { description: 'Name or VMID of an application container or a stack, on any node.' },
+};
 
 async function findContainer(session: Session, parsed: ParsedArguments, command: string): Promise<GuestRow> {
   const guest = await findGuest(session, singleParam(parsed, 'guest') ?? '');
-  if (guest.type === 'lxc') return guest;
+  if (guest.type === 'lxc' || guest.stack) return guest;
   throw new UsageError(`${guestLabel(guest)} is not an application container`, command);
 }
 
@@ -52,19 +57,24 @@ const logsSpec = guestSpec('logs', 'one', {
   follow: { type: 'boolean' },
   lines: { type: 'integer' },
   all: { type: 'boolean' },
+  ...serviceParam,
 });
 
 const logs: LocalCommand = {
-  spec: logsSpec,
-  description: "Shows what the program of an application container has printed. 'log' shows the node's log.",
+  spec: { ...logsSpec, args: ['guest', 'service'] },
+  description:
+    "Shows what an application or the services of a stack have printed. 'log' shows the node's log.",
   paramHelp: {
     ...guestHelp,
+    ...serviceHelp,
     follow: { description: 'Keep printing new output, also across restarts. Stop it with Ctrl-C.' },
     lines: { description: 'Number of lines to show.', default: '100' },
     all: { description: 'Show the whole log.' },
   },
   async run(session, parsed) {
     const guest = await findContainer(session, parsed, logsSpec.words);
+    if (serviceOf(guest, parsed, logsSpec.words) || guest.stack)
+      return printStackLogs(session, guest, parsed);
     const showsAll = singleParam(parsed, 'all') === '1';
     const lines = singleParam(parsed, 'lines') ?? '100';
     let cursor = await printOutput(session, guest, showsAll ? { cursor: '0:0' } : { lines });
@@ -92,6 +102,12 @@ const updateImage: LocalCommand = {
     const guest = await findContainer(session, parsed, updateSpec.words);
     const { image: _image, ...params } = apiParams(parsed);
     const given = singleParam(parsed, 'image');
+    if (guest.stack && (given !== undefined || Object.keys(params).length > 0))
+      throw new UsageError(
+        `${guestLabel(guest)} is a stack. Change it with 'ryokan apply'`,
+        updateSpec.words,
+      );
+    if (guest.stack) return applyToStack(session, guest, { pull: '1' });
     const image = given && /^\.\.?\//.test(given) ? resolve(given) : given;
     const key = isTemplateName(image ?? '') ? 'ostemplate' : 'reference';
     note(session, `Updating the image of ${guestLabel(guest)}`);

@@ -1,6 +1,7 @@
 /** The everyday commands. They take a name or a VMID, for both guest types and on any node. */
 
 import type { LocalCommand } from '../../local-command.ts';
+import { applyCommand } from '../stacks/apply.ts';
 import { applicationCommands } from './application.ts';
 import { consoleCommand } from './console.ts';
 import { cpCommand } from './copy/cp.ts';
@@ -22,6 +23,7 @@ export const everydayCommands: readonly LocalCommand[] = [
   cpCommand,
   consoleCommand,
   ...applicationCommands,
+  applyCommand,
   ...protectCommands,
   withTrashRestore(restoreCommand),
   withTrashRemoval(removeCommand),

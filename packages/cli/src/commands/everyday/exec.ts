@@ -1,8 +1,10 @@
 /** `ryokan exec` runs a command in a guest, without a network or a login. */
+
 import type { ParamValues } from '../../arguments.ts';
 import { UsageError } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
+import { commandInService, serviceHelp, serviceOf, serviceParam } from '../stacks/services.ts';
 import { findGuest, type GuestRow, guestLabel } from './find-guest.ts';
 import { guestHelp, guestSpec } from './guest-command.ts';
 import { GuestProcess, writerOf } from './guest-stream.ts';
@@ -41,7 +43,11 @@ export async function execInGuest(
   }
 }
 
-const spec = guestSpec('exec', 'one', { command: { type: 'array' }, 'as-program': { type: 'boolean' } });
+const spec = guestSpec('exec', 'one', {
+  command: { type: 'array' },
+  'as-program': { type: 'boolean' },
+  ...serviceParam,
+});
 
 export const execCommand: LocalCommand = {
   spec: { ...spec, args: ['guest', 'command'], required: ['guest', 'command'], endsWithCommand: true },
@@ -49,6 +55,7 @@ export const execCommand: LocalCommand = {
     'Runs a command as root in a guest, and returns its exit code. A VM needs the guest agent. Example: ryokan exec demo -- uname -r',
   paramHelp: {
     ...guestHelp,
+    ...serviceHelp,
     command: { description: 'Program and arguments. No shell is involved. Put the options before it.' },
     'as-program': { description: 'In an application, run the command as the user of its program.' },
   },
@@ -58,6 +65,8 @@ export const execCommand: LocalCommand = {
     if (asProgram && guest.type !== 'lxc')
       throw new UsageError(`${guestLabel(guest)} is not an application container`, spec.words);
     const argv = [parsed.params.command ?? []].flat();
+    const service = serviceOf(guest, parsed, spec.words);
+    if (service) return execInGuest(session, guest, commandInService(service, argv, getsTerminal(guest)));
     return execInGuest(session, guest, argv, asProgram ? { 'as-program': '1' } : {});
   },
 };

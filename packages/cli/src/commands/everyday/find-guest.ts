@@ -14,6 +14,7 @@ export type GuestRow = {
   readonly pool?: string;
   readonly status?: string;
   readonly template?: 0 | 1;
+  readonly stack?: 0 | 1;
   readonly lock?: string;
   readonly standby?: 'copy' | 'original';
   readonly 'ha-frozen'?: 0 | 1;

@@ -1,8 +1,10 @@
 /** `ryokan list`. */
 
 import { readableSize } from '@ryokan/api/display/readable-size.ts';
+import { errorText } from '../../errors.ts';
 import type { LocalCommand } from '../../local-command.ts';
 import { freezeLine } from '../../output/freeze-text.ts';
+import { readServices, serviceTable } from '../stacks/services.ts';
 import { printRows } from '../template-commands.ts';
 import { connectionLines, readConnection } from './connection.ts';
 import { type GuestRow, guestLabel, listGuests } from './find-guest.ts';
@@ -31,7 +33,7 @@ const cellsOf = (guest: GuestRow): string[] => [
 export const listCommand: LocalCommand = {
   spec: { ...guestSpec('list', 'several'), required: [] },
   description:
-    'Lists the VMs and containers of all nodes. With a name, also shows how to connect to that guest.',
+    'Lists the VMs and containers of all nodes. With a name, also shows how to connect to that guest, and the services of a stack.',
   paramHelp: guestHelp,
   plain: true,
   async run(session, parsed) {
@@ -45,13 +47,26 @@ export const listCommand: LocalCommand = {
         isAll || guest.template || guest.status === 'unknown' ? undefined : readConnection(session, guest),
       ),
     );
-    const rows = guests.map((guest, index) => ({ ...guest, connection: connections[index] }));
+    const services = await Promise.all(
+      guests.map((guest, index) =>
+        guest.stack && connections[index] && connections[index].state !== 'stopped'
+          ? readServices(session, guest).catch((error: unknown) => void system.err(errorText(error)))
+          : undefined,
+      ),
+    );
+    const rows = guests.map((guest, index) => ({
+      ...guest,
+      connection: connections[index],
+      services: services[index],
+    }));
     const code = await printRows(session, rows, titles, (row) => cellsOf(row as GuestRow));
     if (output.format !== 'text') return code;
     for (const guest of guests)
       if (!output.quiet && guest['ha-frozen'] !== undefined) system.err(freezeLine(guest, guestLabel(guest)));
-    for (const { connection, ...guest } of rows)
+    for (const { connection, services, ...guest } of rows) {
+      if (services) system.out(`\n${serviceTable(session, services)}`);
       if (connection) system.out(`\n${connectionLines(session, guest, connection)}`);
+    }
     return code;
   },
 };

@@ -1,8 +1,10 @@
 /** `ryokan start`, `stop` and `restart`. A guest that is already in the requested state is not an error. */
+
 import type { ParamValues } from '../../arguments.ts';
 import { exitCode } from '../../errors.ts';
 import { type LocalCommand, singleParam } from '../../local-command.ts';
 import type { Session } from '../../session.ts';
+import { serviceHelp, serviceOf, serviceParam, stackPath } from '../stacks/services.ts';
 import { type GuestRow, guestLabel, guestPath } from './find-guest.ts';
 import {
   currentStatus,
@@ -99,11 +101,13 @@ const stop: LocalCommand = {
 };
 
 const restart: LocalCommand = {
-  spec: guestSpec('restart', 'several', timeout),
+  spec: guestSpec('restart', 'several', { ...timeout, ...serviceParam }),
   description: 'Shuts down guests cleanly and starts them again, which applies their pending changes.',
-  paramHelp: { ...guestHelp, ...timeoutHelp },
+  paramHelp: { ...guestHelp, ...timeoutHelp, ...serviceHelp },
   run: async (session, parsed) =>
     forEachGuest(session, await namedGuests(session, parsed), async (guest) => {
+      const service = serviceOf(guest, parsed, 'ryokan restart');
+      if (service) return runTask(session, 'POST', `${stackPath(guest)}/restart`, { service });
       const status = await currentStatus(session, guest);
       return status.status === 'stopped'
         ? power(session, guest, status, 'start')

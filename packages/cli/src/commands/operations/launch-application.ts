@@ -10,7 +10,7 @@ const refusal = (text: string) => new UsageError(text, 'ryokan launch');
 const listOf = (value: ParamValues[string] | undefined): string[] => [value ?? []].flat();
 
 /** As in Docker, a name without a value takes it from the caller's environment, which keeps it out of the process list. */
-function withValue({ system }: Session, variable: string): string {
+export function withValue({ system }: Session, variable: string): string {
   if (variable.includes('=')) return variable;
   const value = system.env[variable];
   if (value === undefined)

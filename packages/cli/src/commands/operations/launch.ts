@@ -14,6 +14,7 @@ import type { Session } from '../../session.ts';
 import { followAndReport } from '../../task-follow.ts';
 import { listGuests, matchingGuests } from '../everyday/find-guest.ts';
 import { defaultKeys, showLogins } from '../everyday/launch-login.ts';
+import { finishStackLaunch, prepareStackLaunch } from '../stacks/launch.ts';
 import { printRows } from '../template-commands.ts';
 import { imageCheckCommand } from './image-check.ts';
 import { imageSaveCommand } from './image-save.ts';
@@ -51,7 +52,7 @@ async function startLaunch(session: Session, node: string | undefined, params: P
     const check = () => assertLaunchable(session, path, params);
     if (!isRegistryReference(String(params.image)))
       params['ssh-public-keys'] ??= (await defaultKeys(session, check)).join('\n');
-    return { path, upid: String((await session.api.call('POST', path, params)).data) };
+    return { path, node: target, upid: String((await session.api.call('POST', path, params)).data) };
   };
   if (node !== undefined) return startOn(node);
   return startOn(session.localNode).catch(async (error: unknown) => {
@@ -86,26 +87,30 @@ const launch: LocalCommand = {
       memory: { type: 'string' },
       disk: { type: 'string' },
       'env-file': { type: 'array' },
+      vm: { type: 'boolean' },
     },
     short: { e: 'env', p: 'publish' },
     required: ['image', 'name'],
     implied: [],
   },
-  inherits: { method: 'launch.create', except: [] },
+  inherits: { method: 'launch.create', except: ['compose', 'compose-env', 'compose-files'] },
   description:
-    'Creates and starts guests from an image, and prints the ssh command. Example: ryokan launch debian-13 web',
+    'Creates and starts guests from an image or a Compose file, and prints how to connect. Example: ryokan launch debian-13 web',
   paramHelp: {
     timeout: {
       description: 'Seconds to wait for SSH, or 0 not to wait.',
       default: String(defaultWaitSeconds),
     },
+    vm: { description: 'Run a Compose file in a VM instead of a container.' },
     memory: { description: 'Memory, such as 512M or 4G. A bare number is in MiB.' },
     disk: { description: 'Minimum size of the system disk, such as 20G. A bare number is in GiB.' },
     env: {
       description:
         'Environment variable of an application, as NAME=value. NAME alone takes the value from your shell.',
     },
-    'env-file': { description: "File with one NAME=value per line, as for 'docker run'." },
+    'env-file': {
+      description: "File with one NAME=value per line, as for 'docker run'. For a stack, it replaces .env.",
+    },
     'ssh-public-keys': {
       description: 'File with public SSH keys.',
       default: 'the saved keys of root@pam and your own',
@@ -118,6 +123,7 @@ const launch: LocalCommand = {
       node: _node,
       ...params
     } = await readParams(session, specOf(session.manifest, launch), parsed);
+    const stack = await prepareStackLaunch(session, params);
     params.image = withAbsolutePath(session, parsed, String(params.image));
     resolveApplicationParams(session, params);
     if (params.memory !== undefined) params.memory = sizeIn('M', 'memory', String(params.memory));
@@ -125,7 +131,7 @@ const launch: LocalCommand = {
     if (!/^\d+$/.test(String(timeout)))
       throw new UsageError(`--timeout is a number of seconds, not '${timeout}'`, 'ryokan launch');
     const note = output.quiet ? () => {} : system.err;
-    const { path, upid } = await startLaunch(session, singleParam(parsed, 'node'), params);
+    const { path, node, upid } = await startLaunch(session, singleParam(parsed, 'node'), params);
     if (session.rawOptions.detach === '1') {
       system.out(`${upid}\n`);
       return exitCode.ok;
@@ -133,8 +139,10 @@ const launch: LocalCommand = {
     if (/^\d+$/.test(String(params.name)) && params.count === undefined)
       note(`Commands take '${params.name}' for a VMID, so they may not find this guest by its name.\n`);
     const code = await followAndReport(session, upid, note);
+    const resultPath = `${path}/${encodeURIComponent(upid)}`;
+    if (stack) return finishStackLaunch(session, stack, { node, resultPath, code });
     const seconds = code === exitCode.ok ? Number(timeout) : 0;
-    return (await showLogins(session, `${path}/${encodeURIComponent(upid)}`, seconds)) || code;
+    return (await showLogins(session, resultPath, seconds)) || code;
   },
 };
 

@@ -9,6 +9,7 @@ export interface GuestSummary {
   readonly node: string;
   readonly name: string;
   readonly displayName?: string | undefined;
+  readonly isStack?: boolean;
   readonly cpus: number;
   /** Configured memory in bytes. */
   readonly maxmem: number;

@@ -42,7 +42,7 @@ function interfaceFor({ interfaces }: NodeFacts, ...addresses: string[]): { addr
 }
 
 /** The result is pasted into a shell, so a Host header with other characters is ignored. */
-const hostNameOf = ({ host = '' }: Asker): string | undefined =>
+const hostNameOf = ({ host = '' }: Pick<Asker, 'host'>): string | undefined =>
   /^(?:\[([\da-f:.]+)\]|(\w[\w.-]*))(?::\d+)?$/i.exec(host)?.slice(1).find(Boolean);
 
 function isOwnAddress(node: NodeFacts, text: string): boolean {
@@ -61,7 +61,7 @@ function isOnNode(node: NodeFacts, asker: Asker): boolean {
   return isOwnAddress(node, asker.remote) && (host === 'localhost' || isOwnAddress(node, host));
 }
 
-function nodeHostFor(node: NodeFacts, asker: Asker): string {
+export function nodeHostFor(node: NodeFacts, asker: Pick<Asker, 'remote' | 'host' | 'isForwarded'>): string {
   const named = asker.isForwarded ? undefined : hostNameOf(asker);
   return named ?? interfaceFor(node, asker.remote)?.address ?? node.address;
 }

@@ -11,7 +11,13 @@ import { isPrivate } from '../../network/sdn/compiler/routed-zones.ts';
 import type { GuestServices } from '../core/guest-services.ts';
 import { type Guest, loadGuest } from '../guest.ts';
 import { findLoginAddress, type GuestAddress, watchGuestAddresses } from './addresses.ts';
-import { type Asker, describeConnection, type GuestFacts } from './connection-advice.ts';
+import {
+  type Asker,
+  describeConnection,
+  type GuestFacts,
+  type NodeFacts,
+  nodeHostFor,
+} from './connection-advice.ts';
 import { netDevicesOf } from './net-devices.ts';
 import { forwardRights } from './port-forwards.ts';
 import { isInRange, portRangeOfGuest } from './port-ranges.ts';
@@ -45,6 +51,17 @@ function sharesSubnet(interfaces: Interfaces, { address, bridge }: GuestAddress)
   return ip !== undefined && networkMatcher(...subnets)(ip);
 }
 
+/** SSH and forwarded ports do not depend on the address at which the API listens. */
+const nodeFacts = ({ settings }: GuestServices, interfaces: Interfaces): NodeFacts => ({
+  name: settings.node,
+  address: nodeAddress({ listen: '0.0.0.0' }),
+  interfaces,
+});
+
+/** Returns the name or address at which the caller reaches the forwarded ports of this node. */
+export const nodeHostForCaller = async (services: GuestServices, caller: ConnectionCaller): Promise<string> =>
+  nodeHostFor(nodeFacts(services, await interfaceAddresses()), caller);
+
 export class GuestConnections {
   private readonly probes = new Map<string, Promise<boolean>>();
 
@@ -55,8 +72,7 @@ export class GuestConnections {
     const { settings, store } = this.services;
     const interfaces = await interfaceAddresses();
     const facts = await this.factsOf(loadGuest(this.services, vmid), interfaces, hasSsh);
-    // SSH and forwarded ports do not depend on the address at which the API listens.
-    const node = { name: settings.node, address: nodeAddress({ listen: '0.0.0.0' }), interfaces };
+    const node = nodeFacts(this.services, interfaces);
     const { remote, host, isForwarded, isRoot } = caller;
     const mayForward =
       forwardRights(caller, settings.node, portRangeOfGuest(store, vmid)) !== undefined &&

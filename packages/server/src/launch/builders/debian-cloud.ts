@@ -1,5 +1,5 @@
 /**
- * Builds a cloud image of Debian 13 from this machine's apt mirror. Debian's keys verify all packages. Their scripts
+ * Builds a cloud image or a container's files of Debian 13 from this machine's apt mirror. Debian's keys verify all packages. Their scripts
  * run as root in separate namespaces, so that their mounts and processes end with the build.
  */
 import { randomUUID } from 'node:crypto';
@@ -28,12 +28,28 @@ const rootSizeMiB = 1536;
 /** The tree, its file system and the disk exist at the same time. */
 export const scratchBytes = 2.5 * 1024 ** 3;
 
-const packages = [
-  ...['linux-image-cloud-amd64', 'initramfs-tools', 'zstd', ...grubDiskPackages],
-  ...['systemd-sysv', 'systemd-resolved', 'systemd-timesyncd', 'libpam-systemd', 'dbus', 'udev', 'login'],
-  ...['cloud-init', 'cloud-guest-utils', 'e2fsprogs', 'openssh-server', 'qemu-guest-agent', 'sudo'],
+const basePackages = [
+  ...['systemd-sysv', 'systemd-resolved', 'dbus', 'login', 'openssh-server'],
   ...['ca-certificates', 'curl', 'iproute2', 'iputils-ping', 'less', 'nano', 'netbase', 'procps', 'tzdata'],
 ];
+
+const vmPackages = [
+  ...['linux-image-cloud-amd64', 'initramfs-tools', 'zstd', ...grubDiskPackages],
+  ...['systemd-timesyncd', 'libpam-systemd', 'udev'],
+  ...['cloud-init', 'cloud-guest-utils', 'e2fsprogs', 'qemu-guest-agent', 'sudo'],
+];
+
+/** What an image has beyond the base system. */
+export interface Additions {
+  readonly packages: readonly string[];
+  readonly files: FileTexts;
+  /** The systemd units to enable. */
+  readonly units: readonly string[];
+  /** The space that this needs on the disk of a VM. */
+  readonly sizeMiB: number;
+}
+
+const noAdditions: Additions = { packages: [], files: {}, units: [], sizeMiB: 0 };
 
 const append = 'console=tty0 console=ttyS0,115200';
 
@@ -46,8 +62,7 @@ function sourcesOf({ main, security, hasUpdates }: AptMirror): string {
   );
 }
 
-const systemFiles = (mirror: AptMirror, rootUuid: string): FileTexts => ({
-  'etc/apt/sources.list.d/debian.sources': sourcesOf(mirror),
+const vmFiles = (rootUuid: string): FileTexts => ({
   'etc/fstab': `UUID=${rootUuid} / ext4 errors=remount-ro 0 1\n`,
   'etc/default/grub.d/cloud.cfg': `GRUB_CMDLINE_LINUX="${append}"\nGRUB_TIMEOUT=1\n`,
   // cloud-init looks for its drive before udev loads any drivers.
@@ -67,7 +82,28 @@ system_info:
 });
 
 /** Returns the path of a qcow2 image in `work`, an empty folder that only root can enter. */
-export async function buildDebianCloudImage(work: string, context: BuildContext): Promise<string> {
+export async function buildDebianCloudImage(
+  work: string,
+  context: BuildContext,
+  additions = noAdditions,
+): Promise<string> {
+  const { step, signal } = context;
+  const rootUuid = randomUUID();
+  const packages = [...vmPackages, ...additions.packages];
+  const files = { ...vmFiles(rootUuid), ...additions.files };
+  const { root, runInRoot } = await buildDebianRoot(work, { ...additions, packages, files }, context);
+
+  step?.(0.9, msg`[imageBuild.writing] writing the image`);
+  const [raw, image] = [join(work, 'debian.raw'), join(work, 'debian.qcow2')];
+  const disk = { path: raw, root, rootUuid, rootSizeMiB: rootSizeMiB + additions.sizeMiB, append };
+  await writeGrubDisk(disk, runInRoot, signal);
+  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, image], { signal });
+  for (const path of [root, raw]) await rm(path, { recursive: true });
+  return image;
+}
+
+/** Installs a system without a kernel in a folder of `work`. */
+export async function buildDebianRoot(work: string, additions: Additions, context: BuildContext) {
   const { step, signal } = context;
   const mirror = await aptMirror(hostDebian().suite);
   if (!mirror)
@@ -79,22 +115,15 @@ export async function buildDebianCloudImage(work: string, context: BuildContext)
   const env = { ...buildEnv({ proxy }), ...(proxy === 'DIRECT' ? { http_proxy: '', https_proxy: '' } : {}) };
   const options = { env, signal, waitForExitOnAbort: true, umask: 0o022 };
   const root = join(work, 'root');
-  const rootUuid = randomUUID();
 
   step?.(0, msg`[imageBuild.bootstrapping] installing the base system of Debian from ${mirror.main}`);
   await bootstrap(root, mirror.main, options, context);
   await rm(join(root, 'etc/apt/sources.list'), { force: true });
-  await writeTexts(root, systemFiles(mirror, rootUuid));
-  step?.(0.3, msg`[imageBuild.installing] installing the kernel, cloud-init and the SSH server`);
-  await install(root, options, context);
+  await writeTexts(root, { 'etc/apt/sources.list.d/debian.sources': sourcesOf(mirror), ...additions.files });
+  step?.(0.3, msg`[templates.installingPackages] installing packages`);
+  await install(root, additions, options, context);
   await removeIdentity(root);
-
-  step?.(0.9, msg`[imageBuild.writing] writing the image`);
-  const [raw, image] = [join(work, 'debian.raw'), join(work, 'debian.qcow2')];
-  await writeGrubDisk({ path: raw, root, rootUuid, rootSizeMiB, append }, inRoot(root, options), signal);
-  await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', raw, image], { signal });
-  for (const path of [root, raw]) await rm(path, { recursive: true });
-  return image;
+  return { root, runInRoot: inRoot(root, options) };
 }
 
 const namespaces = ['--mount', '--pid', '--ipc', '--uts', '--fork', '--kill-child'];
@@ -132,6 +161,7 @@ const networkFiles = { 'etc/hosts': '/etc/hosts', 'tmp/authorities': '/etc/ssl/c
 
 async function install(
   root: string,
+  { packages, units }: Additions,
   options: RunOptions,
   { log, progress, signal }: BuildContext,
 ): Promise<void> {
@@ -156,12 +186,12 @@ async function install(
     await runInRoot('apt-get', [...aptOptions, 'update', '--error-on=any']);
     // debootstrap knows no security updates. This comes first, because systemd-resolved replaces resolv.conf.
     await runInRoot('apt-get', [...aptOptions, '-y', 'upgrade']);
-    await installPackages(root, runInRoot, packages, aptOptions);
+    await installPackages(root, runInRoot, [...basePackages, ...packages], aptOptions);
   } catch (cause) {
     const isDownload = cause instanceof ExecError && !cause.stderr.includes('Sub-process');
     throw isDownload && !signal?.aborted ? aptFailure(cause) : cause;
   }
-  await runInRoot('systemctl', ['enable', 'systemd-networkd.service']);
+  await runInRoot('systemctl', ['enable', 'systemd-networkd.service', ...units]);
 }
 
 /** Removes what belongs to this machine, and what each guest must generate for itself. */

@@ -15,9 +15,9 @@ import type { GuestServices } from '../../guests/core/guest-services.ts';
 import { guestOwner, salvageGuest } from '../../guests/core/guest-store.ts';
 import { VmidAssigner } from '../../guests/core/next-vmid.ts';
 import { defineStateFile } from '../../host/records/state-file.ts';
-import { tinyDisk } from '../builders/provide.ts';
+import { builtInDisk } from '../builders/provide.ts';
 import type { LaunchTask } from '../steps.ts';
-import { type CloudImage, isTiny } from './catalog.ts';
+import { type CloudImage, isBuiltIn } from './catalog.ts';
 import { ImageFetcher } from './fetch.ts';
 
 interface CachedImage {
@@ -93,11 +93,11 @@ export async function ensureImageTemplate(
 ): Promise<number> {
   const onStorage = () => cachedBuilds(services, image).filter((cached) => cached.storage === storage);
   // A node that has built the image may be unable to download it, so the guests are copied from the other storage.
-  const builtElsewhere = () => cachedBuilds(services, image).find(({ built }) => built && !isTiny(image));
+  const builtElsewhere = () => cachedBuilds(services, image).find(({ built }) => built && !isBuiltIn(image));
   const usable = () => (refresh ? undefined : (onStorage()[0] ?? builtElsewhere())?.vmid);
   const fetchCurrent = async () => {
-    if (isTiny(image)) {
-      const disk = await tinyDisk(services, refresh, task);
+    if (isBuiltIn(image)) {
+      const disk = await builtInDisk(services, image.id, refresh, task);
       return cacheImage(services, image, { ...disk, storage, built: true }, task);
     }
     const fetcher = new ImageFetcher(

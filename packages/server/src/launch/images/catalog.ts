@@ -1,6 +1,8 @@
 /** The catalog of cloud images: the built-in entries with the changes and additions of the administrator. */
+
 import { ParameterError, RyokanError } from '@ryokan/api/errors.ts';
 import type { ImageSettings } from '@ryokan/api/methods/guests/launch.ts';
+import { stackImage } from '@ryokan/api/schema/images/stack.ts';
 import { msg } from '@ryokan/api/text.ts';
 import { catalog } from '../../config-store/catalog/catalog.ts';
 import type { ConfigStore } from '../../config-store/store.ts';
@@ -35,12 +37,18 @@ const tiny = {
   cpu: 'kvm64',
 } as const;
 builtIn.set(tinyId, tiny);
-export const isTiny = ({ url }: ImageSettings): boolean => url === tiny.url;
+builtIn.set(stackImage, {
+  description: 'Debian 13 with Docker',
+  url: tiny.url,
+  file: 'docker.qcow2',
+  user: 'debian',
+});
+export const isBuiltIn = ({ url }: ImageSettings): boolean => url === tiny.url;
 
 const documents = catalog.cloudImage.as<ImageSettings>();
 
 const withBuiltIn = (id: string, own: ImageSettings | undefined): ImageSettings =>
-  id === tinyId && own?.url ? own : { ...builtIn.get(id), ...own };
+  isBuiltIn(builtIn.get(id) ?? {}) && own?.url ? own : { ...builtIn.get(id), ...own };
 
 export function cloudImageIds(store: ConfigStore): string[] {
   const own = catalog.cloudImage.list(store).flatMap(({ path }) => catalog.cloudImage.match(path)?.id ?? []);
@@ -54,7 +62,7 @@ export function cloudImage(store: ConfigStore, id: string): CloudImage | undefin
 }
 
 export const isSigned = ({ signature = 'none', ...image }: ImageSettings): boolean =>
-  isTiny(image) ||
+  isBuiltIn(image) ||
   (signature !== 'none' && image['signing-key'] !== undefined && image.checksum === undefined);
 
 /** Converts ASCII-armored keys (RFC 9580, section 6.2) or plain base64 to a keyring for gpgv. */
@@ -87,7 +95,7 @@ export async function setCloudImage(
 
 function assertComplete(entry: ImageSettings, own: ImageSettings): void {
   const required: (keyof ImageSettings)[] = ['url', 'file', 'user'];
-  if (entry.checksum === undefined && !isTiny(entry)) required.push('checksums');
+  if (entry.checksum === undefined && !isBuiltIn(entry)) required.push('checksums');
   // Either one alone would look like protection and verify nothing.
   if (own['signing-key'] !== undefined) required.push('signature');
   if ((own.signature ?? 'none') !== 'none') required.push('signing-key');

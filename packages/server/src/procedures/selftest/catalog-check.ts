@@ -1,6 +1,6 @@
 /** Checks that the checksum lists of the image catalog can be fetched and verified. Downloads no image. */
 import { msg } from '@ryokan/api/text.ts';
-import { type CloudImage, cloudImage, cloudImageIds, isTiny } from '../../launch/images/catalog.ts';
+import { type CloudImage, cloudImage, cloudImageIds, isBuiltIn } from '../../launch/images/catalog.ts';
 import { hasSignedList, ImageFetcher } from '../../launch/images/fetch.ts';
 import type { Services } from '../../node/services.ts';
 import { type CheckResult, passed, type Subject, skipped } from './report.ts';
@@ -25,7 +25,7 @@ export function catalogSteps(services: CatalogServices, signal: AbortSignal) {
   const { store, settings } = services;
   const images = cloudImageIds(store).flatMap((id) => cloudImage(store, id) ?? []);
   return images
-    .filter((image) => !image.disable && !isTiny(image))
+    .filter((image) => !image.disable && !isBuiltIn(image))
     .map((image): Subject & { run(): Promise<CheckResult> } => {
       const obstacle =
         image.checksum === undefined

@@ -262,6 +262,8 @@ export const frame = {
   'task.vzdump': 'Back up {{id}}',
   'task.vzdumpMany': 'Back up guests',
   'task.vzrescan': 'Rescan container volumes',
+  'task.stackapply': 'Stack {{id}} – Apply changes',
+  'task.stackrestart': 'Stack {{id}} – Restart service',
   'task.vzupdateimage': 'CT {{id}} – Update image',
   'task.vzfstrim': 'CT {{id}} – Trim',
   'task.vzfsck': 'CT {{id}} – Check file system',

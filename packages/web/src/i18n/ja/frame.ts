@@ -261,6 +261,8 @@ export const frame = {
   'task.vzdump': '{{id}} をバックアップ',
   'task.vzdumpMany': 'ゲストをバックアップ',
   'task.vzrescan': 'コンテナのボリュームの再スキャン',
+  'task.stackapply': 'スタック {{id}} – 変更の適用',
+  'task.stackrestart': 'スタック {{id}} – サービスの再起動',
   'task.vzupdateimage': 'CT {{id}} – イメージの更新',
   'task.vzfstrim': 'CT {{id}} – TRIM',
   'task.vzfsck': 'CT {{id}} – ファイルシステムのチェック',

@@ -67,6 +67,7 @@ import { selftest } from './messages/selftest.ts';
 import { site } from './messages/site.ts';
 import { snapshot } from './messages/snapshot.ts';
 import { sshKeys } from './messages/ssh-keys.ts';
+import { stack } from './messages/stack.ts';
 import { standby } from './messages/standby.ts';
 import { storage } from './messages/storage.ts';
 import { system } from './messages/system.ts';
@@ -124,6 +125,7 @@ export const messages: Readonly<Record<string, string>> = {
   ...san,
   ...site,
   ...sshKeys,
+  ...stack,
   ...standby,
   ...storage,
   ...system,

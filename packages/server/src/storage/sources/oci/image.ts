@@ -36,6 +36,8 @@ export interface ImageInfo {
 
 export interface OpenImage {
   readonly info: ImageInfo;
+  /** The paths of the layers in the archive, from the base up. */
+  readonly layerPaths: readonly string[];
   /** Applies the layers. The tree can be read until the archive is closed. */
   readTree(options: { readonly maxEntries: number; readonly verifies: boolean }): Promise<LayerTree>;
 }
@@ -106,7 +108,7 @@ async function openImage<T>(
           await tree.apply(layer, verifies ? image.diffIds[index] : undefined, signal);
         return tree;
       };
-      return work({ info: infoOf(image), readTree });
+      return work({ info: infoOf(image), layerPaths: image.layerPaths, readTree });
     });
   } finally {
     await scratch.close();

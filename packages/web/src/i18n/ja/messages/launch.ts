@@ -103,12 +103,11 @@ export const launch = {
     '実行中の CT {0} には SSH 鍵を追加できません。シャットダウンしてから、もう一度実行してください。',
   'launch.keysNotSet':
     'テンプレートが対応していないか権限がないため、SSH 鍵は追加されません。テンプレートのログイン情報を使用してください。',
-  'imageBuild.tiny': 'apt ミラーからイメージ tiny をビルドしています',
+  'imageBuild.builtIn': 'apt ミラーからイメージ {0} をビルドしています',
   'imageBuild.downloading': 'Debian のパッケージをダウンロードしています',
   'imageBuild.fetchingLists': 'パッケージリストを取得しています',
   'imageBuild.unpacking': '{0} 個のパッケージを展開しています',
   'imageBuild.bootstrapping': '{0} から Debian の基本システムをインストールしています',
-  'imageBuild.installing': 'カーネル、cloud-init、SSH サーバをインストールしています',
   'imageBuild.done': '「ryokan launch {0} NAME」で起動できます',
   'imageBuild.disabled':
     '「{0}」はカタログで無効になっています。「ryokan image set {1} --disable 0」で有効にしてください。',

@@ -1,0 +1,135 @@
+/** Starts the services of a committed project, and waits until they are healthy. */
+
+import { RyokanError } from '@ryokan/api/errors.ts';
+import { msg, type Text } from '@ryokan/api/text.ts';
+import { GuestCommandTimeout } from '../../guests/exec/run.ts';
+import { errorSummary, runScript, type Stack, tryScript } from '../../guests/stack/commands.ts';
+import { problemOf, readStackState, type StackContainer } from '../../guests/stack/containers.ts';
+import { stackUnit, stateFolder } from '../../guests/stack/layout.ts';
+import type { TaskContext } from '../../tasks/task.ts';
+import { waitUntil } from '../../util/wait-until.ts';
+import { externalNames, lastingServices, type Project } from './model.ts';
+
+/** The output of a service can contain secrets, so it is kept in the guest and out of the task log. */
+export const failureFile = `${stateFolder}/failure.log`;
+
+export class ServiceFailure extends RyokanError {
+  readonly #output: string;
+
+  constructor(text: Text, output: string) {
+    super('failed', text);
+    this.#output = output;
+  }
+
+  async saveOutput(stack: Stack): Promise<void> {
+    // The failure matters more than its details.
+    await tryScript(stack, `cat >${failureFile}`, [], { input: this.#output }).catch(() => {});
+  }
+}
+
+export interface Patience {
+  readonly timeoutSeconds: number;
+  /** How long a service without a health check must stay up. */
+  readonly settleSeconds: number;
+}
+
+/** Many programs exit until their database accepts connections, and rely on being restarted. */
+const restartGraceMs = 45_000;
+
+/** The unit of the boot may still be waiting for a service. */
+export const stopServices = (stack: Stack): Promise<string> =>
+  runScript(stack, `systemctl kill ${stackUnit} 2>/dev/null || :; stack-services stop`, [], {
+    timeout: undefined,
+  });
+
+/** Nobody else can have created these in the guest. */
+async function createExternals(stack: Stack, { networks, volumes }: Project): Promise<void> {
+  for (const [kind, names] of Object.entries({
+    network: externalNames(networks),
+    volume: externalNames(volumes),
+  })) {
+    const script = `for name; do docker ${kind} inspect -- "$name" >/dev/null 2>&1 || docker ${kind} create -- "$name"; done`;
+    if (names.length > 0) await runScript(stack, script, names);
+  }
+}
+
+export const composeUp =
+  'docker compose --progress plain up --detach --remove-orphans --no-build --pull never';
+
+/** Rejects with a ServiceFailure unless all services become healthy. */
+export async function startProject(stack: Stack, project: Project, patience: Patience, task: TaskContext) {
+  await createExternals(stack, project);
+  task.log(msg`[stack.startingServices] starting the services`);
+  const began = performance.now();
+  const timeout = patience.timeoutSeconds * 1000;
+  const lasting = lastingServices(project);
+  const result = await tryScript(stack, composeUp, [], { timeout, maxOutputBytes: 16_384 }).catch(
+    (error: unknown) => {
+      if (!(error instanceof GuestCommandTimeout)) throw error;
+    },
+  );
+  if (result && result.code !== 0) {
+    const { containers } = await readStackState(stack, lasting);
+    const culprit = containers.find(({ container }) => result.stderr.includes(`container ${container} `));
+    const failed =
+      culprit ?? containers.find(({ name }) => result.stderr.includes(`service "${name}" didn't`));
+    const text = msg`[stack.upFailed] Compose could not start the services: ${errorSummary(result.stderr)}`;
+    throw await failureOf(stack, failed, text);
+  }
+  const timeoutSeconds = Math.max(0, timeout - (performance.now() - began)) / 1000;
+  await waitForHealth(stack, lasting, { ...patience, timeoutSeconds }, task);
+}
+
+export async function waitForHealth(
+  stack: Stack,
+  lasting: readonly string[] | undefined,
+  { timeoutSeconds, settleSeconds }: Patience,
+  task: TaskContext,
+): Promise<void> {
+  const firstRestarts = new Map<string, number>();
+  const hasFailed = ({ container, state }: StackContainer): boolean => {
+    if (state !== 'restarting') return state === 'stopped' || state === 'unhealthy';
+    const first = firstRestarts.get(container) ?? performance.now();
+    firstRestarts.set(container, first);
+    return performance.now() - first > restartGraceMs;
+  };
+  const isPending = (one: StackContainer) =>
+    problemOf(one) !== undefined ||
+    (one.state === 'running' && one.uptimeSeconds < (firstRestarts.has(one.container) ? 15 : settleSeconds));
+  let pending: StackContainer[] = [];
+  const check = async () => {
+    const { containers } = await readStackState(stack, lasting);
+    const failed = containers.filter(hasFailed);
+    // A container that was never started only waits for the one that has failed.
+    const culprit = failed.find((one) => one.state !== 'stopped' || 'exit-code' in one) ?? failed[0];
+    if (culprit) throw await failureOf(stack, culprit);
+    pending = containers.filter(isPending);
+    const names = pending.map(({ name }) => name).join(', ');
+    if (names)
+      task.progress(1 - pending.length / containers.length, msg`[stack.waitingFor] waiting for ${names}`);
+    return pending.length === 0;
+  };
+  const options = {
+    intervalMs: 250,
+    maxIntervalMs: 1000,
+    timeoutMs: timeoutSeconds * 1000,
+    signal: stack.signal,
+  };
+  if (!(await waitUntil(check, options))) throw await failureOf(stack, pending.find(problemOf) ?? pending[0]);
+}
+
+async function failureOf(
+  stack: Stack,
+  failed: StackContainer | undefined,
+  otherwise?: Text,
+): Promise<ServiceFailure> {
+  const text =
+    (failed && problemOf(failed)) ??
+    otherwise ??
+    msg`[stack.notSettled] the services did not stay up in time`;
+  if (!failed) return new ServiceFailure(text, '');
+  const checks = '{{with .State.Health}}{{range .Log}}{{.Output}}{{end}}{{end}}';
+  const script = `docker logs --tail 20 -- "$1" 2>&1; docker inspect -f '${checks}' -- "$1" | grep . | tail -n 3`;
+  const { stdout } = await tryScript(stack, script, [failed.container], { maxOutputBytes: 16_384 });
+  return new ServiceFailure(text, stdout);
+}

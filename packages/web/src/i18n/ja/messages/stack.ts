@@ -1,0 +1,65 @@
+/** Japanese messages about stacks. */
+export const stack = {
+  'stack.commandFailed': 'ゲスト {0} でコマンドが失敗しました: {1}',
+  'stack.noDocker':
+    'ゲスト {0} の Docker が応答しません。ゲストの起動が終わっている場合は、「ryokan exec {1} -- journalctl -u docker」で確認してください。',
+  'stack.unhealthy': 'サービス {0} がヘルスチェックに失敗しています。',
+  'stack.starting': 'サービス {0} はまだヘルスチェックに成功していません。',
+  'stack.restarting': 'サービス {0} が終了を繰り返しています (終了コード {1})。',
+  'stack.notRunning': 'サービス {0} は実行されていません。',
+  'stack.exited': 'サービス {0} が終了しました (終了コード {1})。',
+  'stack.nothingRuns': '実行中のサービスがありません。',
+  'stack.notUnpacked':
+    'ゲスト {0} にファイルを保存できませんでした。ファイルが完全であること、ディスクに空きがあることを確認してください。',
+  'stack.rejected': 'Compose がプロジェクトを読み込めません: {0}',
+  'stack.missingFiles':
+    '次のファイルはゲストに存在しないため、Docker が代わりにフォルダを作成します: {0}。プロジェクトのフォルダに置いてください。',
+  'stack.missingFolders':
+    'ノードのフォルダはゲストから見えないため、次のフォルダはゲストのディスク上に空の状態で作成されます: {0}',
+  'stack.missingDevices':
+    '次のデバイスはゲストにありません: {0}。オプション device または vpn で渡してください。',
+  'stack.portsUsed':
+    '次のポートは、SSH サーバなどゲスト内の別のプログラムが使用しています: {0}。別のポートを公開してください。',
+  'stack.portsShared': '複数のサービスが同じポートを公開しているため、1 つしか起動できません: {0}',
+  'stack.portsRandom':
+    '次のサービスは起動のたびにポートが変わるため、転送されません: {0}。8080:80 のようにポートを指定してください。',
+  'stack.unsetVariables':
+    '次の変数は設定されていないため、空になります: {0}。ファイル .env で設定してください。',
+  'stack.subnetOverlaps':
+    'ファイル内の次のサブネットはノードのネットワークと重なっているため、サービスからそのネットワークに接続できないおそれがあります: {0}',
+  'stack.mayNotForward':
+    'ポートを転送する権限がないため、次のポートにはノードとそのゲストからしか接続できません: {0}。管理者に依頼してください。',
+  'stack.portsTaken': 'ノードの次のポートは使用中のため、代わりに別のポートを転送します: {0}',
+  'stack.forwarded': 'ノードのポート {0} を {1} に転送します',
+  'stack.notForwarded': 'ポート {0} は転送されません: {1}',
+  'stack.unforwarded': 'ノードのポート {0} の転送を削除しました',
+  'stack.pullFailed': 'イメージを取得できませんでした: {0}',
+  'stack.notPulledByNode': 'ノードはゲストの代わりに {0} を取得できません: {1}',
+  'stack.building': '{0} をビルドしています',
+  'stack.buildFailed': 'イメージをビルドできませんでした。',
+  'stack.startingServices': 'サービスを起動しています',
+  'stack.stoppingServices': 'サービスを停止しています',
+  'stack.upFailed': 'Compose がサービスを起動できませんでした: {0}',
+  'stack.waitingFor': '{0} を待っています',
+  'stack.waitingForDocker': 'Docker の起動を待っています',
+  'stack.waitingForVm': 'VM の起動を待っています',
+  'stack.notSettled': 'サービスが時間内に安定しませんでした。',
+  'stack.noSnapshots':
+    'ゲスト {0} のストレージはスナップショットに対応していないため、データを元に戻せません。ゲストをバックアップしてから、snapshot を 0 にして再実行してください。',
+  'stack.renamed':
+    'プロジェクト名が {0} に変わり、サービスに新しい空のボリュームが割り当てられてしまいます。「name: {1}」の行を書いて名前を維持してください。',
+  'stack.busy': 'スタック {0} の別の変更がまだ終わっていません。そのタスクの終了を待ってください。',
+  'stack.changedMeanwhile': '読み込んだ後にファイルが変更されました。読み込み直してください。',
+  'stack.notStarted':
+    'スタック {0} は起動しませんでした: {1} ゲストは残してあります。プロジェクトを修正して「ryokan apply {2} FILE」を実行してください。',
+  'stack.unchanged': 'スタック {0} は変更されていません: {1}',
+  'stack.upToDate': 'スタックのファイルとイメージに変更はありません',
+  'stack.wentBack': 'スタック {0} を変更前の状態に戻しました: {1}',
+  'stack.previousState': '変更前の状態はスナップショット {0} に 7 日間保持されます',
+  'stack.notGoneBack':
+    'スタック {0} の変更に失敗し ({1})、元に戻すこともできませんでした: {2} ゲストのスナップショットと「ryokan logs {3}」を確認してください。',
+  'stack.healthy': 'すべてのサービスが起動しました',
+  'stack.notStack':
+    'ゲスト {0} はスタックではありません。「ryokan launch ./compose.yaml NAME」で作成してください。',
+  'stack.stopped': 'スタック {0} は実行されていません。先に起動してください。',
+};

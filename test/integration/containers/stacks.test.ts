@@ -1,0 +1,116 @@
+/** Tests what a stack does with mistakes in its project, with a limited user, and in a class. */
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { startDockerRegistry } from '../../support/containers/docker-registry.ts';
+import {
+  type StackNode,
+  startStackNode,
+  startStackRegistry,
+  writeFiles,
+} from '../../support/containers/stack-project.ts';
+import { nginxImage } from '../../support/images/application-images.ts';
+import { ensureDockerImage } from '../../support/images/docker-image.ts';
+import { logIn } from '../../support/node/api-session.ts';
+
+const options = { timeout: 600_000 };
+let site: StackNode;
+let registry: Awaited<ReturnType<typeof startStackRegistry>>;
+
+const web = (lines = '', image = `${registry.forGuests}/nginx:stable`) =>
+  `services:\n  web:\n    image: ${image}\n    ${lines}\n`;
+
+beforeAll(async () => {
+  await ensureDockerImage();
+  site = await startStackNode('stacks');
+  registry = await startStackRegistry(site);
+}, 1_800_000);
+
+afterAll(async () => {
+  await registry?.stop();
+  await site?.stop();
+}, options.timeout);
+
+test('leaves no guest behind if Compose rejects the file', options, async () => {
+  await writeFiles(site.folder, { 'bad.yaml': web(`environment: ["A=\${PASSWORD:?choose one}"]`) });
+  const { code, stderr } = await site.attempt('launch bad.yaml bad --disk 2');
+  expect(stderr).toMatch(/Compose cannot read the project: .*PASSWORD.*choose one/);
+  expect([code, await site.ryokan('list')]).toEqual([255, '']);
+});
+
+test(
+  'warns before the start, and keeps the output of a failing service out of the task log',
+  options,
+  async () => {
+    const lines = `ports: ["8006:80"]\n    volumes: [./a.conf:/a.conf]\n    command: sh -c 'echo $$((6*7))-$UNSET; exit 1'`;
+    await writeFiles(site.folder, { 'site/compose.yaml': web(lines), 'site/data/file': 'old' });
+    const { stderr } = await site.attempt('launch ./site site --disk 2');
+    const [log = '', lastLines] = stderr.split('Its last lines:');
+    expect(log).toMatch(
+      /empty: UNSET.*place: \.\/a\.conf.*instead: 8006\/tcp.*starting the services.*exit code 1/s,
+    );
+    expect([log.includes('42-'), lastLines?.includes('42-')]).toEqual([false, true]);
+  },
+);
+
+test(
+  "pulls with the node's login without revealing it, and keeps the data in the project",
+  options,
+  async () => {
+    const login = { username: 'robot', password: 'node-only-password' };
+    const secured = await startDockerRegistry({ enter: site.node.namespace.prefix, login });
+    onTestFinished(() => secured.stop());
+    const image = await secured.push(await nginxImage(), 'team/web:1');
+    await site.ryokan(`registry set ${secured.host} --username robot --password ${login.password}`);
+    await site.ryokan('exec site -- sh -c', 'echo new >/srv/stack/data/file');
+    await writeFiles(site.folder, { 'site/compose.yaml': web('ports: ["8006:80"]', image) });
+    expect(await site.ryokan('apply site ./site --preview')).toMatch(
+      /^changed: compose.yaml\n@@.*^\+ +image: 127/ms,
+    );
+    expect(await site.ryokan('apply site ./site --snapshot 0')).toMatch(/^web +running .*:2200 -> 80/m);
+    const search = `cat /srv/stack/data/file; grep -rl -e node-only -e ${btoa('robot:node-only')} /etc /root /srv || :`;
+    expect(await site.ryokan('exec site -- sh -c', search)).toBe('new\n');
+  },
+);
+
+test('refuses a new project name, and reverts the files without a snapshot', options, async () => {
+  const before = await site.ryokan('exec site -- cat /srv/stack/compose.yaml');
+  await writeFiles(site.folder, {
+    'renamed.yaml': `name: other\n${before}`,
+    'broken.yaml': web('command: "false"'),
+  });
+  expect((await site.attempt('apply site renamed.yaml')).stderr).toContain(
+    "Keep its name with the line 'name: stack'",
+  );
+  expect((await site.attempt('apply site broken.yaml --snapshot 0')).stderr).toContain(
+    'previous state again',
+  );
+  expect(await site.ryokan('exec site -- cat /srv/stack/compose.yaml')).toBe(before);
+  expect(await site.ryokan('list site')).toMatch(/^web +running .*team\/web:1/m);
+});
+
+test('gives each member of a class a copy, and lets her launch another stack', options, async () => {
+  await site.ryokan('stop site');
+  await site.ryokan('image save site course');
+  const password = 'her own password';
+  await site.ryokan('pveum group add students');
+  await site.ryokan('pveum user add ann@pve --groups students --password', password);
+  await site.ryokan('class create web --group students --image course --bridge vmbr0 --allow-create');
+  const ann = await logIn(site.node.url, 'ann@pve', password);
+  onTestFinished(() => ann.close());
+  const [copy] = (
+    await ann.get<{ vmid: number; template: number }[]>('/cluster/resources', { type: 'vm' })
+  ).filter(({ template }) => !template);
+  const servicesOf = (vmid?: number) => ann.get(`${site.node.path}/stacks/${vmid}`);
+  const running = { services: [{ name: 'web', state: 'running' }] };
+  await ann.run('POST', `${site.node.path}/lxc/${copy?.vmid}/status/start`);
+  await expect
+    .poll(() => servicesOf(copy?.vmid), { timeout: 180_000, interval: 2000 })
+    .toMatchObject(running);
+  await expect(servicesOf(100)).rejects.toThrow(/403|Permission/);
+
+  const launch = { image: 'debian-13-docker', name: 'own', disk: 2, compose: web('ports: ["8080:80"]') };
+  const upid = await ann.call<string>('POST', `${site.node.path}/launch`, launch);
+  expect(JSON.stringify(await ann.waitForTask(upid, 400))).toContain('WARNINGS: 1');
+  const [own] = await ann.get<{ vmid: number }[]>(`${site.node.path}/launch/${encodeURIComponent(upid)}`);
+  expect(await servicesOf(own?.vmid)).toMatchObject(running);
+  expect(await site.ryokan('port-forward list')).not.toContain('8080');
+});
