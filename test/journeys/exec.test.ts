@@ -49,7 +49,9 @@ describe.each(['near', 'far', 'vm'])('the guest %s', { timeout }, (name) => {
     ryokan(['exec', name, '--', 'sh', '-c', script], options);
 
   test("returns the output and the exit code of a command, which gets none of the caller's variables", async () => {
-    const script = 'tr a-z A-Z </dev/stdin; echo "[$NODE_SECRET] $(id -u) $(umask)" >/dev/stderr; exit 7';
+    // Scripts open their streams by name. The tiny VM lacks the links such as /dev/stdin.
+    const script =
+      'tr a-z A-Z </proc/self/fd/0; echo "[$NODE_SECRET] $(id -u) $(umask)" >/proc/self/fd/2; exit 7';
     expect(await shell(script, { input: '日本 abc', okCodes: [7] })).toEqual({
       code: 7,
       stdout: '日本 ABC',
