@@ -68,10 +68,7 @@ async function rereadBackups(services: GuestServices, volid: string): Promise<vo
   });
   const isLastIn = (all: readonly AttributedBackup[]) => all.some((one) => one.volid === volid && one.isLast);
   if (isLastIn(backups) && !isLastIn(await attributeConfirmed(services, volumes, read, 'changed-files')))
-    throw notReclaimable(
-      volid,
-      msg`[reclaim.newerIncomplete] The newer backups of its guest are incomplete.`,
-    );
+    throw notReclaimable(volid, msg`[reclaim.newerIncomplete] the newer backups of its guest are incomplete`);
 }
 
 /** The caller must have called `assertReclaimable`. */
